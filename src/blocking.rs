@@ -1,11 +1,9 @@
 //! Runs long computations, such as large templates, without stopping the other tasks of the runtime. What is computed
 //! is not known here.
 
-use std::{
-    cell::Cell,
-    sync::{Condvar, LazyLock, Mutex, PoisonError},
-};
+use std::{cell::Cell, sync::LazyLock};
 
+use parking_lot::{Condvar, Mutex};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// At most one computation per processor: more would slow down each other and the other tasks.
@@ -31,8 +29,8 @@ impl Permits {
     }
 
     fn take(&self) -> Permit<'_> {
-        let free = self.free.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut free = self.returned.wait_while(free, |free| *free == 0).unwrap_or_else(PoisonError::into_inner);
+        let mut free = self.free.lock();
+        self.returned.wait_while(&mut free, |free| *free == 0);
         *free -= 1;
         HAS_PERMIT.set(true);
         Permit(self)
@@ -42,7 +40,7 @@ impl Permits {
 impl Drop for Permit<'_> {
     fn drop(&mut self) {
         HAS_PERMIT.set(false);
-        *self.0.free.lock().unwrap_or_else(PoisonError::into_inner) += 1;
+        *self.0.free.lock() += 1;
         self.0.returned.notify_one();
     }
 }

@@ -1,7 +1,8 @@
 //! The only source of random numbers: seeded by the operating system in production, with a fixed seed in tests.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rand::{Rng, RngExt, SeedableRng, rngs::StdRng};
 
 /// A shared generator. Cryptographically strong, since silence ids must not be guessable.
@@ -25,20 +26,20 @@ impl Random {
 
     #[must_use]
     pub fn next_u64(&self) -> u64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).next_u64()
+        self.0.lock().next_u64()
     }
 
     /// Uniform in [0, 1).
     #[must_use]
     pub fn unit_f64(&self) -> f64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).random()
+        self.0.lock().random()
     }
 
     /// A random (version 4) UUID in its usual text form.
     #[must_use]
     pub fn uuid_v4(&self) -> String {
         let mut bytes = [0u8; 16];
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).fill_bytes(&mut bytes);
+        self.0.lock().fill_bytes(&mut bytes);
         uuid::Builder::from_random_bytes(bytes).into_uuid().to_string()
     }
 }

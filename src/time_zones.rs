@@ -5,11 +5,12 @@ use std::{
     collections::HashMap,
     fs,
     path::{Path, PathBuf},
-    sync::{Arc, LazyLock, Mutex, PoisonError},
+    sync::{Arc, LazyLock},
 };
 
 use chrono::{Offset as _, TimeZone as _};
 use chrono_tz::{IANA_TZDB_VERSION, OffsetComponents as _, OffsetName as _, Tz};
+use parking_lot::Mutex;
 
 use crate::clock::Time;
 
@@ -93,7 +94,7 @@ impl Files {
 
     fn offset(&self, zone: Tz, at: Time) -> Option<Offset> {
         let rules = {
-            let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut read = self.read.lock();
             read.entry(zone).or_insert_with(|| self.read(zone)).clone()?
         };
         let found = rules.find_local_time_type(at.timestamp()).ok()?;

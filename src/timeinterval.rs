@@ -2,7 +2,7 @@
 //!
 //! It parses the fields of `time_intervals` and tells whether a moment is inside. Names of intervals, routes and muting
 //! are not known here. Semantics:
-//! reference/matchers-and-time.md 8, with the fixed count of days in a month.
+//! docs/alertmanager/matchers-and-time.md, with the fixed count of days in a month.
 
 use std::fmt;
 

@@ -135,7 +135,7 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
 
 /// Takes a post into a known alert, in place and without copying text that did not change.
 ///
-/// Times follow reference/server.md 5.5: where the activity ranges overlap the start is the earlier
+/// Times follow docs/alertmanager/api.md: where the activity ranges overlap the start is the earlier
 /// one, a resolution is taken as it is (the later one if both are over), and a firing post shortens
 /// the life of the alert only if that was a mere timeout; without overlap the post replaces.
 ///

@@ -14,10 +14,12 @@ pub mod text;
 use std::{
     borrow::Cow,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicI64, Ordering},
     },
 };
+
+use parking_lot::{Mutex, MutexGuard};
 
 pub use bounds::Bounds;
 pub use intern::Interner;
@@ -41,7 +43,7 @@ pub struct Alert {
     /// `ends_at` was made up from `resolve_timeout`, the sender gave none.
     pub timeout: bool,
     /// Which firing this is, from 1 upwards: raised when a firing alert follows a resolved one
-    /// without overlapping it (reference/decide.md 1, "period").
+    /// without overlapping it (docs/notifying.md).
     pub period: u64,
     /// When some node first took this period in; merged by minimum. Anchor of the first notification.
     pub accepted_at: Time,
@@ -152,8 +154,7 @@ impl Entry {
 
     /// The alert, locked. Hold it briefly and take no other lock meanwhile.
     pub fn lock(&self) -> MutexGuard<'_, Alert> {
-        // A panic elsewhere cannot leave an alert half-written: every update is one assignment.
-        self.alert.lock().unwrap_or_else(PoisonError::into_inner)
+        self.alert.lock()
     }
 
     /// A copy of the alert as it is now.

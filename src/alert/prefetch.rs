@@ -42,7 +42,7 @@ impl<T> Lookahead<T> {
 
 /// Has the memory of these alerts fetched, without their texts.
 pub fn prefetch<'a>(entries: impl Iterator<Item = &'a Entry>) {
-    let touch = |entry: &Entry| entry.fingerprint.0 ^ u64::from(entry.alert.is_poisoned());
+    let touch = |entry: &Entry| entry.fingerprint.0 ^ u64::from(entry.alert.is_locked());
     black_box(entries.fold(0, |sum, entry| sum ^ touch(entry)));
 }
 
@@ -54,7 +54,7 @@ pub fn prefetch_labels<'a>(entries: impl Iterator<Item = &'a Entry>) {
 /// Has the annotations of these alerts fetched, which should be near themselves.
 pub fn prefetch_annotations<'a>(entries: impl Iterator<Item = &'a Entry>) {
     // Taking a lock waits for memory; reading behind many that are held does not. No holder is waited for.
-    let held: Vec<_> = entries.filter_map(|entry| entry.alert.try_lock().ok()).collect();
+    let held: Vec<_> = entries.filter_map(|entry| entry.alert.try_lock()).collect();
     black_box(held.iter().fold(0, |sum, alert| sum ^ alert.annotations.touch()));
 }
 

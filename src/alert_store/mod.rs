@@ -3,7 +3,7 @@
 //! Posts of senders, records of peers and of the disk come in; what changed comes out, as pairs of the
 //! alert's [`Entry`] and a [`Change`]. A refresh moves times inside the entry and is only counted:
 //! groups and inhibitor read the entry itself. Who listens, what is told of an alert and what its
-//! labels mean is unknown here. Rules: reference/server.md 5.5, design section 3.
+//! labels mean is unknown here. Rules: docs/alertmanager/api.md.
 //!
 //! One lock guards the map. A batch of posts takes it once; the clean-up asks its callers' questions
 //! without it.
@@ -13,13 +13,10 @@ mod late_posts;
 mod limit;
 mod pause_detector;
 
-use std::{
-    hint::black_box,
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
-    time::Duration,
-};
+use std::{hint::black_box, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::time::Instant;
 
 use self::{forgotten::Tombs, late_posts::Late, limit::Limiter, pause_detector::Pulse};
@@ -267,12 +264,11 @@ impl Alerts {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Inner> {
-        // Nothing between taking the lock and giving it back leaves the map half-changed.
-        self.inner.read().unwrap_or_else(PoisonError::into_inner)
+        self.inner.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Inner> {
-        self.inner.write().unwrap_or_else(PoisonError::into_inner)
+        self.inner.write()
     }
 }
 

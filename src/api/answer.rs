@@ -1,4 +1,4 @@
-//! HTTP responses: their bodies, and the three forms of errors that the API has (reference/server.md 4.1).
+//! HTTP responses: their bodies, and the three forms of errors that the API has (docs/alertmanager/api.md).
 
 use std::{
     pin::Pin,

@@ -1,4 +1,4 @@
-//! Cross-origin requests (CORS): any origin may read and post, none may delete (reference/server.md 4).
+//! Cross-origin requests (CORS): any origin may read and post, none may delete (docs/alertmanager/api.md).
 
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 

@@ -1,4 +1,4 @@
-//! The query parameters that select alerts and receivers (reference/server.md 5.3, 5.4).
+//! The query parameters that select alerts and receivers (docs/alertmanager/api.md).
 
 use std::sync::Arc;
 

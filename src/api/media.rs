@@ -1,4 +1,4 @@
-//! Checks the headers `Content-Type` and `Accept` (reference/server.md 4).
+//! Checks the headers `Content-Type` and `Accept` (docs/alertmanager/api.md).
 
 use http::{HeaderMap, header};
 

@@ -1,4 +1,4 @@
-//! Parses query strings as Go and go-openapi do (reference/server.md 4.2).
+//! Parses query strings as Go and go-openapi do (docs/alertmanager/api.md).
 
 use std::borrow::Cow;
 

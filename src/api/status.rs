@@ -1,12 +1,10 @@
 //! `GET /status`, and the state of the cluster as the API and the web interface show it.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 use http::StatusCode;
+use parking_lot::Mutex;
 
 use super::{
     Api,
@@ -172,7 +170,7 @@ type Cached = (Arc<str>, Arc<[u8]>);
 
 impl StatusText {
     fn get(&self, original: &Arc<str>, make: impl FnOnce() -> Vec<u8>) -> Arc<[u8]> {
-        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.0.lock();
         match &*cached {
             Some((of, text)) if Arc::ptr_eq(of, original) => Arc::clone(text),
             _ => {

@@ -52,7 +52,7 @@ use reload::{Reloader, Tools};
 use supervisor::Supervisor;
 
 /// The Alertmanager version that this one is a drop-in for, and the own version beside it: clients want a plain
-/// semantic version of Alertmanager (reference/deployers.md 0).
+/// semantic version of Alertmanager (docs/alertmanager/deployers.md).
 pub const BUILD: BuildInfo = BuildInfo {
     version: "0.34.0",
     revision: concat!("carillon-", env!("CARGO_PKG_VERSION")),

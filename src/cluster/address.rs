@@ -1,4 +1,4 @@
-//! Which address peers shall use (reference/cluster.md 1).
+//! Which address peers shall use (docs/alertmanager/cluster.md).
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -12,12 +12,13 @@
 use std::{
     collections::BTreeMap,
     num::{NonZeroU8, NonZeroUsize},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
 use foca::{BroadcastHandler, Config, Foca, Header, Invalidates, Message, Notification, PeriodicParams, State, Timer};
+use parking_lot::Mutex;
 use rand::{SeedableRng, rngs::StdRng};
 use tokio::time::Instant;
 
@@ -139,7 +140,7 @@ impl Inbox {
     }
 
     fn with<T>(&self, f: impl FnOnce(&mut InboxState) -> T) -> T {
-        f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        f(&mut self.0.lock())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Metrics of the cluster, under the reference's names (reference/metrics.md 7). They exist only while there is a
+//! Metrics of the cluster, under the reference's names (docs/alertmanager/metrics.md). They exist only while there is a
 //! cluster, and are registered when it is made.
 
 use prometheus::{

@@ -1,12 +1,8 @@
 //! Senders that are no nodes of this cluster: what the log says of them.
 
-use std::{
-    collections::BTreeMap,
-    net::SocketAddr,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// A node with a wrong setting calls again and again.
@@ -19,7 +15,7 @@ pub(super) struct Strangers(Mutex<BTreeMap<&'static str, Instant>>);
 impl Strangers {
     /// `from` was refused, `reason` being the label of the metric: a line, unless there was one of that kind lately.
     pub fn tell(&self, reason: &'static str, from: SocketAddr, now: Instant) {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut told = self.0.lock();
         if told.get(reason).is_some_and(|last| now.saturating_duration_since(*last) < AGAIN_AFTER) {
             return;
         }

@@ -1,4 +1,4 @@
-//! TLS between nodes (`--cluster.tls-config`, reference/cluster.md 6): what the file says, and streams made of it.
+//! TLS between nodes (`--cluster.tls-config`, docs/alertmanager/cluster.md): what the file says, and streams made of it.
 //!
 //! The server's section is the one of the web configuration file, and means the same. Certificates are read anew for
 //! each connection, so they can be renewed in place. TLS 1.0 and 1.1 are not spoken: as a lower bound they mean 1.2,

@@ -1,7 +1,7 @@
 //! URLs kept as they were written, apart from percent-encoding what must be.
 //!
 //! A browser's URL type adds slashes, lowers and encodes hosts and drops default ports, which would change
-//! dumps and some requests. This follows the parser that Alertmanager uses (reference/configuration.md 1, "URLs").
+//! dumps and some requests. This follows the parser that Alertmanager uses (docs/alertmanager/configuration.md).
 
 use std::fmt::{self, Write as _};
 

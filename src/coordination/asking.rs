@@ -1,21 +1,18 @@
 //! Questions: what comes due within a few milliseconds goes to the peers in one message, and their answers are taken
 //! in before anybody decides.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, oneshot},
     time::Instant,
 };
 
 use super::{
-    Inner, lock,
+    Inner,
     message::{self, Alerts, Answer, Ask, Asks, Request, Response},
 };
 use crate::{
@@ -61,7 +58,7 @@ struct Asked {
 impl Inner {
     pub(super) fn enqueue(&self, question: Question) -> BoxFuture<'_, Answers> {
         let (answers, answered) = oneshot::channel();
-        lock(&self.asking.waiting).push(Waiting { question, answers });
+        self.asking.waiting.lock().push(Waiting { question, answers });
         self.asking.came.notify_one();
         // The end of this node's ring: nobody answers.
         Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD_LONG }) })
@@ -86,7 +83,7 @@ impl Inner {
             // This node stood still meanwhile: the answers are old.
             asked.iter().for_each(|one| self.claims().distrust(one.key));
         }
-        let is_alone_of_many = lock(&self.acquaintances).as_ref().is_some_and(|known| known.are_missed(now));
+        let is_alone_of_many = self.acquaintances.lock().as_ref().is_some_and(|known| known.are_missed(now));
         let hold = if is_alone_of_many { HOLD_LONG } else { hold(&cluster.view(), &answered) };
         for one in asked {
             // The attempt may be gone.
@@ -184,7 +181,7 @@ pub(super) async fn run(inner: Arc<Inner>) {
     loop {
         inner.asking.came.notified().await;
         tokio::time::sleep(WINDOW).await;
-        let mut waiting = std::mem::take(&mut *lock(&inner.asking.waiting));
+        let mut waiting = std::mem::take(&mut *inner.asking.waiting.lock());
         while !waiting.is_empty() {
             let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
             tokio::spawn(inner.clone().ask_batch(std::mem::replace(&mut waiting, rest)));

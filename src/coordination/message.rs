@@ -1,4 +1,4 @@
-//! What rings say to each other about notifications: questions, answers and claims (reference/decide.md 2.2).
+//! What rings say to each other about notifications: questions, answers and claims (docs/notifying.md).
 //! All of one moment travel together: thousands of groups may be due at once.
 
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 //!
 //! * [`records`]: silences, log and alerts as the cluster's replicated maps, and what a peer's record does here;
 //! * [`spread`]: own changes on their way to the peers, and alerts that peers have shown already held back;
-//! * [`asking`] and [`answering`]: the question before a notification (reference/decide.md 3.2 to 3.6), all of one
+//! * [`asking`] and [`answering`]: the question before a notification (docs/notifying.md), all of one
 //!   moment in one message; [`message`] is what goes over the wire;
 //! * [`fresh`]: before an alert runs out here, the peers are asked whether they heard of it later;
 //! * [`inquiry`]: what people ask of all nodes; [`decisions`]: questions about decisions, on their way; [`reach`]: who
@@ -30,13 +30,14 @@ mod tests;
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use chrono::TimeDelta;
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::Notify, task::JoinHandle, time::Instant};
 
 use self::{asking::Asking, message::News, publish::Spread, restart_state::Acquaintances};
@@ -193,7 +194,7 @@ impl Ring {
 
     /// Recalls who was known before the start, and keeps it from now on. To be called before [`Ring::join`].
     pub fn remember_peers(&self, disk: Arc<dyn SmallFiles>) {
-        *lock(&self.0.acquaintances) = Some(Acquaintances::recall(disk, self.0.clock.monotonic()));
+        *self.0.acquaintances.lock() = Some(Acquaintances::recall(disk, self.0.clock.monotonic()));
     }
 
     /// For the pipeline.
@@ -314,26 +315,21 @@ fn circle(me: Name, live: Vec<Name>, ready: Vec<Name>, patience: Duration) -> Ci
     Circle { me, live, ready, step: patience.min(STEP_MAX), patience }
 }
 
-/// A lock whose holders do not panic half-way.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Inner {
     fn claims(&self) -> MutexGuard<'_, Claims> {
-        lock(&self.claims)
+        self.claims.lock()
     }
 
     fn graces(&self) -> MutexGuard<'_, Graces> {
-        lock(&self.graces)
+        self.graces.lock()
     }
 
     fn pace(&self) -> MutexGuard<'_, Pace> {
-        lock(&self.pace)
+        self.pace.lock()
     }
 
     fn tasks(&self) -> MutexGuard<'_, Vec<JoinHandle<()>>> {
-        lock(&self.tasks)
+        self.tasks.lock()
     }
 
     fn look_again(&self, key: &LogKey) {
@@ -362,7 +358,7 @@ impl Inner {
             waiting.iter().for_each(|key| self.look_again(key));
         }
         self.correct_clock(&view);
-        if let Some(acquaintances) = &mut *lock(&self.acquaintances) {
+        if let Some(acquaintances) = &mut *self.acquaintances.lock() {
             acquaintances.on_view(&view);
         }
         if Neighbours::is_settled(self) {
@@ -374,14 +370,14 @@ impl Inner {
     fn miss_processes(&self, view: &View) {
         let is_there =
             |(name, generation): &(Name, u64)| view.live().any(|m| *m.name == **name && m.generation == *generation);
-        let mut known = lock(&self.processes);
+        let mut known = self.processes.lock();
         let gone: Vec<_> = known.iter().filter(|process| !is_there(process)).map(|(name, _)| name.clone()).collect();
         if !gone.is_empty() || known.len() != view.live().count() {
             *known = view.live().map(|member| (member.name.as_str().into(), member.generation)).collect();
         }
         drop(known);
         let now = self.clock.monotonic();
-        let mut missed = lock(&self.missed);
+        let mut missed = self.missed.lock();
         missed.retain(|(_, since)| now < *since + MISSED_ASKED);
         for name in gone {
             self.claims().lose(&name, now);
@@ -392,7 +388,7 @@ impl Inner {
     /// Those that went out of sight a moment ago and have not left. When a split heals every node is declared down for an
     /// instant, and each would take itself for the only one.
     fn just_missed(&self, now: Instant) -> Vec<String> {
-        let mut missed = lock(&self.missed);
+        let mut missed = self.missed.lock();
         missed.retain(|(_, since)| now < *since + MISSED_ASKED);
         if missed.is_empty() {
             return Vec::new();
@@ -427,13 +423,13 @@ impl Inner {
 
     fn say(&self, claim: Option<Claim>) {
         if let Some(claim) = claim {
-            lock(&self.news).push(claim);
+            self.news.lock().push(claim);
             self.news_came.notify_one();
         }
     }
 
     fn tell_waiting_news(&self) {
-        let claims = std::mem::take(&mut *lock(&self.news));
+        let claims = std::mem::take(&mut *self.news.lock());
         if claims.is_empty() {
             return;
         }
@@ -594,7 +590,7 @@ impl Neighbours for Inner {
 
     fn out_of_sight(&self) -> Vec<Name> {
         let Some(cluster) = self.cluster.load_full() else { return Vec::new() };
-        let missed = lock(&self.acquaintances).as_ref().map(|known| known.missed(self.clock.monotonic()));
+        let missed = self.acquaintances.lock().as_ref().map(|known| known.missed(self.clock.monotonic()));
         let view = cluster.view();
         let gone = view.members.iter().filter(|member| !member.is_self && !member.is_live());
         let mut names: Vec<Name> = gone.map(|member| member.name.as_str().into()).collect();

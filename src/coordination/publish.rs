@@ -4,13 +4,14 @@
 
 use std::{
     collections::{HashMap, VecDeque},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{Inner, lock, records};
+use super::{Inner, records};
 use crate::{
     alert::{Entry, Fingerprint},
     cluster::Urgency,
@@ -62,7 +63,7 @@ impl Picture {
 impl Spread {
     /// A peer has shown this alert, and we have taken in what it said.
     pub fn heard(&self, entry: &Entry) {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         let is_same = |known: &Picture| *known == Picture::of(entry);
         if waiting.alerts.get(&entry.fingerprint()).is_some_and(is_same) {
             waiting.alerts.remove(&entry.fingerprint());
@@ -70,7 +71,7 @@ impl Spread {
     }
 
     fn wait(&self, entry: Arc<Entry>, until: Instant) {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         let is_new = waiting.alerts.insert(entry.fingerprint(), Picture::of(&entry)).is_none();
         if is_new {
             waiting.order.push_back((until, entry));
@@ -79,7 +80,7 @@ impl Spread {
 
     /// Those whose time has come and that no peer has shown; and when the next is due.
     fn take_due(&self, now: Instant, all: bool) -> (Vec<Arc<Entry>>, Option<Instant>) {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         let mut due = Vec::new();
         while let Some((_, entry)) = waiting.order.pop_front_if(|(at, _)| all || *at <= now) {
             if waiting.alerts.remove(&entry.fingerprint()).is_some() {

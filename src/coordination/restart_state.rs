@@ -5,7 +5,7 @@
 //! set right meanwhile, deadlines come later until a peer is seen, and nothing is called over that burns.
 //!
 //! *Its peers' names.* A node that is alone because it starts behind a split must not conclude that an alert is over
-//! because nobody posts it here (reference/decide.md 3.1, "known members").
+//! because nobody posts it here (docs/notifying.md).
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

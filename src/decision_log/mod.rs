@@ -29,11 +29,12 @@ mod tests;
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
 use chrono::TimeDelta;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 use self::{
@@ -168,11 +169,6 @@ impl fmt::Debug for Decisions {
     }
 }
 
-/// Ignores poisoning: no holder can panic half-way and leave invalid data.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Decisions {
     /// A log that drops all decisions.
     #[must_use]
@@ -247,17 +243,17 @@ impl Decisions {
     pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
         let Some(inner) = self.0.as_ref().filter(|_| !run.repeats(signature, now)) else { return };
         run.end();
-        if lock(&inner.runs).is_full() {
+        if inner.runs.lock().is_full() {
             inner.metrics.limit_reached_total.with_label_values(&["decision_runs"]).inc();
         } else if let Some((id, silenced)) = inner.push(make()) {
-            lock(&inner.runs).begin(run, signature, id, silenced, now);
+            inner.runs.lock().begin(run, signature, id, silenced, now);
         }
     }
 
     /// Writes everything that is queued, and the counts of repeated decisions. Call it before the program ends.
     pub async fn close(&self) {
         let Some(inner) = self.0.clone() else { return };
-        let rest = lock(&inner.runs).take_all_unwritten(inner.clock.now());
+        let rest = inner.runs.lock().take_all_unwritten(inner.clock.now());
         inner.push_repeats(&rest);
         inner.run_blocking(|inner| inner.write()).await;
     }
@@ -265,8 +261,8 @@ impl Decisions {
     /// When these silences last muted alerts on this node, in the order of `ids`; `None` if the log is off.
     fn silence_activity(&self, ids: &[Arc<str>]) -> Option<NodeActivity> {
         let inner = self.0.as_ref()?;
-        let runs = lock(&inner.runs);
-        let mut activity = lock(&inner.activity);
+        let runs = inner.runs.lock();
+        let mut activity = inner.activity.lock();
         runs.add_activity(&mut activity);
         Some(activity.known(ids))
     }
@@ -294,7 +290,7 @@ impl Inner {
     fn push(&self, mut decision: Box<Decision>) -> Option<(u64, Vec<Silenced>)> {
         let now = self.clock.now();
         (decision.at, decision.last) = (now, now);
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         if queue.blocks.len() > QUEUE_BYTES_MAX {
             drop(queue);
             self.metrics.limit_reached_total.with_label_values(&["decisions"]).inc();
@@ -313,30 +309,30 @@ impl Inner {
         self.after_push(bytes);
         let silenced = silence_activity::silenced_in(&decision);
         if !silenced.is_empty() {
-            lock(&self.activity).note(&silenced, now);
+            self.activity.lock().note(&silenced, now);
         }
         Some((id, silenced))
     }
 
     /// Reads from the files, newest first, when silences muted alerts before this start.
     fn read_silence_activity(&self) {
-        let files = lock(&self.log).files();
+        let files = self.log.lock().files();
         let mut repeats = HashMap::new();
         let mut since = None;
         for file in files {
             // Locked for one file at a time, as in a search.
-            let Some(records) = lock(&self.log).read(&file) else { continue };
-            lock(&self.activity).read(&records, &mut repeats);
+            let Some(records) = self.log.lock().read(&file) else { continue };
+            self.activity.lock().read(&records, &mut repeats);
             since = Some(file.began());
         }
-        lock(&self.activity).reaches_back(since);
+        self.activity.lock().reaches_back(since);
     }
 
     fn push_repeats(&self, repeats: &[Repeat]) {
         if repeats.is_empty() {
             return;
         }
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         for repeat in repeats {
             Dictionary::write_repeat(queue.block(&self.node).0, *repeat);
         }
@@ -361,27 +357,27 @@ impl Inner {
         let now = self.clock.now();
         if self.is_clean_up_due(now) {
             let repeats = {
-                let mut runs = lock(&self.runs);
-                let mut activity = lock(&self.activity);
+                let mut runs = self.runs.lock();
+                let mut activity = self.activity.lock();
                 activity.forget_before(now - self.age_max);
                 runs.sweep(now, &mut activity)
             };
-            let mut queue = lock(&self.queue);
+            let mut queue = self.queue.lock();
             for repeat in repeats {
                 Dictionary::write_repeat(queue.block(&self.node).0, repeat);
             }
             drop(queue);
-            lock(&self.log).expire(now);
+            self.log.lock().expire(now);
         }
         // Taken first, so that blocks are written in their order.
-        let mut log = lock(&self.log);
+        let mut log = self.log.lock();
         let (blocks, begins) = self.take(&log, now);
         if blocks.is_empty() {
             return;
         }
         if !log.append(&blocks, begins, now) {
             // Later decisions may refer to labels in the lost blocks, so labels are written again, into a new file.
-            let mut queue = lock(&self.queue);
+            let mut queue = self.queue.lock();
             queue.dictionary.clear();
             queue.begins_file = true;
         }
@@ -393,13 +389,13 @@ impl Inner {
         if blocks.len() > BATCH_BYTES / 8 {
             blocks.clear();
             blocks.shrink_to(SPARE_MAX);
-            lock(&self.queue).spare = blocks;
+            self.queue.lock().spare = blocks;
         }
     }
 
     /// Takes the blocks to write. If they begin a new file, also returns the time of its first decision.
     fn take(&self, log: &Log, now: Time) -> (Vec<u8>, Option<Time>) {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         queue.close_block();
         let spare = std::mem::take(&mut queue.spare);
         let blocks = std::mem::replace(&mut queue.blocks, spare);
@@ -416,7 +412,7 @@ impl Inner {
     }
 
     fn is_clean_up_due(&self, now: Time) -> bool {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         let is_due = queue.cleaned_up.is_none_or(|at| now - at >= delta(CLEAN_UP_INTERVAL) || now < at);
         if is_due {
             queue.cleaned_up = Some(now);
@@ -430,10 +426,10 @@ impl Inner {
         let shown_from = self.clock.now() - self.age_max;
         query.since = Some(query.since.map_or(shown_from, |since| since.max(shown_from)));
         let since = query.since.unwrap_or(shown_from);
-        let open: Vec<Repeat> = lock(&self.runs).all().collect();
+        let open: Vec<Repeat> = self.runs.lock().all().collect();
         let mut search = Search::new(&query, below.unwrap_or(u64::MAX), ANSWER_BYTES_MAX, open.into_iter());
         let (files, oldest) = {
-            let log = lock(&self.log);
+            let log = self.log.lock();
             (log.files(), log.oldest())
         };
         // A file ends when the next newer one begins. Its decisions may have been repeated for RUN_MAX after that.
@@ -444,13 +440,13 @@ impl Inner {
             }
             ended = Some(file.began());
             // Locked for one file at a time, so that a long search does not block the writer.
-            let records = lock(&self.log).read(&file);
+            let records = self.log.lock().read(&file);
             if let Some(mut records) = records {
                 search.search_file(&mut records);
             }
         }
         let Search { found, more, .. } = search;
-        Findings { decisions: found, more, oldest, newest: lock(&self.queue).newest }
+        Findings { decisions: found, more, oldest, newest: self.queue.lock().newest }
     }
 
     /// Runs `work`, which may block, on a thread for it.

@@ -49,12 +49,12 @@ impl TestNode {
 
     /// Records a notification that was sent.
     fn notify(&self, name: &str) {
-        self.decisions.record(lock(&self.runs).entry(name.to_owned()).or_default(), || Box::new(sent(name)));
+        self.decisions.record(self.runs.lock().entry(name.to_owned()).or_default(), || Box::new(sent(name)));
     }
 
     /// Notes a flush after which nothing was due.
     fn idle(&self, name: &str) {
-        let mut runs = lock(&self.runs);
+        let mut runs = self.runs.lock();
         let run = runs.entry(name.to_owned()).or_default();
         self.decisions.note(run, Signature::new().with_text(name), self.clock.now(), || {
             let decision = Decision { outcome: Outcome::NotDue, why: Why::NothingNew, ..sent(name) };
@@ -476,7 +476,7 @@ impl TestNode {
 
     /// Decisions with the same `kind` are equal.
     fn decide(&self, name: &str, kind: u64, make: impl FnOnce() -> Decision) {
-        let mut runs = lock(&self.runs);
+        let mut runs = self.runs.lock();
         let run = runs.entry(name.to_owned()).or_default();
         self.decisions.note(run, Signature::new().with(kind), self.clock.now(), || Box::new(make()));
     }
@@ -536,7 +536,7 @@ async fn activity_older_than_the_log_is_removed() {
     let node = TestNode::new(CONFIG);
     node.mute("g", &[("a", &["s"], true)]);
     node.notify("b");
-    lock(&node.runs).clear();
+    node.runs.lock().clear();
     node.pass(119 * 3600).await;
     node.notify("b");
     assert_eq!(node.activity("s").await, Some((119 * 3600, 1, false)));

@@ -1,11 +1,7 @@
 //! What the pipeline decided, in the words of the decision log: from a look of a group, and from the course of an
 //! attempt. Looks at everything and changes nothing.
 
-use std::{
-    mem,
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{mem, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -410,7 +406,7 @@ fn decision(outcome: Outcome, why: Why, group: &Group, route: &RouteInfo, ready:
 
 /// Made once for a group, and again when a reload has changed the name of its route.
 fn named(group: &Group, route: &RouteInfo) -> Arc<Named> {
-    let mut named = group.named.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut named = group.named.lock();
     match &*named {
         Some(named) if Arc::ptr_eq(&named.route, &route.route.id) => Arc::clone(named),
         _ => {

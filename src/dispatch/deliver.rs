@@ -4,12 +4,7 @@
 //! content, decides, asks, sends, and writes down what was told; then the bookkeeping says whether it is
 //! finished or comes again. Between attempts a delivery is no task, just an entry in the queue.
 
-use std::{
-    panic::AssertUnwindSafe,
-    pin::pin,
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use tokio::{
@@ -209,7 +204,7 @@ impl Engine {
             return;
         }
         story.doubts(until);
-        let mut known = self.held_ends.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.held_ends.lock();
         let is_news = known.as_ref().is_none_or(|known| known.peers != peers || known.until < self.clock.now());
         if is_news {
             tracing::warn!(component = "dispatcher", peers = %peers.join(", "), until = %until,

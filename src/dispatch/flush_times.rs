@@ -1,5 +1,5 @@
 //! When a group looks at what it owes: a grid of ticks that follows from facts every node shares
-//! (reference/decide.md 3.3). Pure.
+//! (docs/notifying.md). Pure.
 //!
 //! A group that the receiver believes to be quiet begins with `group_wait` after the first alert was
 //! accepted; one that was told before goes on from the tick of that. From then on it ticks every

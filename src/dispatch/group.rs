@@ -1,8 +1,9 @@
 //! One aggregation group: its alerts, its route, and when it looks next. Data under a lock; what is done with
 //! it is in `flush` and `engine`.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicUsize};
+use std::sync::{Arc, atomic::AtomicUsize};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::{
@@ -80,8 +81,7 @@ impl Group {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, GroupState> {
-        // A panic while it is held leaves valid members and a valid tick: each is assigned as a whole.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -35,12 +35,13 @@ mod waiting;
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::{
     runtime::Handle,
     sync::{Notify, watch},
@@ -355,16 +356,15 @@ impl States {
 
 impl Engine {
     fn core(&self) -> MutexGuard<'_, Core> {
-        // Its maps are changed by single calls; nothing half-done can be left behind.
-        self.core.lock().unwrap_or_else(PoisonError::into_inner)
+        self.core.lock()
     }
 
     fn read_epoch(&self) -> RwLockReadGuard<'_, Epoch> {
-        self.epoch.read().unwrap_or_else(PoisonError::into_inner)
+        self.epoch.read()
     }
 
     fn write_epoch(&self) -> RwLockWriteGuard<'_, Epoch> {
-        self.epoch.write().unwrap_or_else(PoisonError::into_inner)
+        self.epoch.write()
     }
 
     fn count_groups(&self, core: &Core) {

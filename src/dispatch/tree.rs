@@ -6,8 +6,10 @@
 use std::{
     collections::{BTreeMap, HashMap},
     hint::black_box,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
     alert::{
@@ -142,8 +144,7 @@ impl Router {
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {
-        // Every change is one call on a map.
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 }
 

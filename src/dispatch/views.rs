@@ -1,6 +1,6 @@
 //! Groups, routes and debts as they are at one moment, for people who look. Nothing is changed here.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use super::{Dispatcher, Engine, core::Stage, group::Group, plan::Ready};
 use crate::{
@@ -73,7 +73,7 @@ impl Dispatcher {
     /// Ends that are held back at the moment.
     #[must_use]
     pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
-        let held = self.0.held_ends.lock().unwrap_or_else(PoisonError::into_inner);
+        let held = self.0.held_ends.lock();
         held.clone().filter(|held| held.until > now)
     }
 

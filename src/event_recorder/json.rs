@@ -1,4 +1,4 @@
-//! Encodes events in protobuf's JSON mapping of Alertmanager's messages (reference/configuration.md 10): fields with
+//! Encodes events in protobuf's JSON mapping of Alertmanager's messages (docs/alertmanager/configuration.md): fields with
 //! their default value are left out, and 64-bit numbers are strings.
 
 use serde::{Serialize, Serializer};

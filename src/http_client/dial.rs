@@ -1,18 +1,13 @@
 //! One TCP connection to a name: all its addresses are tried, the next one early when the one before is slow.
 
-use std::{
-    collections::HashMap,
-    io,
-    net::SocketAddr,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, io, net::SocketAddr, time::Duration};
 
 use futures_util::{
     FutureExt, StreamExt,
     future::{BoxFuture, Shared},
     stream::FuturesUnordered,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     net::{TcpSocket, TcpStream, lookup_host},
     time::{Instant, timeout_at},
@@ -128,7 +123,7 @@ impl Dialer {
     }
 
     fn look_ups(&self) -> MutexGuard<'_, HashMap<(String, u16), LookUp>> {
-        self.look_ups.lock().unwrap_or_else(PoisonError::into_inner)
+        self.look_ups.lock()
     }
 }
 

@@ -1,7 +1,7 @@
 //! The HTTP client of every integration: one `http_config` block, made ready to send.
 //!
 //! In comes a checked [`HttpConfig`]; out goes a [`Client`] that authenticates, follows redirects, goes through
-//! proxies, keeps connections and speaks TLS as the reference does (reference/configuration.md 8). A request
+//! proxies, keeps connections and speaks TLS as the reference does (docs/alertmanager/http-client.md). A request
 //! either gets a [`Response`], whatever its status, or an [`HttpError`] that says whether anything may have
 //! reached the other side and whose text never holds a URL or a secret.
 //!

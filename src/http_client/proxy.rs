@@ -1,6 +1,6 @@
 //! Which way a request goes: direct, or through which proxy.
 //!
-//! Three settings (reference/configuration.md 8.1): `proxy_url` alone sends everything to the proxy;
+//! Three settings (docs/alertmanager/http-client.md): `proxy_url` alone sends everything to the proxy;
 //! with `no_proxy`, and with `proxy_from_environment`, the rules of Go's `httpproxy` hold: hosts, suffixes, IPs and
 //! CIDRs, each with an optional port, and loopback addresses are never proxied.
 

@@ -1,5 +1,5 @@
 //! A URL taken apart for sending. Unlike the `url` crate it changes nothing that could stand in a request line:
-//! webhook URLs are templates, and what was rendered is what goes out (reference/receivers.md 1).
+//! webhook URLs are templates, and what was rendered is what goes out (docs/alertmanager/receivers.md).
 
 use std::{fmt, fmt::Write as _};
 

@@ -1,14 +1,15 @@
 //! TLS settings made ready: a rustls configuration, made anew when the content of a certificate file changes
-//! (reference/configuration.md 8.1, 8.3).
+//! (docs/alertmanager/http-client.md).
 //!
 //! A given CA replaces the system's. Without one, and without any other setting, all clients share one
 //! configuration, so that the system's roots are loaded once, and only when something speaks TLS.
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::Mutex;
 use rustls::{
     ClientConfig, RootCertStore, SupportedProtocolVersion,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
@@ -109,8 +110,8 @@ impl TlsSetup {
         Ok(now)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<([u8; 32], TlsNow)>> {
-        self.built.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, Option<([u8; 32], TlsNow)>> {
+        self.built.lock()
     }
 
     fn is_default(&self) -> bool {

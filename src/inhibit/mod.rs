@@ -2,7 +2,7 @@
 //!
 //! The rules and every alert that is new or changed come in; the question "who inhibits this label set
 //! now" is answered. Routes, silences and notifications are unknown here. A source inhibits whether or
-//! not it is itself muted. Rules: reference/pipeline.md 8, but where Alertmanager remembers one source
+//! not it is itself muted. Rules: docs/alertmanager/pipeline.md, but where Alertmanager remembers one source
 //! for each combination of equal labels, all are remembered and tried, in order of fingerprint.
 //!
 //! With many rules an alert is not held against each. Both sides of a rule are indexed by the values
@@ -14,9 +14,11 @@ mod index;
 use std::{
     collections::{BTreeMap, HashMap},
     hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState},
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::Arc,
     time::Duration,
 };
+
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use self::index::Index;
 use crate::{
@@ -243,12 +245,11 @@ impl Inhibitor {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Sources> {
-        // The maps hold no relation that a panic could leave broken beyond a forgotten source.
-        self.sources.read().unwrap_or_else(PoisonError::into_inner)
+        self.sources.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Sources> {
-        self.sources.write().unwrap_or_else(PoisonError::into_inner)
+        self.sources.write()
     }
 }
 

@@ -1,4 +1,4 @@
-//! All metrics of the program, under Alertmanager's names (reference/metrics.md).
+//! All metrics of the program, under Alertmanager's names (docs/alertmanager/metrics.md).
 //!
 //! Modules get an `Arc<Metrics>` and update the fields that concern them. A field is named like its metric without the
 //! `alertmanager_` prefix. Values that must be computed (silences by state) are refreshed by a hook before each scrape.
@@ -7,8 +7,9 @@
 mod process;
 mod summary;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use prometheus::{
     Encoder, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
     Registry, TextEncoder, core::Collector,
@@ -501,7 +502,7 @@ impl Metrics {
 
     /// Runs `hook` right before each scrape.
     pub fn before_scrape(&self, hook: impl Fn(&Metrics) + Send + Sync + 'static) {
-        self.hooks.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(hook));
+        self.hooks.lock().push(Box::new(hook));
     }
 
     /// The text exposition format (version 0.0.4), families sorted by name.
@@ -509,7 +510,7 @@ impl Metrics {
     /// # Errors
     /// A collector returned an invalid family.
     pub fn scrape(&self) -> Result<Vec<u8>, prometheus::Error> {
-        for hook in self.hooks.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for hook in self.hooks.lock().iter() {
             hook(self);
         }
         let mut text = Vec::with_capacity(64 * 1024);

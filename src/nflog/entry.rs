@@ -3,7 +3,7 @@
 //! One [`LogEntry`] stands for one group, receiver and integration. It keeps, for each alert, the newest
 //! "firing" and the newest "resolved" that left for the receiver, each with who said it, when, and what
 //! the speaker knew of the other word then. Merging two copies is a join: commutative, associative and
-//! idempotent, so the order in which nodes hear of each other does not matter (reference/decide.md 2.1).
+//! idempotent, so the order in which nodes hear of each other does not matter (docs/notifying.md).
 
 use std::{collections::HashSet, fmt, sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::{
     clock::{Time, delta},
 };
 
-/// Words of different writers closer than this are in no certain order (reference/decide.md 4).
+/// Words of different writers closer than this are in no certain order (docs/notifying.md).
 const ORDER_UNCERTAINTY_MS: i64 = 1_000;
 
 /// The period of a word that was written by a program without periods.
@@ -39,7 +39,7 @@ impl fmt::Display for LogKey {
     }
 }
 
-/// xxHash64 of an alert's labels: the name of an alert inside an entry (reference/pipeline.md 5).
+/// xxHash64 of an alert's labels: the name of an alert inside an entry (docs/alertmanager/pipeline.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AlertHash(pub u64);
 

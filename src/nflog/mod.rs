@@ -8,12 +8,9 @@ mod entry;
 mod notified;
 mod wire;
 
-use std::{
-    collections::HashMap,
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, io, sync::Arc, time::Duration};
+
+use parking_lot::{Mutex, MutexGuard};
 
 pub use entry::{
     AlertHash, End, Fired, Known, LOWEST_PERIOD, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Note, Resolved,
@@ -343,8 +340,7 @@ impl Entries {
     }
 
     fn lock(part: &Mutex<Part>) -> MutexGuard<'_, Part> {
-        // An entry is replaced by one assignment; a panic elsewhere cannot leave it half-written.
-        part.lock().unwrap_or_else(PoisonError::into_inner)
+        part.lock()
     }
 }
 

@@ -1,5 +1,5 @@
 //! Log entries in protobuf: Alertmanager's fields under their numbers, ours from 1001 on
-//! (reference/cluster.md 4, reference/decide.md 2.1). The same bytes are in the store, in the snapshot
+//! (docs/alertmanager/cluster.md, docs/notifying.md). The same bytes are in the store, in the snapshot
 //! file and between nodes.
 //!
 //! Alertmanager reads fields 1 to 8, which are derived from ours. When it writes an entry itself ours are

@@ -1,4 +1,4 @@
-//! Whether this node may speak about a key now: the order of reasons in reference/decide.md 3.2 as one pure
+//! Whether this node may speak about a key now: the order of reasons in docs/notifying.md as one pure
 //! function, asked again whenever an input changed.
 
 use tokio::time::Instant;

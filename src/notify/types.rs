@@ -4,11 +4,13 @@ use std::{
     future::Future,
     pin::Pin,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
+
+use parking_lot::Mutex;
 
 use crate::{
     alert::{Alert, Fingerprint, Labels},
@@ -18,7 +20,7 @@ use crate::{
 
 pub use crate::nflog::{Memory, MemoryValue};
 
-/// Why this notification is due: `notification_reason` in payloads (reference/receivers.md 1).
+/// Why this notification is due: `notification_reason` in payloads (docs/alertmanager/receivers.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     FirstNotification,
@@ -78,7 +80,7 @@ pub struct Faults(Arc<Mutex<Vec<String>>>);
 impl Faults {
     /// Whether this one is new.
     pub fn note(&self, fault: String) -> bool {
-        let mut faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut faults = self.0.lock();
         let is_new = !faults.contains(&fault);
         if is_new {
             faults.push(fault);
@@ -89,7 +91,7 @@ impl Faults {
     /// All of them in one text; `None`: there is none.
     #[must_use]
     pub fn text(&self) -> Option<String> {
-        let faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let faults = self.0.lock();
         (!faults.is_empty()).then(|| faults.join("; "))
     }
 }
@@ -204,7 +206,7 @@ impl FailureReason {
     }
 }
 
-/// How far a failed attempt got: decides who may try next (reference/decide.md 3.7).
+/// How far a failed attempt got: decides who may try next (docs/notifying.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// Nothing of the message left this node: template error, connect, DNS or TLS failure.

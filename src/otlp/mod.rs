@@ -1,4 +1,4 @@
-//! Export of traces by OTLP (the section `tracing`, reference/configuration.md 9): one task takes finished spans from the
+//! Export of traces by OTLP (the section `tracing`, docs/alertmanager/configuration.md): one task takes finished spans from the
 //! tracer's queue and sends batches of them to the collector. Nothing waits for it.
 
 mod collector;
@@ -8,10 +8,11 @@ mod exporter;
 mod tests;
 
 use std::{
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
 use tokio::task::JoinHandle;
 
@@ -116,7 +117,7 @@ impl TraceExport {
     /// # Errors
     /// What cannot be used. Then the old section stays in force.
     pub fn apply(&self, config: Option<&TracingConfig>, options: &ClientOptions) -> Result<(), ApplyError> {
-        let mut setup = self.setup.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut setup = self.setup.lock();
         // Files with certificates may have changed.
         let has_tls = config.is_some_and(|config| config.tls != TlsConfig::default());
         if setup.config.as_ref() == config && !has_tls {
@@ -147,8 +148,7 @@ impl TraceExport {
     /// Stops the tracer. Returns when the collector has all finished spans, or after a few seconds.
     pub async fn close(&self) {
         self.tracer.stop();
-        let Setup { running, leaving, .. } =
-            std::mem::take(&mut *self.setup.lock().unwrap_or_else(PoisonError::into_inner));
+        let Setup { running, leaving, .. } = std::mem::take(&mut *self.setup.lock());
         if let Some(running) = running {
             running.close(CLOSE_GRACE).await;
         }

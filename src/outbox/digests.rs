@@ -5,9 +5,8 @@
 //! minute, and none of that is worth a word. Those that changed otherwise are noted, the others looked at when they
 //! would run out.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use chrono::TimeDelta;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Kind, OVER_SHARED};
 use crate::{
@@ -41,8 +40,7 @@ struct Tallies {
 
 impl Held {
     fn tallies(&self) -> MutexGuard<'_, Tallies> {
-        // Digests that are wrong after a panic elsewhere cost an exchange.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// A silence or log entry is this now, until its time is up.

@@ -2,10 +2,11 @@
 //! have run out meanwhile get the same grace as after a start.
 
 use std::{
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{AlertKeeper, alerts::with_told_end};
@@ -92,7 +93,7 @@ impl Inner {
     /// The monotonic clock does not count the time in which the machine is suspended, and a wall clock that is set
     /// forward makes alerts run out just as well.
     fn look(&self, is_beat: bool) {
-        let mut beat = self.beat.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut beat = self.beat.lock();
         if beat.is_none() && !is_beat {
             return;
         }
@@ -185,8 +186,7 @@ mod tests {
             let pauses = Pauses::new(&clock, &alerts, &nflog, &AlertKeeper::new(store, Outbox::none(), &alerts));
             let heard: Arc<Mutex<Vec<String>>> = Arc::default();
             let told = Arc::clone(&heard);
-            pauses
-                .tell(move |alerts, _| told.lock().unwrap().extend(alerts.iter().map(|alert| alert.name().to_owned())));
+            pauses.tell(move |alerts, _| told.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
             Node { pauses, alerts, correction, heard }
         }
 
@@ -214,11 +214,11 @@ mod tests {
         node.pauses.notice();
         let ends = ["past", "missed", "told", "soon", "late"].map(|name| node.end_of(name));
         assert_eq!(ends, [5, 50 + 15, 30, 50 + 30, 300]);
-        let mut heard = node.heard.lock().unwrap().clone();
+        let mut heard = node.heard.lock().clone();
         heard.sort();
         assert_eq!(heard, ["missed", "soon"]);
         node.pauses.beat();
-        assert_eq!(node.heard.lock().unwrap().len(), 2, "once for each pause");
+        assert_eq!(node.heard.lock().len(), 2, "once for each pause");
     }
 
     #[tokio::test(start_paused = true)]
@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(node.end_of("a"), 600 + 120);
         node.correction.set(TimeDelta::seconds(0));
         node.pauses.beat();
-        assert_eq!(node.heard.lock().unwrap().len(), 1);
+        assert_eq!(node.heard.lock().len(), 1);
     }
 
     #[tokio::test(start_paused = true)]

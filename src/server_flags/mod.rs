@@ -1,6 +1,6 @@
 //! The server's command line: Alertmanager's flags with its values, defaults and error texts, and some of Carillon's
 //! own
-//! (reference/server.md 1, reference/deployers.md 0).
+//! (docs/alertmanager/server.md, docs/alertmanager/deployers.md).
 //!
 //! [`parse`] turns arguments into a [`Command`]: run with checked [`Options`], or print a text and exit. The table of
 //! flags is in `flags`. `clap` splits the arguments, and this module gives its errors the texts that operators and

@@ -14,7 +14,7 @@ mod wire;
 use std::{
     io,
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicI64, Ordering},
     },
     time::Duration,
@@ -25,6 +25,7 @@ pub use ledger::Counts;
 use ledger::{Ledger, Work};
 use model::{Checked, Refusal};
 pub use model::{Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State};
+use parking_lot::{Mutex, MutexGuard};
 use wire::MeshSilence;
 
 use crate::{
@@ -75,7 +76,7 @@ pub enum LoadError {
     Snapshot { path: String, source: SnapshotError },
 }
 
-/// Why a silence was not made or changed; the texts are what the API answers (reference/server.md 5.7).
+/// Why a silence was not made or changed; the texts are what the API answers (docs/alertmanager/api.md).
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum SetError {
     #[error("Failed to create silence: start time must be before end time")]
@@ -239,8 +240,7 @@ impl Silences {
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        // The ledger's steps do not panic half-way; should one, its worst is a silence that is tried again.
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ledger.lock()
     }
 
     /// The ledger, and the moment to ask it about: `now`, or a later one that it has seen. Requests overtake each other,
@@ -262,7 +262,7 @@ impl Silences {
         self.metrics.silences_version_index_size.set(size(ledger.len()));
     }
 
-    /// Makes a silence, or changes one, by the rules of reference/server.md 5.7. Returns when it is on disk.
+    /// Makes a silence, or changes one, by the rules of docs/alertmanager/api.md. Returns when it is on disk.
     ///
     /// # Errors
     /// When the draft is refused (nothing has changed then), or when the disk does not take it (see [`NotDurable`]).

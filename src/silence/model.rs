@@ -1,5 +1,5 @@
 //! One silence, its states in time, and the pure rules of making and changing one
-//! (reference/server.md 5.7 and 5.10).
+//! (docs/alertmanager/api.md).
 
 use std::{cmp::Ordering, collections::BTreeMap, fmt, sync::Arc, time::Duration};
 

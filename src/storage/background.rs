@@ -3,12 +3,9 @@
 //! A write that fails is tried again until it works. If a file is replaced several times meanwhile, only the last
 //! content is written.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::disk::{Fill, SmallFiles};
 
@@ -37,8 +34,7 @@ struct State {
 
 impl Files {
     fn state(&self) -> MutexGuard<'_, State> {
-        // A panic cannot leave the state half-changed.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn run(&self, disk: &dyn SmallFiles) {
@@ -61,13 +57,11 @@ impl Files {
                 return;
             }
             let is_idle = |state: &mut State| !state.is_closed && state.wanted.is_empty();
-            state = if is_done {
-                self.changed.wait_while(state, is_idle).unwrap_or_else(PoisonError::into_inner)
+            if is_done {
+                self.changed.wait_while(&mut state, is_idle);
             } else if is_refused {
-                self.changed.wait_timeout(state, RETRY).unwrap_or_else(PoisonError::into_inner).0
-            } else {
-                state
-            };
+                self.changed.wait_for(&mut state, RETRY);
+            }
         }
     }
 }
@@ -105,7 +99,7 @@ impl Background {
     /// Blocks until everything is written, at most for `limit`.
     pub fn finish(&self, limit: Duration) {
         let is_busy = |state: &mut State| state.is_writing || !state.wanted.is_empty();
-        drop(self.files.changed.wait_timeout_while(self.files.state(), limit, is_busy));
+        self.files.changed.wait_while_for(&mut self.files.state(), is_busy, limit);
     }
 }
 

@@ -5,9 +5,10 @@ use std::{
     fs::{self, File, TryLockError},
     io::{self, BufWriter, ErrorKind, Seek, SeekFrom, Write},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use redb::{Builder, Database, DatabaseError, StorageBackend, backends::FileBackend};
 
 use super::{OpenError, journal::JOURNAL_BYTES, write_buffer::WriteBuffer};
@@ -159,8 +160,7 @@ impl Directory {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<File>> {
-        // An `Option` is set or not, whatever panicked.
-        self.lock.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lock.lock()
     }
 
     fn file(&self, name: &str) -> PathBuf {

@@ -1,12 +1,9 @@
 //! A disk in memory, mainly for tests and simulations: it can fail, be full, and lose what was not synced when the
 //! power is cut.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, io, sync::Arc};
 
+use parking_lot::{Mutex, MutexGuard};
 use redb::{Builder, Database, DatabaseError, StorageBackend};
 
 use super::{
@@ -64,7 +61,7 @@ impl MemoryDisk {
     }
 
     fn image(&self) -> MutexGuard<'_, Image> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// After `grace` more writes every write fails with this error; `None` repairs the disk.

@@ -7,8 +7,10 @@
 use std::{
     io::{self, Write as _},
     os::unix::net::UnixStream,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
+
+use parking_lot::Mutex;
 
 use super::{WriteError, queue::Waiter};
 
@@ -18,11 +20,6 @@ type Answer = (Vec<Waiter>, Result<(), WriteError>);
 pub(super) struct Replies {
     sender: UnixStream,
     answers: Arc<Mutex<Vec<Answer>>>,
-}
-
-fn locked(answers: &Mutex<Vec<Answer>>) -> MutexGuard<'_, Vec<Answer>> {
-    // Neither pushing nor taking leaves an invalid list.
-    answers.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Replies {
@@ -41,7 +38,7 @@ impl Replies {
     }
 
     pub fn send(&self, waiters: Vec<Waiter>, result: Result<(), WriteError>) {
-        locked(&self.answers).push((waiters, result));
+        self.answers.lock().push((waiters, result));
         // A full socket buffer means that a wake-up is already pending.
         let _ = (&self.sender).write(&[0]);
     }
@@ -52,7 +49,7 @@ async fn run(receiver: tokio::net::UnixStream, answers: Arc<Mutex<Vec<Answer>>>)
     while receiver.readable().await.is_ok() {
         // Read first: an answer that is pushed after the list was taken leaves a new byte to read.
         let read = receiver.try_read(&mut bytes);
-        for (waiters, result) in std::mem::take(&mut *locked(&answers)) {
+        for (waiters, result) in std::mem::take(&mut *answers.lock()) {
             reply(waiters, &result);
         }
         if matches!(read, Ok(0)) {

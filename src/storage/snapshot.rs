@@ -1,5 +1,5 @@
 //! The framing of Alertmanager's snapshot files: records one after the other, each with its length before it
-//! as an unsigned varint. No header, no checksum; an empty file holds nothing (reference/cluster.md 5).
+//! as an unsigned varint. No header, no checksum; an empty file holds nothing (docs/alertmanager/cluster.md).
 
 use std::io::{self, Write};
 

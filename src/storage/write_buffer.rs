@@ -9,9 +9,9 @@ use std::{
     io::{self, IoSlice},
     ops::Bound,
     os::unix::fs::FileExt,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use redb::{BackendError, StorageBackend, backends::FileBackend};
 
 use super::disk::FailedSync;
@@ -45,8 +45,7 @@ impl WriteBuffer {
     }
 
     fn buffered(&self) -> MutexGuard<'_, Buffered> {
-        // A panic cannot leave an incomplete part.
-        self.buffered.lock().unwrap_or_else(PoisonError::into_inner)
+        self.buffered.lock()
     }
 
     fn write_out(&self, buffered: &mut Buffered) -> io::Result<()> {

@@ -1,11 +1,9 @@
 //! The writer: takes changes from the queue, makes them durable, reports the result to the waiters, and tries again
 //! after a failure.
 
-use std::{
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::{
@@ -89,11 +87,6 @@ impl State {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No critical section can panic half-way, so the data is valid.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Shared {
     pub fn start(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, mode: WriterMode) -> Result<Arc<Self>, OpenError> {
         let (engine, failure) = Engine::open(Arc::clone(&disk))?;
@@ -113,9 +106,9 @@ impl Shared {
             replies: if mode == WriterMode::Thread { Replies::start().ok() } else { None },
         });
         match failure {
-            Some(reason) => shared.degrade(&mut locked(&shared.state), &reason),
+            Some(reason) => shared.degrade(&mut shared.state.lock(), &reason),
             // Now, so that the first notification does not wait for it.
-            None => locked(&shared.journal).open(&*shared.disk),
+            None => shared.journal.lock().open(&*shared.disk),
         }
         shared.spawn()?;
         Ok(shared)
@@ -137,12 +130,12 @@ impl Shared {
     /// The writer's thread.
     fn run(&self) {
         loop {
-            let mut state = locked(&self.state);
+            let mut state = self.state.lock();
             while !state.is_ready() {
                 if state.stopped {
                     return;
                 }
-                state = self.wake.wait(state).unwrap_or_else(PoisonError::into_inner);
+                self.wake.wait(&mut state);
             }
             let mut state = self.batch_log_entries(state);
             let batch = state.take();
@@ -162,13 +155,13 @@ impl Shared {
                 break;
             }
             if state.unwritten.len() == 0 {
-                (state, _) = self.wake.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner);
+                self.wake.wait_for(&mut state, left);
                 continue;
             }
             let unwritten = std::mem::take(&mut state.unwritten);
             drop(state);
-            locked(&self.journal).write(unwritten);
-            state = locked(&self.state);
+            self.journal.lock().write(unwritten);
+            state = self.state.lock();
         }
         state.is_batching = false;
         state
@@ -178,13 +171,13 @@ impl Shared {
     async fn run_timer(self: Arc<Self>) {
         loop {
             self.start_timer.notified().await;
-            let delay = locked(&self.state).delay();
+            let delay = self.state.lock().delay();
             tokio::select! {
                 biased;
                 () = self.skip_delay.notified() => {}
                 () = tokio::time::sleep(delay) => {}
             }
-            let mut state = locked(&self.state);
+            let mut state = self.state.lock();
             state.due = true;
             if state.stopped {
                 return;
@@ -201,7 +194,7 @@ impl Shared {
             return;
         }
         loop {
-            let mut state = locked(&self.state);
+            let mut state = self.state.lock();
             if !state.is_ready() {
                 return;
             }
@@ -213,19 +206,19 @@ impl Shared {
 
     fn commit(&self, mut batch: Batch) {
         let waiters = std::mem::take(&mut batch.waiters);
-        let mut journal = locked(&self.journal);
+        let mut journal = self.journal.lock();
         journal.write(std::mem::take(&mut batch.unwritten));
         batch.journaled = journal.take();
         drop(journal);
         let result = if batch.changes.is_empty() && batch.stale.is_empty() && !self.is_degraded() {
             Ok(()) // Everything was on disk already.
         } else if self.sync_journal(&batch) {
-            locked(&self.engine).note_journaled(std::mem::take(&mut batch));
+            self.engine.lock().note_journaled(std::mem::take(&mut batch));
             Ok(())
         } else {
-            let result = locked(&self.engine).commit(&mut batch, &locked(&self.sources));
+            let result = self.engine.lock().commit(&mut batch, &self.sources.lock());
             if result.is_ok() {
-                locked(&self.journal).note_applied(&*self.disk, batch.journaled.number);
+                self.journal.lock().note_applied(&*self.disk, batch.journaled.number);
             }
             result
         };
@@ -244,14 +237,14 @@ impl Shared {
         let Some(file) = batch.journaled.file.as_ref().filter(|_| is_urgent) else { return false };
         let is_synced = file.sync_data().is_ok();
         if !is_synced {
-            locked(&self.journal).close();
+            self.journal.lock().close();
         }
         is_synced
     }
 
     fn note_success(&self) {
         self.metrics.store_commits_total.inc();
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         self.show_length(&state);
         state.failures = 0;
         if state.degraded.take().is_some() {
@@ -263,7 +256,7 @@ impl Shared {
     fn fail(&self, error: &EngineError, batch: Batch, mut waiters: Vec<Waiter>) {
         self.metrics.store_write_errors_total.inc();
         let reason = error.to_string();
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.queue.put_back(batch);
         waiters.append(&mut state.queue.take_waiters());
         self.show_length(&state);
@@ -284,7 +277,7 @@ impl Shared {
 
     fn degrade(&self, state: &mut State, reason: &str) {
         state.due = false;
-        locked(&self.journal).close();
+        self.journal.lock().close();
         state.failures = state.failures.saturating_add(1);
         if state.degraded.is_none() {
             let file = self.disk.path_of(super::DATABASE);
@@ -304,7 +297,7 @@ impl Shared {
     }
 
     pub fn write(&self, table: Table, changes: Changes) -> Durable {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         if let Err(error) = self.enqueue(&mut state, table, changes) {
             return Durable::settled(Err(error));
         }
@@ -328,7 +321,7 @@ impl Shared {
     }
 
     pub fn write_unwatched(&self, table: Table, changes: Changes) {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         if self.enqueue(&mut state, table, changes).is_ok() && state.degraded.is_none() {
             self.wake_writer(table, state);
         }
@@ -342,7 +335,7 @@ impl Shared {
             state.unwritten.add(table, &changes);
             if self.mode == WriterMode::Task {
                 // In task mode the disk is in memory, so that this does not block.
-                locked(&self.journal).write(std::mem::take(&mut state.unwritten));
+                self.journal.lock().write(std::mem::take(&mut state.unwritten));
             }
         }
         let refused = state.queue.put(table, changes);
@@ -361,7 +354,9 @@ impl Shared {
         drop(state);
         match (table.is_urgent(), self.mode) {
             (true, WriterMode::Thread) if is_awake => {}
-            (true, WriterMode::Thread) => self.wake.notify_one(),
+            (true, WriterMode::Thread) => {
+                self.wake.notify_one();
+            }
             (true, WriterMode::Task) => {
                 self.skip_delay.notify_one();
                 self.start_timer.notify_one();
@@ -372,7 +367,7 @@ impl Shared {
 
     pub fn flush(&self) -> Durable {
         let (waiter, durable) = Durable::pending();
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         if state.stopped {
             return Durable::settled(Err(WriteError::Closed));
         }
@@ -386,7 +381,9 @@ impl Shared {
         (state.due, state.is_awaited) = (true, true);
         drop(state);
         match self.mode {
-            WriterMode::Thread => self.wake.notify_one(),
+            WriterMode::Thread => {
+                self.wake.notify_one();
+            }
             WriterMode::Task => {
                 self.skip_delay.notify_one();
                 self.start_timer.notify_one();
@@ -395,15 +392,15 @@ impl Shared {
     }
 
     pub fn load(&self, table: Table) -> Result<Records, OpenError> {
-        locked(&self.engine).load(table)
+        self.engine.lock().load(table)
     }
 
     pub fn set_source(&self, table: Table, source: Source) {
-        locked(&self.sources).insert(table, source);
+        self.sources.lock().insert(table, source);
     }
 
     pub fn is_degraded(&self) -> bool {
-        locked(&self.state).degraded.is_some()
+        self.state.lock().degraded.is_some()
     }
 
     pub fn disk(&self) -> &Arc<dyn Disk> {
@@ -412,7 +409,7 @@ impl Shared {
 
     /// Stops the writer and drops what is queued. Waiters get [`WriteError::Closed`].
     pub fn stop(&self) {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.stopped = true;
         state.queue = Queue::default();
         drop(state);
@@ -424,7 +421,7 @@ impl Shared {
     /// Stops and closes the file.
     pub fn close(&self) {
         self.stop();
-        locked(&self.engine).close();
-        locked(&self.sources).clear();
+        self.engine.lock().close();
+        self.sources.lock().clear();
     }
 }

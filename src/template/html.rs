@@ -9,7 +9,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     thread,
 };
 
@@ -17,6 +17,7 @@ use gotmpl::{
     SafeKind, TemplateError as EngineError, Value as EngineValue,
     parse::{self as mirror, SmolStr},
 };
+use parking_lot::Mutex;
 
 use super::{
     TemplateError,
@@ -84,7 +85,7 @@ impl Plan {
     fn probe(&self, events: &[Event]) -> Result<BTreeSet<usize>, TemplateError> {
         let replay = Arc::new(Mutex::new(Replay { probing: true, ..Replay::new(events, &BTreeSet::new()) }));
         self.execute(&replay)?;
-        let replay = replay.lock().unwrap_or_else(PoisonError::into_inner);
+        let replay = replay.lock();
         Ok(replay.in_script.clone())
     }
 
@@ -94,10 +95,8 @@ impl Plan {
 
     fn execute(&self, replay: &Arc<Mutex<Replay>>) -> Result<String, TemplateError> {
         let answers = Arc::clone(replay);
-        let next = EngineValue::Function(Arc::new(move |_| {
-            Ok(answers.lock().unwrap_or_else(PoisonError::into_inner).answer())
-        }));
-        let probing = replay.lock().unwrap_or_else(PoisonError::into_inner).probing;
+        let next = EngineValue::Function(Arc::new(move |_| Ok(answers.lock().answer())));
+        let probing = replay.lock().probing;
         let mut paper = Paper { text: String::new(), full: false, replay: probing.then(|| Arc::clone(replay)) };
         let result = self.template.execute_fmt(&mut paper, &next);
         if paper.full {
@@ -335,7 +334,7 @@ struct Paper {
 impl fmt::Write for Paper {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         if let Some(replay) = &self.replay {
-            let mut replay = replay.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut replay = replay.lock();
             if let Some(at) = replay.awaited.take()
                 && text != PROBE.to_string()
             {

@@ -41,8 +41,10 @@ mod verbs;
 use std::{
     collections::{HashMap, VecDeque},
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
+
+use parking_lot::Mutex;
 
 pub(crate) use builtins::html_escaped;
 pub use data::{Data, DataSource};
@@ -181,14 +183,13 @@ impl Templates {
         Ok(program)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Parsed> {
-        // A panic elsewhere leaves at worst an entry that is evicted late.
-        self.parsed.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, Parsed> {
+        self.parsed.lock()
     }
 }
 
 /// Whether `source` parses when only Go's own functions are known: the check that configured webhook URLs
-/// get at load (reference/receivers.md 1).
+/// get at load (docs/alertmanager/receivers.md).
 pub fn check_builtin_syntax(source: &str) -> Result<(), TemplateError> {
     parse::parse("", source, &builtins::is_builtin).map(drop)
 }

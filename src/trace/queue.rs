@@ -1,12 +1,8 @@
 //! Spans that wait to be exported: a bounded number, the oldest out first.
 
-use std::{
-    collections::VecDeque,
-    mem,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, mem, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use prometheus::IntCounter;
 use tokio::{
     sync::Notify,
@@ -114,7 +110,7 @@ impl Queue {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

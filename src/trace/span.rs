@@ -3,13 +3,11 @@
 //! Work runs in a span by [`Span::enter`]; whatever it does below finds that span by [`child`], without being handed
 //! anything. Where nothing is traced a span is nothing, and all of this costs a look.
 
-use std::{
-    borrow::Cow,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{borrow::Cow, sync::Arc};
 
 use futures_util::future::Either;
 use http::{HeaderMap, StatusCode};
+use parking_lot::Mutex;
 use tokio::{task::futures::TaskLocalFuture, time::Instant};
 
 use super::{
@@ -197,7 +195,7 @@ impl Span {
 
     fn note(&self, note: impl FnOnce(&Recording, &mut Notes)) {
         if let State::Recording(recording) = &self.0 {
-            note(recording, &mut recording.notes.lock().unwrap_or_else(PoisonError::into_inner));
+            note(recording, &mut recording.notes.lock());
         }
     }
 }
@@ -229,7 +227,7 @@ impl Recording {
 
 impl Drop for Recording {
     fn drop(&mut self) {
-        let notes = std::mem::take(self.notes.get_mut().unwrap_or_else(PoisonError::into_inner));
+        let notes = std::mem::take(self.notes.get_mut());
         let is_remote = self.parent.is_some_and(|parent| parent.remote);
         self.tracer.take(wire::Span {
             trace_id: self.context.trace.to_vec(),

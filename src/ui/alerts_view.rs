@@ -1,13 +1,10 @@
 //! Everything that is shown of alerts at one moment: each alert once, with what keeps it quiet, and the groups in
 //! which they are told. Made once for a page; with very many alerts kept for two seconds and shared by readers.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{task::JoinHandle, time::Instant};
 
 use super::severities::Severity;
@@ -332,7 +329,7 @@ impl Stage {
     }
 
     fn props(&self) -> MutexGuard<'_, Props> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

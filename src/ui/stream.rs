@@ -6,12 +6,13 @@
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response, StatusCode, header};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::mpsc, task::AbortHandle, time::sleep};
 
 use super::{
@@ -87,7 +88,7 @@ impl Listeners {
     }
 
     fn lines(&self) -> MutexGuard<'_, Lines> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -4,13 +4,11 @@
 //! one check runs at a time. Good and bad results are cached separately, so that guesses cannot evict valid logins. An
 //! unknown name costs as much time as a known one, so that names cannot be probed.
 
-use std::{
-    collections::{BTreeMap, HashSet},
-    sync::{Mutex, PoisonError},
-};
+use std::collections::{BTreeMap, HashSet};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{HeaderMap, header};
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
 /// Cached results of each kind.
@@ -34,11 +32,11 @@ struct Results(Mutex<HashSet<Key>>);
 
 impl Results {
     fn has(&self, key: &Key) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(key)
+        self.0.lock().contains(key)
     }
 
     fn add(&self, key: Key) {
-        let mut results = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut results = self.0.lock();
         if results.len() >= RESULTS_MAX
             && let Some(any) = results.iter().next().copied()
         {
@@ -119,7 +117,7 @@ mod tests {
             assert!(!passwords.admit(&users, &headers("bob", "secret")).await);
             assert!(!passwords.admit(&users, &HeaderMap::new()).await);
         }
-        assert_eq!(passwords.good.0.lock().unwrap().len(), 1);
+        assert_eq!(passwords.good.0.lock().len(), 1);
     }
 
     #[tokio::test]
@@ -136,7 +134,7 @@ mod tests {
         for n in 0..1000 {
             results.add(digest(&[&n.to_string()]));
         }
-        assert_eq!(results.0.lock().unwrap().len(), RESULTS_MAX);
+        assert_eq!(results.0.lock().len(), RESULTS_MAX);
     }
 
     #[test]

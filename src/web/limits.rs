@@ -1,10 +1,8 @@
 //! Limits of concurrent GET requests, and of requests per time.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use prometheus::{IntCounter, IntGauge};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -74,7 +72,7 @@ impl RateLimit {
 
     /// Takes a token if there is one.
     pub fn admit(&self, now: Instant) -> bool {
-        let mut level = self.level.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut level = self.level.lock();
         let gained = now.saturating_duration_since(level.1).as_secs_f64() / self.interval.as_secs_f64();
         *level = ((level.0 + gained).min(self.burst), now.max(level.1));
         let admitted = level.0 >= 1.0;

@@ -1,4 +1,4 @@
-//! The web configuration file (`--web.config.file`, reference/server.md 7): TLS, passwords, headers, rate.
+//! The web configuration file (`--web.config.file`, docs/alertmanager/server.md): TLS, passwords, headers, rate.
 //!
 //! Changes take effect without a restart: the file's metadata is checked for each request and each new TLS connection,
 //! and the file is read again when they differ. While the file is unreadable or invalid, all requests are refused
@@ -12,8 +12,10 @@ mod tls;
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
+
+use parking_lot::Mutex;
 
 pub(crate) use server_section::{ServerSection, ServerTls};
 pub(crate) use settings::{Settings, TlsSettings};
@@ -83,7 +85,7 @@ impl WebFile {
     /// The current settings. An unchanged file costs one `stat`.
     pub fn current(&self) -> ReadResult {
         let stamp = Stamp::of(&self.path)?;
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         match &*last {
             Some((known, settings)) if *known == stamp => settings.clone(),
             _ => {

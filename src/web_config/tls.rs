@@ -3,12 +3,9 @@
 //! TLS 1.2 and 1.3 are supported; an older `min_version` means 1.2. Cipher suites and curves that Go knows but `rustls`
 //! does not are ignored.
 
-use std::{
-    fs,
-    path::Path,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{fs, path::Path, sync::Arc};
 
+use parking_lot::Mutex;
 use rustls::{
     DigitallySignedStruct, DistinguishedName, Error, RootCertStore, ServerConfig, SignatureScheme,
     SupportedProtocolVersion,
@@ -58,7 +55,7 @@ impl Acceptor {
             WebFileError::setting("TLS was removed from the web configuration file; restart to serve plain HTTP")
         })?;
         let stamps = tls.files().map(Stamp::of).collect::<Result<Vec<_>, _>>()?;
-        let mut built = self.built.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut built = self.built.lock();
         match &*built {
             Some(known) if Arc::ptr_eq(&known.settings, &settings) && known.stamps == stamps => {
                 Ok(Arc::clone(&known.config))

@@ -1,4 +1,4 @@
-//! The command lines of those who start Alertmanager today: operators, charts, roles (reference/deployers.md 1 to 5).
+//! The command lines of those who start Alertmanager today: operators, charts, roles (docs/alertmanager/deployers.md).
 
 use crate::options;
 

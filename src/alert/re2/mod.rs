@@ -12,9 +12,10 @@ mod shape;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, LazyLock, Mutex, PoisonError, Weak},
+    sync::{Arc, LazyLock, Weak},
 };
 
+use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
 use self::shape::Shape;
@@ -137,7 +138,7 @@ struct Programs {
 const SWEEP_AT_LEAST: usize = 64;
 
 fn program(source: &str, node: &ast::Node) -> Result<Arc<Regex>, RegexError> {
-    let lock = || PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner);
+    let lock = || PROGRAMS.lock();
     if let Some(program) = lock().by_source.get(source).and_then(Weak::upgrade) {
         return Ok(program);
     }

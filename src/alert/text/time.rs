@@ -1,4 +1,4 @@
-//! Moments: what the API accepts (reference/server.md 4.2), and two printed forms.
+//! Moments: what the API accepts (docs/alertmanager/api.md), and two printed forms.
 
 use chrono::{DateTime, Datelike as _, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike as _};
 

@@ -1,4 +1,4 @@
-//! The timelines of reference/pipeline.md 11 that concern one node, and what groups do besides.
+//! The timelines of docs/alertmanager/pipeline.md that concern one node, and what groups do besides.
 
 use super::{
     outside,

@@ -1,5 +1,5 @@
 //! Who is asking or sending what: the claims of this node and of the others, and every rule that follows from them
-//! (reference/decide.md 3.2 to 3.7). Pure: moments, names and messages in, verdicts out.
+//! (docs/notifying.md). Pure: moments, names and messages in, verdicts out.
 //!
 //! A key is known here by a hash of its name only. What others said is kept with the *local* moment at which it was
 //! heard; no clock of another node counts.

@@ -77,7 +77,7 @@ pub struct Known {
     pub waiting: Option<LogKey>,
 }
 
-/// Place in the order of turns (reference/decide.md 3.5).
+/// Place in the order of turns (docs/notifying.md).
 pub type Place<'a> = (bool, u32, &'a str);
 
 impl Heard {

@@ -2,7 +2,7 @@
 //!
 //! The pipeline asks it four things: whether this node may speak yet (settled), whether somebody's claim on a
 //! key stands, when it is this node's turn, and, right before the first byte, what the others know
-//! (reference/decide.md 3.2 to 3.6). It tells how each attempt ended. A node alone is settled, hears no claims, is
+//! (docs/notifying.md). It tells how each attempt ended. A node alone is settled, hears no claims, is
 //! first in turn, and an answer from nobody is there at once.
 //!
 //! The rules are in [`claims`]; how questions travel is the business of the [`Neighbours`].
@@ -118,7 +118,7 @@ impl Life {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answers {
     /// So long after its end an alert that merely ran out still counts as firing, since somebody who may know
-    /// better has not answered (reference/decide.md 3.1).
+    /// better has not answered (docs/notifying.md).
     pub hold: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! The Discord integration: a message with one embed, for a channel's webhook (reference/receivers.md 11).
+//! The Discord integration: a message with one embed, for a channel's webhook (docs/alertmanager/receivers.md).
 
 use super::{
     BuildContext, BuildError, json,

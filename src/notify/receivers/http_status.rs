@@ -1,4 +1,4 @@
-//! From an HTTP answer, or none, to the outcome of an attempt (reference/receivers.md 0.2, 0.3).
+//! From an HTTP answer, or none, to the outcome of an attempt (docs/alertmanager/receivers.md).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The incident.io integration: the generic message to an alert source (reference/receivers.md 16).
+//! The incident.io integration: the generic message to an alert source (docs/alertmanager/receivers.md).
 
 use http::{HeaderValue, header::AUTHORIZATION};
 use serde_json::Value;

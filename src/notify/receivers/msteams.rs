@@ -1,4 +1,4 @@
-//! The Microsoft Teams integration of connectors: a message card (reference/receivers.md 13).
+//! The Microsoft Teams integration of connectors: a message card (docs/alertmanager/receivers.md).
 
 use super::{
     BuildContext, BuildError, http_status, json,

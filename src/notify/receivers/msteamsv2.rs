@@ -1,4 +1,4 @@
-//! The Microsoft Teams integration of workflows: an adaptive card (reference/receivers.md 14).
+//! The Microsoft Teams integration of workflows: an adaptive card (docs/alertmanager/receivers.md).
 
 use super::{
     BuildContext, BuildError, json,

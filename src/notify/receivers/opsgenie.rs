@@ -1,5 +1,5 @@
 //! The OpsGenie integration: an alert is created, updated and closed under the hash of the group key
-//! (reference/receivers.md 4).
+//! (docs/alertmanager/receivers.md).
 
 use http::{HeaderValue, Method, header::AUTHORIZATION};
 

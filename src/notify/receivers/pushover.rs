@@ -1,5 +1,5 @@
 //! The Pushover integration: everything in the query of one request to a fixed address
-//! (reference/receivers.md 8).
+//! (docs/alertmanager/receivers.md).
 
 use std::borrow::Cow;
 

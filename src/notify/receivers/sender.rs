@@ -11,12 +11,13 @@
 //! a [`Render`] knows every secret that it handed out and that the HTTP client showed, and hides it in the error.
 
 use std::{
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::HeaderValue;
+use parking_lot::Mutex;
 use url::form_urlencoded;
 
 use super::{
@@ -118,7 +119,7 @@ impl Sender {
         if values.is_empty() {
             return;
         }
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.lock();
         for form in values.iter().flat_map(forms_of) {
             if !shown.contains(&form) {
                 shown.push(form);
@@ -402,7 +403,7 @@ impl Render<'_> {
     /// The error without any secret that this notification used.
     #[must_use]
     pub fn hide(&self, error: NotifyError) -> NotifyError {
-        let shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let shown = self.shown.lock();
         let known = self.secrets.iter().chain(shown.iter()).map(String::as_str);
         let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
         // The longest first, since one may be part of another.

@@ -1,5 +1,5 @@
 //! The Slack integration: a message with one attachment, to an incoming webhook or as an app
-//! (reference/receivers.md 6).
+//! (docs/alertmanager/receivers.md).
 //!
 //! With `update_message` the group has one message, which later notifications edit. Its place is kept in the log
 //! entry as `threadTs` and `channelId`, under which Alertmanager keeps it too. A message that can no longer be

@@ -1,14 +1,12 @@
-//! The Telegram integration: a bot's message to a chat (reference/receivers.md 10).
+//! The Telegram integration: a bot's message to a chat (docs/alertmanager/receivers.md).
 //!
 //! Whether a message was taken is said in the answer's JSON, whatever its status. Every failure may be tried
 //! again, even those that will not go away: so does Alertmanager.
 
-use std::{
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use http::{HeaderValue, header::USER_AGENT};
+use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::{
@@ -122,7 +120,7 @@ impl Telegram {
 
     /// Once may be an accident: the second time the markup is at fault.
     fn is_refused_again(&self, message: &Message) -> bool {
-        let mut unreadable = self.unreadable.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unreadable = self.unreadable.lock();
         let is_known = *unreadable == message.text;
         unreadable.clone_from(&message.text);
         is_known && !message.parse_mode.is_empty()

@@ -1,4 +1,4 @@
-//! Cutting, quoting and hashing text as the reference does (reference/receivers.md 0.4, 0.5).
+//! Cutting, quoting and hashing text as the reference does (docs/alertmanager/receivers.md).
 
 use sha2::{Digest as _, Sha256};
 

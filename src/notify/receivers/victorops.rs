@@ -1,4 +1,4 @@
-//! The VictorOps (Splunk On-Call) integration (reference/receivers.md 7).
+//! The VictorOps (Splunk On-Call) integration (docs/alertmanager/receivers.md).
 
 use std::collections::BTreeMap;
 

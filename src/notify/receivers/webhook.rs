@@ -1,5 +1,5 @@
 //! The webhook integration: the generic message, or a payload of the operator's own, by POST
-//! (reference/receivers.md 1).
+//! (docs/alertmanager/receivers.md).
 
 use super::{
     BuildContext, BuildError, address, http_status, json, message,

@@ -1,6 +1,6 @@
 //! Writes the mail: headers and parts from templates, and the envelope that goes with them.
 //!
-//! The form is the reference's (reference/receivers.md 2), down to the two spaces before `boundary`: filters
+//! The form is the reference's (docs/alertmanager/receivers.md), down to the two spaces before `boundary`: filters
 //! and threads at the receiving end go by it. Everything that can be wrong with a template or an address is
 //! found here, before a server is bothered. Nothing here reads a clock: time and randomness are handed in.
 

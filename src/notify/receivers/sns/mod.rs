@@ -1,4 +1,4 @@
-//! The SNS integration: a signed `Publish` to a topic, a target or a phone (reference/receivers.md 9).
+//! The SNS integration: a signed `Publish` to a topic, a target or a phone (docs/alertmanager/receivers.md).
 //!
 //! This file writes the message and judges the answer; [`sign`] signs, [`credentials`] finds out with what, with
 //! the help of [`sts`] (roles), [`profile`] (shared files) and [`place`] (container, machine). [`environment`]
