@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, ring::Ring, wait_for};
+use support::{Server, cluster::LocalCluster, dir_with, hook::Hook, wait_for};
 
 const CTL: &str = env!("CARGO_BIN_EXE_carillonctl");
 
@@ -73,9 +73,9 @@ fn a_receiver_is_tested_when_the_server_allows_it() {
 #[test]
 fn the_doctor_finds_nothing_in_a_good_cluster_and_names_what_is_wrong_in_a_bad_one() {
     let plain = "route: {receiver: r}\nreceivers: [{name: r}]\n";
-    let ring = Ring::new(2, plain, &[]);
-    ring.start();
-    let [first, second] = &ring.nodes[..] else { panic!("two nodes") };
+    let cluster = LocalCluster::new(2, plain, &[]);
+    cluster.start();
+    let [first, second] = &cluster.nodes[..] else { panic!("two nodes") };
     let urls = [format!("http://{}", first.web), format!("http://{}", second.web)];
     let doctor = |form: &str| ctl(&first.dir, &["-o", form, "cluster", "doctor", &urls[0], &urls[1]]);
     wait_for("nothing is wrong", Duration::from_secs(60), || doctor("simple").status.success().then_some(()));

@@ -9,13 +9,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{hook::Hook, pass, ring::Ring, wait_for};
+use support::{cluster::LocalCluster, hook::Hook, pass, wait_for};
 
 const GROUP_WAIT: Duration = Duration::from_secs(1);
 const GROUP_INTERVAL: Duration = Duration::from_secs(3);
 
 struct Cluster {
-    ring: Ring,
+    local: LocalCluster,
     hook: Hook,
     starts_at: DateTime<Utc>,
 }
@@ -32,16 +32,16 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
             GROUP_INTERVAL.as_secs(),
             hook.url()
         );
-        let ring = Ring::new(3, &config, &[]);
-        ring.start();
-        Cluster { ring, hook, starts_at: Utc::now() }
+        let local = LocalCluster::new(3, &config, &[]);
+        local.start();
+        Cluster { local, hook, starts_at: Utc::now() }
     }
 
     /// Posts two alerts of each group to all nodes, as Prometheus does.
     fn post(&self, groups: &[String], ends_at: DateTime<Utc>) {
         let alert = |group: &String, n: &str| json!({"labels": {"alertname": group, "n": n}, "startsAt": self.starts_at, "endsAt": ends_at});
         let alerts: Value = groups.iter().flat_map(|group| [alert(group, "1"), alert(group, "2")]).collect();
-        assert!(self.ring.nodes.iter().all(|node| node.post_alerts(&alerts)));
+        assert!(self.local.nodes.iter().all(|node| node.post_alerts(&alerts)));
     }
 
     fn fire(&self, name: &str) -> Vec<String> {
@@ -68,9 +68,9 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     }
 
     /// The node that notifies first.
-    fn first(&self) -> &support::ring::Node {
-        let is_first = |node: &&support::ring::Node| node.metric("alertmanager_peer_position") == Some(0.0);
-        self.ring.nodes.iter().find(is_first).expect("a node has position 0")
+    fn first(&self) -> &support::cluster::Node {
+        let is_first = |node: &&support::cluster::Node| node.metric("alertmanager_peer_position") == Some(0.0);
+        self.local.nodes.iter().find(is_first).expect("a node has position 0")
     }
 }
 
@@ -84,7 +84,7 @@ fn a_kill_an_outage_and_a_pause_lose_and_repeat_nothing() {
     first.kill();
     cluster.wait_notified(&killed, "firing");
     first.start();
-    cluster.ring.wait_formed();
+    cluster.local.wait_formed();
 
     cluster.hook.answer(503);
     let outage = cluster.fire("outage");
@@ -97,7 +97,7 @@ fn a_kill_an_outage_and_a_pause_lose_and_repeat_nothing() {
     first.signal("STOP");
     cluster.wait_notified(&paused, "firing");
     first.signal("CONT");
-    cluster.ring.wait_formed();
+    cluster.local.wait_formed();
 
     let all = [killed, outage, paused].concat();
     cluster.post(&all, Utc::now());

@@ -15,11 +15,11 @@ use std::{
 
 use serde_json::{Value, json};
 use support::{
-    Server, dir_with,
+    Server,
+    cluster::{self, Node},
+    dir_with,
     hook::Hook,
-    http, pass,
-    ring::{self, Node},
-    wait_for,
+    http, pass, wait_for,
 };
 
 fn config(hook: &Hook) -> String {
@@ -167,10 +167,10 @@ fn heads_and_nesting_that_are_too_large_are_refused() {
 fn at_the_limit_of_connections_new_ones_wait_while_notifications_go_on() {
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
-    let web = format!("127.0.0.1:{}", ring::free_ports(1)[0]);
+    let web = format!("127.0.0.1:{}", cluster::free_ports(1)[0]);
     // Soft and hard limit: it cannot be raised. Clients get half of it.
     let mut command = vec!["sh".to_owned(), "-c".to_owned(), "ulimit -n 80; exec \"$@\"".to_owned(), "sh".to_owned()];
-    command.extend(ring::command(dir.path(), "n", &web));
+    command.extend(cluster::command(dir.path(), "n", &web));
     command.push("--cluster.listen-address=".to_owned());
     let node = Node::new("n", &web, dir.path(), command);
     node.start();
@@ -340,7 +340,7 @@ fn a_log_that_nobody_reads_holds_up_nothing() {
     const PIPE_BYTES: usize = 56 << 10;
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
-    let address = format!("127.0.0.1:{}", ring::free_ports(1)[0]);
+    let address = format!("127.0.0.1:{}", cluster::free_ports(1)[0]);
     let mut server = Command::new(env!("CARGO_BIN_EXE_carillon"))
         .arg(format!("--config.file={}", dir.path().join("alertmanager.yml").display()))
         .arg(format!("--storage.path={}", dir.path().join("data").display()))

@@ -11,10 +11,9 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
 use support::{
+    cluster::{self, Node},
     hook::{Hook, Told},
-    pass, peer,
-    ring::{self, Node},
-    wait_for,
+    pass, peer, wait_for,
 };
 
 const OURS: &str = env!("CARGO_BIN_EXE_carillon");
@@ -81,9 +80,9 @@ fn to_carillon_and_back_silences_stay_and_nothing_is_told_again() {
     let theirs = theirs.to_str().unwrap().to_owned();
     let hook = Hook::start();
     let dir = tempfile::tempdir().unwrap();
-    ring::prepare(dir.path(), &config(&hook));
-    let web = format!("127.0.0.1:{}", ring::free_ports(1)[0]);
-    let mut flags = ring::command(dir.path(), "n", &web);
+    cluster::prepare(dir.path(), &config(&hook));
+    let web = format!("127.0.0.1:{}", cluster::free_ports(1)[0]);
+    let mut flags = cluster::command(dir.path(), "n", &web);
     flags.push("--cluster.listen-address=".to_owned());
     let senders_repeat = |node: &Node, names: &[&str]| {
         assert!(node.post_alerts(&names.iter().map(|name| alert(name)).collect()));
@@ -138,12 +137,12 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
     let theirs = theirs.to_str().unwrap().to_owned();
     let hook = Hook::start();
     let dir = tempfile::tempdir().unwrap();
-    let ports = ring::free_ports(6);
+    let ports = cluster::free_ports(6);
     let (web, mesh) = ports.split_at(3);
     let place = |i: usize| (dir.path().join(format!("n{i}")), format!("127.0.0.1:{}", web[i]));
     let flags = |i: usize| {
         let (home, web) = place(i);
-        let mut flags = ring::command(&home, &format!("n{i}"), &web);
+        let mut flags = cluster::command(&home, &format!("n{i}"), &web);
         flags.push(format!("--cluster.listen-address=127.0.0.1:{}", mesh[i]));
         flags.extend(["--cluster.peer-timeout=1s", "--cluster.settle-timeout=2s"].map(str::to_owned));
         flags.extend(mesh.iter().map(|port| format!("--cluster.peer=127.0.0.1:{port}")));
@@ -153,13 +152,13 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
         let (home, web) = place(i);
         started(program, &flags(i), &web, &home)
     };
-    (0..3).for_each(|i| ring::prepare(&place(i).0, &config(&hook)));
+    (0..3).for_each(|i| cluster::prepare(&place(i).0, &config(&hook)));
     let post = |nodes: &[Node], name: &str| {
         assert!(nodes.iter().filter(|node| node.post_alerts(&json!([alert(name)]))).count() >= 2);
     };
 
     let mut nodes: Vec<Node> = (0..3).map(|i| start(&theirs, i)).collect();
-    ring::wait_formed(&nodes);
+    cluster::wait_formed(&nodes);
     let id = nodes[0].post_silence(&silence("Quiet")).unwrap();
     post(&nodes, "Before");
     post(&nodes, "Quiet");
@@ -180,7 +179,7 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
         post(&nodes, "Quiet");
         pass(SOME_FLUSHES);
     }
-    ring::wait_formed(&nodes);
+    cluster::wait_formed(&nodes);
     for name in ["Before", "Quiet", "During0", "During1", "During2"] {
         post(&nodes, name);
     }

@@ -19,9 +19,9 @@ use std::{
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
 use support::{
+    cluster::{LocalCluster, Node},
     hook::Hook,
     pass,
-    ring::{Node, Ring},
 };
 
 /// As many alerts as Prometheus posts at once.
@@ -146,14 +146,14 @@ fn silence(minute: u64) -> Value {
 }
 
 /// What happens to the nodes in this minute.
-fn trouble(ring: &Ring, minute: u64, told: usize) {
-    let _ = ring.nodes[0].post_silence(&silence(minute));
+fn trouble(cluster: &LocalCluster, minute: u64, told: usize) {
+    let _ = cluster.nodes[0].post_silence(&silence(minute));
     if minute % 5 == 2 {
-        ring.nodes.iter().for_each(|node| node.signal("HUP"));
+        cluster.nodes.iter().for_each(|node| node.signal("HUP"));
     }
-    if minute % 4 == 3 && ring.nodes.len() > 1 {
-        let victims = ring.nodes.len() - 1;
-        let victim = &ring.nodes[1 + usize::try_from(minute / 4).unwrap() % victims];
+    if minute % 4 == 3 && cluster.nodes.len() > 1 {
+        let victims = cluster.nodes.len() - 1;
+        let victim = &cluster.nodes[1 + usize::try_from(minute / 4).unwrap() % victims];
         victim.kill();
         pass(Duration::from_secs(2));
         victim.start();
@@ -174,8 +174,8 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         hook.url()
     );
     let flags = ["--data.maintenance-interval=1m", "--alerts.gc-interval=1m", "--data.retention=5m"];
-    let ring = Ring::new(plan.nodes, &config, &flags);
-    ring.start();
+    let cluster = LocalCluster::new(plan.nodes, &config, &flags);
+    cluster.start();
     println!(
         "{} alerts, {} node(s), {} minutes of {:?}{}\n{:>6}  RSS MiB, CPU s in this minute, descriptors, tasks, disk MiB of each node",
         plan.alerts,
@@ -193,18 +193,18 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         let started = Instant::now();
         if plan.trouble && minute > 0 {
             fleet.churn(minute);
-            trouble(&ring, minute, hook.told().len());
+            trouble(&cluster, minute, hook.told().len());
         }
         let bodies = fleet.bodies(life);
         thread::scope(|scope| {
-            for node in &ring.nodes {
+            for node in &cluster.nodes {
                 let bodies = &bodies;
                 scope.spawn(move || post(node, bodies, plan.minute));
             }
         });
         pass(plan.minute.saturating_sub(started.elapsed()));
         print!("{minute:>6}");
-        for (node, before) in ring.nodes.iter().zip(&mut before) {
+        for (node, before) in cluster.nodes.iter().zip(&mut before) {
             let Some(sample) = sample(node) else {
                 print!("  {:>34}", "no answer");
                 continue;
@@ -221,7 +221,7 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         }
         println!();
     }
-    let seen = ring.nodes[0].get("/api/v2/alerts").map_or(0, |alerts| alerts.as_array().map_or(0, Vec::len));
+    let seen = cluster.nodes[0].get("/api/v2/alerts").map_or(0, |alerts| alerts.as_array().map_or(0, Vec::len));
     println!("{} messages, n0 shows {seen} alerts", hook.told().len());
     assert!(seen >= plan.alerts, "{seen}");
     judge(&first);

@@ -8,8 +8,8 @@ use std::{thread, time::Duration};
 
 use serde_json::{Value, json};
 use support::{
+    cluster::{LocalCluster, Node},
     hook::Hook,
-    ring::{Node, Ring},
     wait_for,
 };
 
@@ -33,21 +33,21 @@ fn sum(nodes: &[Node], series: &str) -> f64 {
 }
 
 /// Posts `count` silences to node 0, one after the other, each until it is active on the other nodes.
-fn one_by_one(ring: &Ring, count: usize) {
+fn one_by_one(cluster: &LocalCluster, count: usize) {
     for number in 0..count {
-        let id = ring.nodes[0].post_silence(&silence(&format!("one {number}"))).expect("it is taken");
+        let id = cluster.nodes[0].post_silence(&silence(&format!("one {number}"))).expect("it is taken");
         wait_for("the silence is active on the others", Duration::from_secs(10), || {
-            ring.nodes[1..].iter().all(|node| is_active(node, &id)).then_some(())
+            cluster.nodes[1..].iter().all(|node| is_active(node, &id)).then_some(())
         });
     }
 }
 
 /// Posts them from eight connections.
-fn all_at_once(ring: &Ring, count: usize) {
-    let before = sum(&ring.nodes, "alertmanager_silences{state=\"active\"}");
+fn all_at_once(cluster: &LocalCluster, count: usize) {
+    let before = sum(&cluster.nodes, "alertmanager_silences{state=\"active\"}");
     thread::scope(|scope| {
         for part in 0..8 {
-            let node = &ring.nodes[0];
+            let node = &cluster.nodes[0];
             scope.spawn(move || {
                 for number in (part..count).step_by(8) {
                     node.post_silence(&silence(&format!("many {number}"))).expect("it is taken");
@@ -57,16 +57,16 @@ fn all_at_once(ring: &Ring, count: usize) {
     });
     let wanted = before + f64::from(u32::try_from(3 * count).expect("a few thousand"));
     wait_for("all silences are on all nodes", Duration::from_secs(60), || {
-        (sum(&ring.nodes, "alertmanager_silences{state=\"active\"}") >= wanted).then_some(())
+        (sum(&cluster.nodes, "alertmanager_silences{state=\"active\"}") >= wanted).then_some(())
     });
 }
 
 #[test]
 fn silences_of_one_node_are_soon_active_on_the_others() {
-    let ring = Ring::new(3, QUIET, &[]);
-    ring.start();
-    one_by_one(&ring, 10);
-    all_at_once(&ring, 200);
+    let cluster = LocalCluster::new(3, QUIET, &[]);
+    cluster.start();
+    one_by_one(&cluster, 10);
+    all_at_once(&cluster, 200);
 }
 
 #[test]
@@ -78,12 +78,12 @@ fn every_node_soon_has_every_log_entry() {
          receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]\n",
         hook.url()
     );
-    let ring = Ring::new(3, &config, &[]);
-    ring.start();
+    let cluster = LocalCluster::new(3, &config, &[]);
+    cluster.start();
     let alerts: Value = (0..GROUPS).map(|g| json!({"labels": {"alertname": "spread", "g": g.to_string()}})).collect();
-    ring.nodes.iter().for_each(|node| assert!(node.post_alerts(&alerts)));
+    cluster.nodes.iter().for_each(|node| assert!(node.post_alerts(&alerts)));
     wait_for("all entries are in all logs", Duration::from_secs(60), || {
-        let entries = sum(&ring.nodes, "alertmanager_nflog_gossip_messages_propagated_total");
+        let entries = sum(&cluster.nodes, "alertmanager_nflog_gossip_messages_propagated_total");
         (entries >= f64::from(2 * GROUPS)).then_some(())
     });
     assert_eq!(hook.told().len(), GROUPS as usize, "each once");

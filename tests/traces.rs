@@ -21,7 +21,7 @@ use hyper::{body::Incoming, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message as _;
 use serde_json::json;
-use support::{Server, dir_with, ring::Ring, wait_for};
+use support::{Server, cluster::LocalCluster, dir_with, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
@@ -216,9 +216,9 @@ fn a_collector_that_is_away_delays_nothing_and_a_section_without_a_share_tells_r
 fn that_the_other_nodes_were_asked_is_a_part_of_the_attempt() {
     let outside = Outside::start();
     let section = format!("tracing: {{endpoint: '{}', insecure: true, sampling_fraction: 1}}", outside.address);
-    let ring = Ring::new(2, &outside.config(&section), &[]);
-    ring.start();
-    assert!(ring.nodes[0].post_alerts(&json!([{"labels": {"alertname": "A"}}])));
+    let cluster = LocalCluster::new(2, &outside.config(&section), &[]);
+    cluster.start();
+    assert!(cluster.nodes[0].post_alerts(&json!([{"labels": {"alertname": "A"}}])));
     let asked = outside.wait("notify.WaitStage.Exec");
     let attempts = || outside.spans.lock().unwrap().get("notify.RetryStage.Exec").cloned().unwrap_or_default();
     wait_for("the attempt that asked", LIMIT, || {

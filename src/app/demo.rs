@@ -185,7 +185,7 @@ impl Stage {
             self.start(place)?;
         }
         self.formed().await?;
-        println!("Three nodes are one ring:");
+        println!("Three nodes are one cluster:");
         for (place, port) in self.web.iter().enumerate() {
             println!("  node-{place}  http://127.0.0.1:{port}");
         }

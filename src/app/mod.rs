@@ -4,13 +4,13 @@
 //! server, and then waits for signals and reload requests. At the end it goes the way back: no new requests, what
 //! is being sent gets time to finish, state is written. Decisions are made in the parts; here is only their order.
 
+mod cluster_setup;
 pub mod demo;
 mod descriptors;
 mod external_url;
 mod maintenance;
 mod receiver_test;
 mod reload;
-mod ring;
 mod supervisor;
 
 use std::{path::Path, pin::pin, sync::Arc, time::Duration};
@@ -24,9 +24,9 @@ use crate::{
     alert_store::{Alerts, AlertsConfig},
     api::{self, Handles, ReceiverTests},
     clock::{Clock, Correction},
-    cluster::{ClusterError, ClusterMetrics, network},
+    cluster::{ClusterError, ClusterMetrics, ClusterParts, network},
     config::{self, ConfigError, LoadOptions},
-    coordination::{Graces, Ring, RingParts, recall_correction},
+    coordination::{Coordinator, CoordinatorParts, GracePeriods, recall_correction},
     decision_log::{Decisions, Reader},
     dispatch::{Dispatcher, DispatcherParts},
     event_recorder::{Event, EventMetrics, Events},
@@ -106,7 +106,7 @@ pub enum StartError {
     #[error("signals cannot be received: {0}")]
     Signals(std::io::Error),
     #[error(transparent)]
-    Ring(#[from] ring::RingError),
+    ClusterSetup(#[from] cluster_setup::SetupError),
     #[error("cluster: {0}")]
     Cluster(#[from] ClusterError),
 }
@@ -160,31 +160,31 @@ pub async fn run(options: Options) -> Result<(), StartError> {
             let files = Background::start(Arc::<dyn Disk>::clone(store.disk())).map_err(StartError::Thread)?;
             let files = Arc::new(files);
             recall_correction(&correction, Arc::<Background>::clone(&files));
-            let identity = ring::Identity::of(cluster, &*files, &random)?;
+            let identity = cluster_setup::Identity::of(cluster, &*files, &random)?;
             Some((cluster, files, identity))
         }
         None => None,
     };
     let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
     let node = member.as_ref().map_or_else(hostname, |(.., identity)| identity.name.clone());
-    let (state, graces) = State::open(&options, &node, &outbox, &store, &clock, &random, &metrics)?;
+    let (state, grace_periods) = State::open(&options, &node, &outbox, &store, &clock, &random, &metrics)?;
     let decisions = Decisions::open(options.decisions, &node, store.disk(), &clock, &metrics, WriterMode::Thread);
     let pauses = Pauses::new(&clock, &state.alerts, &state.nflog, &state.keeper);
-    let ring = options.cluster.as_ref().map(|cluster| {
-        Ring::new(RingParts {
+    let coordinator = options.cluster.as_ref().map(|cluster| {
+        Coordinator::new(CoordinatorParts {
             clock: clock.clone(),
             correction,
             metrics: Arc::clone(&metrics),
-            replica: ring::replica(&state),
+            replica: cluster_setup::replica(&state),
             outbox,
-            graces,
+            grace_periods,
             pauses: pauses.clone(),
             decisions: Reader::new(decisions.clone(), &node, None),
             peer_timeout: cluster.peer_timeout,
         })
     });
 
-    let events = recorder(&options, &clock, &metrics, &state, ring.as_ref());
+    let events = recorder(&options, &clock, &metrics, &state, coordinator.as_ref());
     let service = otlp::Service { version: BUILD.version, instance: &node };
     let tracer = Tracer::new(&clock, &random);
     let traces = Arc::new(TraceExport::new(&tracer, service, &clock, &random, metrics.registry()));
@@ -209,7 +209,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
             metrics: Arc::clone(&metrics),
             nflog: Arc::clone(&state.nflog),
             silences: Arc::clone(&state.silences),
-            peer: ring.as_ref().map_or_else(Peer::alone, Ring::peer),
+            peer: coordinator.as_ref().map_or_else(Peer::alone, Coordinator::peer),
             pauses: pauses.clone(),
             decisions: decisions.clone(),
             events: events.clone(),
@@ -219,18 +219,20 @@ pub async fn run(options: Options) -> Result<(), StartError> {
         },
         &plan,
     );
-    if let (Some(ring), Some((cluster, files, identity))) = (&ring, &member) {
-        let config = ring::config(cluster, identity, Arc::<Background>::clone(files))?;
+    if let (Some(coordinator), Some((cluster, files, identity))) = (&coordinator, &member) {
+        let config = cluster_setup::config(cluster, identity, Arc::<Background>::clone(files))?;
         let cluster_metrics = ClusterMetrics::new(metrics.registry());
         if config.tls.is_some() {
             cluster_metrics.show_tls(metrics.registry());
         }
-        ring.remember_peers(Arc::<Background>::clone(files));
-        ring.join(config, Arc::new(network::System), own_clock, random.clone(), cluster_metrics, &dispatcher).await?;
+        coordinator.remember_peers(Arc::<Background>::clone(files));
+        let network = Arc::new(network::System);
+        let parts = ClusterParts { network, clock: own_clock, random: random.clone(), metrics: cluster_metrics };
+        coordinator.join(config, parts, &dispatcher).await?;
     }
     let alerts = Arc::clone(&state.alerts);
     dispatcher.start(&move || alerts.snapshot());
-    if ring.is_none() {
+    if coordinator.is_none() {
         tokio::spawn(pauses.keep_beating());
     }
     let maintenance = Maintenance::start(&options, &clock, &state, &dispatcher);
@@ -250,10 +252,10 @@ pub async fn run(options: Options) -> Result<(), StartError> {
         silences: Arc::clone(&state.silences),
         dispatcher: dispatcher.clone(),
         records: state.keeper.clone(),
-        decisions: Reader::new(decisions.clone(), &node, ring.as_ref().map(Ring::ask_peers)),
+        decisions: Reader::new(decisions.clone(), &node, coordinator.as_ref().map(Coordinator::ask_peers)),
         events: events.clone(),
         tracer: tracer.clone(),
-        cluster: ring::status(ring.as_ref(), options.cluster.as_ref()),
+        cluster: cluster_setup::status(coordinator.as_ref(), options.cluster.as_ref()),
     });
     let tester = Tester {
         current: reloader.current(),
@@ -261,8 +263,8 @@ pub async fn run(options: Options) -> Result<(), StartError> {
         random: random.clone(),
         external_url: external_url.text.as_str().into(),
     };
-    if let Some(ring) = &ring {
-        api.set_reachability_source(ring::reachability_source(ring));
+    if let Some(coordinator) = &coordinator {
+        api.set_reachability_source(cluster_setup::reachability_source(coordinator));
     }
     api.enable_receiver_tests(ReceiverTests { open: options.web.enable_receiver_test, run: tester.into_handle() });
     let (stop, stopped) = watch::channel(false);
@@ -302,14 +304,14 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     if let Err(error) = server.await {
         tracing::error!(err = %error, "the web server did not end cleanly");
     }
-    let mut drained = pin!(dispatcher.shutdown(drain_time(ring.as_ref())));
+    let mut drained = pin!(dispatcher.shutdown(drain_time(coordinator.as_ref())));
     if tokio::time::timeout(DRAIN_ALONE, &mut drained).await.is_err() {
         // Some service managers kill soon: what they must not cost is written first.
         maintenance.save(&state).await;
         drained.await;
     }
-    if let Some(ring) = &ring {
-        ring.leave().await;
+    if let Some(coordinator) = &coordinator {
+        coordinator.leave().await;
     }
     maintenance.finish(&state).await;
     decisions.close().await;
@@ -329,8 +331,9 @@ pub async fn run(options: Options) -> Result<(), StartError> {
 
 /// How long notifications under way get at the end.
 #[must_use]
-pub fn drain_time(ring: Option<&Ring>) -> Duration {
-    let has_peers = ring.and_then(Ring::view).is_some_and(|view| view.live().any(|member| !member.is_self));
+pub fn drain_time(coordinator: Option<&Coordinator>) -> Duration {
+    let has_peers =
+        coordinator.and_then(Coordinator::view).is_some_and(|view| view.live().any(|member| !member.is_self));
     if has_peers { DRAIN_AMONG_PEERS } else { DRAIN_ALONE }
 }
 
@@ -344,13 +347,19 @@ fn serving(is_reloaded: bool) -> &'static str {
 }
 
 /// The event recorder, if its feature is on, and who tells it of silences.
-fn recorder(options: &Options, clock: &Clock, metrics: &Metrics, state: &State, ring: Option<&Ring>) -> Events {
+fn recorder(
+    options: &Options,
+    clock: &Clock,
+    metrics: &Metrics,
+    state: &State,
+    coordinator: Option<&Coordinator>,
+) -> Events {
     if !options.features.event_recorder {
         return Events::off();
     }
     let events = Events::start(&hostname(), clock, EventMetrics::new(metrics.registry()));
-    if let Some(ring) = ring.cloned() {
-        let position = move || ring.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX));
+    if let Some(coordinator) = coordinator.cloned() {
+        let position = move || coordinator.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX));
         events.set_position(Arc::new(position));
     }
     let told = events.clone();
@@ -412,7 +421,7 @@ impl State {
         clock: &Clock,
         random: &Random,
         metrics: &Arc<Metrics>,
-    ) -> Result<(Self, Graces), StartError> {
+    ) -> Result<(Self, GracePeriods), StartError> {
         let silences = Silences::open(
             SilencesConfig {
                 retention: options.retention,
@@ -443,9 +452,9 @@ impl State {
         let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
         let now = clock.now();
         let restored = keeper.load(&nflog, now)?;
-        let graces = Graces::of(&restored, now);
+        let grace_periods = GracePeriods::of(&restored, now);
         alerts.restore(restored, now);
-        Ok((State { alerts, silences, nflog, keeper }, graces))
+        Ok((State { alerts, silences, nflog, keeper }, grace_periods))
     }
 }
 

@@ -12,15 +12,14 @@ use tokio::{
 };
 
 use super::{
-    ClusterConfig, ClusterError, ClusterMetrics, Handler, Kind, Member, NAME_LENGTH_MAX, Network, State, Urgency, Via,
-    View, address,
+    ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Handler, Kind, Member, NAME_LENGTH_MAX, Network, State,
+    Urgency, Via, View, address,
     digest::Digest,
     link,
     metrics::STRANGER_REASONS,
     network::Datagrams,
     node::{Command, Node},
 };
-use crate::{clock::Clock, random::Random};
 
 /// Deltas and questions that the one task has not taken yet.
 const COMMANDS_MAX: usize = 65_536;
@@ -63,19 +62,16 @@ impl Cluster {
     ///
     /// # Errors
     /// A configuration that cannot work, an address that cannot be used, or a name that a live node has.
-    #[allow(clippy::too_many_arguments, reason = "each is a seam of its own")]
     pub async fn start(
         config: ClusterConfig,
-        network: Arc<dyn Network>,
-        clock: Clock,
-        random: Random,
-        metrics: ClusterMetrics,
+        parts: ClusterParts,
         state: Arc<dyn State>,
         handler: Arc<dyn Handler>,
     ) -> Result<Cluster, ClusterError> {
         if config.name.is_empty() || config.name.len() > NAME_LENGTH_MAX {
             return Err(ClusterError::Name(config.name));
         }
+        let ClusterParts { network, clock, random, metrics } = parts;
         let (listener, udp, advertised) = listen(&config, &*network).await?;
         let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
         let (node, running) =

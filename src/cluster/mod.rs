@@ -64,7 +64,7 @@ pub use self::{
     seal::{KeyError, SecretKey},
     tls::ClusterTls,
 };
-use crate::host_port::HostPort;
+use crate::{clock::Clock, host_port::HostPort, random::Random};
 
 /// The number of a kind of replicated records; the meaning is the state's.
 pub type Kind = u8;
@@ -124,6 +124,16 @@ pub enum Via {
 /// Where to save a generation that must never be used again.
 pub type SaveGeneration = Arc<dyn Fn(u64) + Send + Sync>;
 
+/// What a node runs on.
+pub struct ClusterParts {
+    pub network: Arc<dyn Network>,
+    /// The uncorrected clock: peers' offsets are measured against it.
+    pub clock: Clock,
+    pub random: Random,
+    pub metrics: ClusterMetrics,
+}
+
+/// The `--cluster.*` flags.
 #[derive(Clone)]
 pub struct ClusterConfig {
     /// Stable over restarts: the flag, or what the data directory has kept.

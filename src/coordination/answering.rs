@@ -146,10 +146,10 @@ impl Inner {
         let mut marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
         {
             // Guesses of this node count for nothing.
-            let graces = self.graces();
-            if !graces.is_empty() {
+            let grace_periods = self.grace_periods();
+            if !grace_periods.is_empty() {
                 for (mark, entry) in marks.iter_mut().zip(&entries) {
-                    if graces.holds(mark.alert, entry.lock().ends_at) {
+                    if grace_periods.holds(mark.alert, entry.lock().ends_at) {
                         mark.state = Life::Expired;
                     }
                 }

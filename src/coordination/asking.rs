@@ -60,7 +60,7 @@ impl Inner {
         let (answers, answered) = oneshot::channel();
         self.asking.waiting.lock().push(Waiting { question, answers });
         self.asking.came.notify_one();
-        // The end of this node's ring: nobody answers.
+        // The end of this node's coordinator: nobody answers.
         Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD_LONG }) })
     }
 

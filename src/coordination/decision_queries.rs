@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::{
-    Inner, Ring,
+    Coordinator, Inner,
     ask_all::ask_all,
     message::{self, Request, Response},
 };
@@ -15,7 +15,7 @@ use crate::{
     decision_log::{AskPeers, Subject},
 };
 
-impl Ring {
+impl Coordinator {
     /// The way to the records of the other nodes.
     #[must_use]
     pub fn ask_peers(&self) -> AskPeers {

@@ -82,12 +82,12 @@ impl Inner {
 pub(super) fn answer(inner: &Inner, list: &[(u64, u64, i64)]) -> Vec<Blob> {
     let now = inner.clock.now();
     let later_by = i64::try_from(LATER_BY.as_millis()).unwrap_or(0);
-    let graces = inner.graces();
+    let grace_periods = inner.grace_periods();
     let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {
         let entry = inner.replica.alerts.get(Fingerprint(*alert))?;
         let mark = mark_of(&entry, now);
         let ends_at = entry.lock().ends_at;
-        if graces.holds(mark.alert, ends_at) {
+        if grace_periods.holds(mark.alert, ends_at) {
             return None;
         }
         let is_later = ends_at.is_none_or(|mine| mine.timestamp_millis() > end.saturating_add(later_by));

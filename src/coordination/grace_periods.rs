@@ -12,7 +12,7 @@ use crate::{
 
 /// See the module's head.
 #[derive(Debug, Default)]
-pub struct Graces(HashMap<Fingerprint, Grace>);
+pub struct GracePeriods(HashMap<Fingerprint, Grace>);
 
 #[derive(Debug)]
 struct Grace {
@@ -30,13 +30,13 @@ impl Grace {
     }
 }
 
-impl Graces {
+impl GracePeriods {
     /// Out of what the disk kept, at start (see [`Alerts::restore`]).
     #[must_use]
     pub fn of(restored: &[Alert], start: Time) -> Self {
-        let mut graces = Graces::default();
-        graces.add(restored, start);
-        graces
+        let mut grace_periods = GracePeriods::default();
+        grace_periods.add(restored, start);
+        grace_periods
     }
 
     /// These get a grace from `start` on.
@@ -88,7 +88,7 @@ impl Graces {
         });
     }
 
-    /// Graces that are over need no memory.
+    /// GracePeriods that are over need no memory.
     pub fn expire(&mut self, now: Time) {
         self.0.retain(|_, grace| grace.until > now);
     }

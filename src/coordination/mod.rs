@@ -1,4 +1,4 @@
-//! Many bells, one ring: the glue between the cluster, which moves bytes, and the state and pipeline of a node, which
+//! Many bells, one coordinator: the glue between the cluster, which moves bytes, and the state and pipeline of a node, which
 //! know nothing of other nodes. It knows both.
 //!
 //! * [`records`]: silences, log and alerts as the cluster's replicated maps, and what a peer's record does here;
@@ -8,7 +8,7 @@
 //! * [`fresh`]: before an alert runs out here, the peers are asked whether they heard of it later;
 //! * [`inquiry`]: what people ask of all nodes; [`decisions`]: questions about decisions, on their way; [`reach`]: who
 //!   reaches whom;
-//! * [`graces`]: what this node only guesses after a restart; [`kept`]: what it knows of its clock and its peers by then.
+//! * [`grace_periods`]: what this node only guesses after a restart; [`kept`]: what it knows of its clock and its peers by then.
 //!
 //! The rules of claims are `notify::peer`'s. This file wires it, keeps the beat (gaps of the own timers, renewals of
 //! claims, the clock's correction) and is the pipeline's [`Neighbours`].
@@ -42,13 +42,13 @@ use tokio::{sync::Notify, task::JoinHandle, time::Instant};
 
 use self::{asking::Asking, message::News, publish::Spread, restart_state::Acquaintances};
 pub use self::{
-    grace_periods::Graces,
+    grace_periods::GracePeriods,
     reachability::{Outlook, Sight},
     restart_state::recall_correction,
 };
 use crate::{
     clock::{Clock, Correction},
-    cluster::{Cluster, ClusterConfig, ClusterError, ClusterMetrics, Member, Network, State, Via, View},
+    cluster::{Cluster, ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Member, State, Via, View},
     decision_log::Reader,
     dispatch::Dispatcher,
     metrics::Metrics,
@@ -61,7 +61,6 @@ use crate::{
         },
     },
     outbox::Outbox,
-    random::Random,
     replication::{Pauses, Replica},
     storage::SmallFiles,
 };
@@ -92,8 +91,8 @@ const CLOCK_NOISE: TimeDelta = TimeDelta::milliseconds(250);
 const UNCALLED_INTERVALS: u32 = 10;
 const UNCALLED_MAX: Duration = Duration::from_secs(3);
 
-/// What a ring is made of.
-pub struct RingParts {
+/// What a coordinator is made of.
+pub struct CoordinatorParts {
     /// The corrected clock that everything else of this node uses.
     pub clock: Clock,
     pub correction: Correction,
@@ -101,7 +100,7 @@ pub struct RingParts {
     pub replica: Replica,
     /// Into which the replica's parts put their changes.
     pub outbox: Outbox,
-    pub graces: Graces,
+    pub grace_periods: GracePeriods,
     pub pauses: Pauses,
     /// What peers that ask about decisions are shown.
     pub decisions: Reader,
@@ -109,9 +108,9 @@ pub struct RingParts {
     pub peer_timeout: Duration,
 }
 
-/// This node's place in the ring. Clones are the same.
+/// This node's place in the coordinator. Clones are the same.
 #[derive(Clone)]
-pub struct Ring(Arc<Inner>);
+pub struct Coordinator(Arc<Inner>);
 
 struct Inner {
     me: Weak<Inner>,
@@ -120,7 +119,7 @@ struct Inner {
     metrics: Arc<Metrics>,
     replica: Replica,
     outbox: Outbox,
-    graces: Mutex<Graces>,
+    grace_periods: Mutex<GracePeriods>,
     pauses: Pauses,
     decisions: Reader,
     spread: Spread,
@@ -151,20 +150,20 @@ struct Pace {
     hold_until: Instant,
 }
 
-impl Ring {
+impl Coordinator {
     #[must_use]
-    pub fn new(parts: RingParts) -> Self {
+    pub fn new(parts: CoordinatorParts) -> Self {
         let now = parts.clock.monotonic();
         let seq = parts.clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
         let patience = parts.peer_timeout;
-        let ring = Ring(Arc::new_cyclic(|me| Inner {
+        let coordinator = Coordinator(Arc::new_cyclic(|me| Inner {
             me: me.clone(),
             clock: parts.clock,
             correction: parts.correction,
             metrics: parts.metrics,
             replica: parts.replica,
             outbox: parts.outbox,
-            graces: Mutex::new(parts.graces),
+            grace_periods: Mutex::new(parts.grace_periods),
             pauses: parts.pauses,
             decisions: parts.decisions,
             spread: Spread::default(),
@@ -183,16 +182,16 @@ impl Ring {
             news_came: Notify::new(),
             tasks: Mutex::default(),
         }));
-        let me = Arc::downgrade(&ring.0);
-        ring.0.pauses.tell(move |alerts, now| {
+        let me = Arc::downgrade(&coordinator.0);
+        coordinator.0.pauses.tell(move |alerts, now| {
             if let Some(inner) = me.upgrade() {
-                inner.graces().add(alerts, now);
+                inner.grace_periods().add(alerts, now);
             }
         });
-        ring
+        coordinator
     }
 
-    /// Recalls who was known before the start, and keeps it from now on. To be called before [`Ring::join`].
+    /// Recalls who was known before the start, and keeps it from now on. To be called before [`Coordinator::join`].
     pub fn remember_peers(&self, disk: Arc<dyn SmallFiles>) {
         *self.0.acquaintances.lock() = Some(Acquaintances::recall(disk, self.0.clock.monotonic()));
     }
@@ -203,7 +202,7 @@ impl Ring {
         Peer::among(self.neighbours())
     }
 
-    /// The rules that are behind [`Ring::peer`]; a simulation takes one or the other away.
+    /// The rules that are behind [`Coordinator::peer`]; a simulation takes one or the other away.
     #[must_use]
     pub fn neighbours(&self) -> Arc<dyn Neighbours> {
         self.0.clone()
@@ -216,10 +215,7 @@ impl Ring {
     pub async fn join(
         &self,
         config: ClusterConfig,
-        network: Arc<dyn Network>,
-        own_clock: Clock,
-        random: Random,
-        metrics: ClusterMetrics,
+        parts: ClusterParts,
         dispatcher: &Dispatcher,
     ) -> Result<(), ClusterError> {
         let _ = self.0.dispatcher.set(dispatcher.clone());
@@ -227,9 +223,9 @@ impl Ring {
             let wait = (config.gossip_interval * UNCALLED_INTERVALS).min(UNCALLED_MAX).min(config.settle_timeout);
             self.0.pace().hold_until = self.0.clock.monotonic() + wait;
         }
-        show_series(&metrics, &config.name, &*self.0);
+        show_series(&parts.metrics, &config.name, &*self.0);
         let (state, handler) = (self.0.clone(), self.0.clone());
-        let cluster = Cluster::start(config, network, own_clock, random, metrics, state, handler).await?;
+        let cluster = Cluster::start(config, parts, state, handler).await?;
         self.0.cluster.store(Some(Arc::new(cluster)));
         self.0.on_view();
         let tasks = vec![
@@ -244,13 +240,13 @@ impl Ring {
         Ok(())
     }
 
-    /// The cluster as seen from here; `None` before [`Ring::join`].
+    /// The cluster as seen from here; `None` before [`Coordinator::join`].
     #[must_use]
     pub fn view(&self) -> Option<Arc<View>> {
         self.0.cluster.load().as_ref().map(|cluster| cluster.view())
     }
 
-    /// Name and address of this node; `None` before [`Ring::join`].
+    /// Name and address of this node; `None` before [`Coordinator::join`].
     #[must_use]
     pub fn own(&self) -> Option<(String, std::net::SocketAddr)> {
         self.0.cluster.load().as_ref().map(|cluster| (cluster.name().to_owned(), cluster.address()))
@@ -296,7 +292,7 @@ impl Ring {
 
 impl fmt::Debug for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Ring").field("circle", &self.circle.load()).finish_non_exhaustive()
+        f.debug_struct("Coordinator").field("circle", &self.circle.load()).finish_non_exhaustive()
     }
 }
 
@@ -320,8 +316,8 @@ impl Inner {
         self.claims.lock()
     }
 
-    fn graces(&self) -> MutexGuard<'_, Graces> {
-        self.graces.lock()
+    fn grace_periods(&self) -> MutexGuard<'_, GracePeriods> {
+        self.grace_periods.lock()
     }
 
     fn pace(&self) -> MutexGuard<'_, Pace> {
@@ -487,7 +483,7 @@ async fn keep_beat(inner: Arc<Inner>) {
             renewed = now;
             inner.renew_claims(now);
             inner.claims().sweep(now);
-            inner.graces().expire(inner.clock.now());
+            inner.grace_periods().expire(inner.clock.now());
         }
         inner.on_view();
     }

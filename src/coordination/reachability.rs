@@ -6,7 +6,7 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::{
-    Inner, Ring,
+    Coordinator, Inner,
     ask_all::ask_all,
     message::{Request, Response},
 };
@@ -62,7 +62,7 @@ struct SightMessage {
     tcp_microseconds: Option<u64>,
 }
 
-impl Ring {
+impl Coordinator {
     /// The views of all known nodes, in order of names; this one's is among them.
     pub async fn outlooks(&self) -> Vec<Outlook> {
         let (Some(view), Some((me, _))) = (self.view(), self.own()) else { return Vec::new() };

@@ -59,7 +59,8 @@ impl cluster::State for Inner {
 
     fn missing(&self, number: cluster::Kind, theirs: &Digest) -> Vec<Bytes> {
         let Some(kind) = kind(number) else { return Vec::new() };
-        self.replica.missing(kind, theirs, self.clock.now(), &|alert, ends_at| self.graces().holds(alert, ends_at))
+        self.replica
+            .missing(kind, theirs, self.clock.now(), &|alert, ends_at| self.grace_periods().holds(alert, ends_at))
     }
 
     fn merge(&self, number: cluster::Kind, record: &[u8], from: &str) -> Merge {
@@ -100,21 +101,21 @@ impl Inner {
 
     /// Guesses of this node end where a peer knows.
     fn give_way(&self, record: &[u8]) {
-        let mut graces = self.graces();
-        if !graces.is_empty()
+        let mut grace_periods = self.grace_periods();
+        if !grace_periods.is_empty()
             && let Ok(alert) = decode_alert(record)
         {
-            graces.give_way(&alert, &self.replica.alerts);
+            grace_periods.give_way(&alert, &self.replica.alerts);
         }
     }
 
     fn on_told(&self, key: &LogKey) {
         // The log is looked at without the lock of the guesses.
-        let guesses = !self.graces().is_empty();
+        let guesses = !self.grace_periods().is_empty();
         if let Some(entry) = self.replica.nflog.peek(key) {
             self.note_told(key, &entry);
             if guesses {
-                self.graces().take_back(&entry, &self.replica.alerts);
+                self.grace_periods().take_back(&entry, &self.replica.alerts);
             }
         }
         self.look_again(key);
@@ -131,7 +132,7 @@ impl Inner {
     }
 
     fn digest_of(&self, kind: Kind) -> Digest {
-        self.replica.digest(kind, self.clock.now(), &|alert, ends_at| self.graces().holds(alert, ends_at))
+        self.replica.digest(kind, self.clock.now(), &|alert, ends_at| self.grace_periods().holds(alert, ends_at))
     }
 
     /// All silences in one number.

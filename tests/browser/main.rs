@@ -15,7 +15,7 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use driver::{Driver, Look, checker};
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, pass, ring::Ring, wait_for};
+use support::{Server, cluster::LocalCluster, dir_with, hook::Hook, pass, wait_for};
 use tasks::{Desk, EVIL};
 
 const PHONE: Look = Look { width: 360, dark: false, script: true };
@@ -286,10 +286,10 @@ fn every_page_is_accessible_and_fits() {
 fn three_nodes_are_one_to_look_at() {
     let Some(driver) = Driver::start() else { return };
     let hook = Hook::start();
-    let ring = Ring::new(3, &config(&hook), &[]);
-    ring.start();
+    let cluster = LocalCluster::new(3, &config(&hook), &[]);
+    cluster.start();
     let all = night();
-    for node in &ring.nodes {
+    for node in &cluster.nodes {
         assert!(node.post_alerts(&all));
     }
     hook.wait("the night is told", |told| {
@@ -297,20 +297,20 @@ fn three_nodes_are_one_to_look_at() {
     });
     for look in [DESK, PHONE] {
         let window = driver.open(look);
-        let desk = Desk { window: &window, base: format!("http://{}", ring.nodes[0].web) };
+        let desk = Desk { window: &window, base: format!("http://{}", cluster.nodes[0].web) };
         desk.sees_all_nodes(3);
         desk.asks_why_on_three_nodes();
         // What is silenced on one node is quiet on the other.
         desk.silences_by_filter("alertname=\"Alert07\"", &format!("planned, {}", look.width));
-        let other = Desk { window: &window, base: format!("http://{}", ring.nodes[1].web) };
+        let other = Desk { window: &window, base: format!("http://{}", cluster.nodes[1].web) };
         wait_for("the other node knows the silence", Duration::from_secs(10), || {
             window.go(&format!("{}/silences?filter={}", other.base, look.width));
             window.source().contains("planned, ").then_some(())
         });
     }
-    ring.nodes[2].kill();
+    cluster.nodes[2].kill();
     wait_for("the others miss it", Duration::from_secs(30), || {
-        ring.nodes[0]
+        cluster.nodes[0]
             .get("/api/v2/status")
             .filter(|s| s["cluster"]["peers"].as_array().is_some_and(|p| p.len() == 2))
             .map(|_| ())
@@ -318,7 +318,7 @@ fn three_nodes_are_one_to_look_at() {
     pass(Duration::from_millis(300));
     for look in [DESK, PHONE] {
         let window = driver.open(look);
-        Desk { window: &window, base: format!("http://{}", ring.nodes[0].web) }.sees_one_missing();
+        Desk { window: &window, base: format!("http://{}", cluster.nodes[0].web) }.sees_one_missing();
         assert!(window.has_no_dialog());
     }
 }

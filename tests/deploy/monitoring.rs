@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     deploy, output, read,
-    support::{hook::Hook, ring::Ring, wait_for},
+    support::{cluster::LocalCluster, hook::Hook, wait_for},
     yaml,
 };
 
@@ -41,9 +41,9 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
 ",
         hook.url()
     );
-    let ring = Ring::new(2, &config, &[]);
-    ring.start();
-    let node = &ring.nodes[0];
+    let cluster = LocalCluster::new(2, &config, &[]);
+    cluster.start();
+    let node = &cluster.nodes[0];
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "Quiet", "isRegex": false}], "createdBy": "test", "comment": "",
         "startsAt": "2024-01-01T00:00:00Z", "endsAt": "2099-01-01T00:00:00Z",

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use crate::support::{dir_with, ring, wait_for};
+use crate::support::{cluster, dir_with, wait_for};
 
 const CONFIG: &str = "{route: {receiver: r}, receivers: [{name: r}]}";
 
@@ -15,8 +15,8 @@ fn the_service_manager_hears_of_start_life_reload_and_end() {
     let dir = dir_with(CONFIG);
     let manager = UnixDatagram::bind(dir.path().join("notify")).unwrap();
     manager.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    let web = format!("127.0.0.1:{}", ring::free_ports(1)[0]);
-    let command = ring::command(dir.path(), "n", &web);
+    let web = format!("127.0.0.1:{}", cluster::free_ports(1)[0]);
+    let command = cluster::command(dir.path(), "n", &web);
     let mut child = Command::new(&command[0])
         .args(&command[1..])
         .arg("--cluster.listen-address=")

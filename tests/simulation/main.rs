@@ -217,7 +217,7 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         (first, count) => (first.unwrap_or(0), count.unwrap_or(1)),
     };
     let minutes = number("CARILLON_MINUTES").unwrap_or(MINUTES);
-    let (table, failed) = simulate_all(first..first + count, Together::Ring, minutes);
+    let (table, failed) = simulate_all(first..first + count, Together::Cluster, minutes);
     let shown = if count == 1 { 1 } else { 3 };
     for child in failed.iter().take(shown) {
         println!("{}\nCARILLON_SEED={} ({})\n", child.output, child.seed, class_of(child.seed).name);
@@ -278,8 +278,8 @@ fn a_rule_that_is_taken_away_is_missed() {
 
 #[test]
 fn nodes_that_do_not_heed_each_others_failures_try_a_receiver_that_is_out_more_often() {
-    let [with, without] =
-        [Together::Ring, Together::Without(Without::Failures)].map(|together| simulate_some(together, "refuse", 0..2));
+    let [with, without] = [Together::Cluster, Together::Without(Without::Failures)]
+        .map(|together| simulate_some(together, "refuse", 0..2));
     assert!(with.attempts < 6 * with.needed, "{} attempts for {} messages", with.attempts, with.needed);
     let least = with.attempts + with.attempts / 3;
     assert!(without.attempts > least, "{} attempts without the rule, {} with it", without.attempts, with.attempts);
@@ -287,7 +287,7 @@ fn nodes_that_do_not_heed_each_others_failures_try_a_receiver_that_is_out_more_o
 
 #[test]
 fn a_seed_replays_exactly() {
-    let marks = |seed| [0, 0].map(|_| simulate(seed, Together::Ring, MINUTES_MIN, false).line.map(|line| line.mark));
+    let marks = |seed| [0, 0].map(|_| simulate(seed, Together::Cluster, MINUTES_MIN, false).line.map(|line| line.mark));
     let [first, again] = marks(2);
     assert!(first.is_some() && first == again, "{first:?} and {again:?}");
 }

@@ -17,9 +17,9 @@ use carillon::{
     api::{Api, ClusterStatus, Handles},
     app::{self, BUILD},
     clock::{Clock, Correction, Time, delta},
-    cluster::{ClusterConfig, ClusterMetrics, sim::SimNet},
+    cluster::{ClusterConfig, ClusterMetrics, ClusterParts, sim::SimNet},
     config::{self, LoadOptions, Loaded},
-    coordination::{Graces, Ring, RingParts, recall_correction},
+    coordination::{Coordinator, CoordinatorParts, GracePeriods, recall_correction},
     decision_log::{Decisions, DecisionsConfig, Reader},
     dispatch::{Dispatcher, DispatcherParts, Plan},
     host_port::HostPort,
@@ -115,7 +115,7 @@ pub struct Program {
     keeper: AlertKeeper,
     dispatcher: Dispatcher,
     store: Store,
-    ring: Option<Ring>,
+    coordinator: Option<Coordinator>,
     hooks: Arc<Vec<Arc<Hook>>>,
 }
 
@@ -309,7 +309,7 @@ impl Boot {
         let alerts = Arc::new(Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: RETENTION }));
         let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
         let restored = keeper.load(&nflog, clock.now()).expect("alerts can be read");
-        let graces = Graces::of(&restored, clock.now());
+        let grace_periods = GracePeriods::of(&restored, clock.now());
         alerts.restore(restored, clock.now());
         let mode = WriterMode::Task;
         let decisions = Decisions::open(DECISIONS, &name, store.disk(), &clock, &metrics, mode);
@@ -323,18 +323,18 @@ impl Boot {
             alerts: Arc::clone(&alerts),
             keeper: keeper.clone(),
         };
-        let parts = RingParts {
+        let parts = CoordinatorParts {
             clock: clock.clone(),
             correction,
             metrics: Arc::clone(&metrics),
             replica,
             outbox,
-            graces,
+            grace_periods,
             pauses: pauses.clone(),
             decisions: Reader::new(decisions.clone(), &name, None),
             peer_timeout: PEER_TIMEOUT,
         };
-        let ring = (!is_alone).then(|| Ring::new(parts));
+        let coordinator = (!is_alone).then(|| Coordinator::new(parts));
         let hook = |integration| {
             let receiver = around.receiver.clone();
             Arc::new(Hook { receiver, node: index, life, integration, clock: clock.clone(), base, born })
@@ -348,7 +348,9 @@ impl Boot {
                 metrics: Arc::clone(&metrics),
                 nflog: Arc::clone(&nflog),
                 silences: Arc::clone(&silences),
-                peer: ring.as_ref().map_or_else(Peer::alone, |ring| peer(ring, around.scenario.together)),
+                peer: coordinator
+                    .as_ref()
+                    .map_or_else(Peer::alone, |coordinator| peer(coordinator, around.scenario.together)),
                 pauses,
                 decisions: decisions.clone(),
                 events: carillon::event_recorder::Events::off(),
@@ -358,15 +360,16 @@ impl Boot {
             },
             &plan,
         );
-        if let Some(ring) = &ring {
+        if let Some(coordinator) = &coordinator {
             let cluster_metrics = ClusterMetrics::new(metrics.registry());
             let network = around.net.host(ip_of(index));
-            ring.remember_peers(Arc::<dyn Disk>::clone(store.disk()));
-            let joined = ring.join(cluster, network, own_clock, random, cluster_metrics, &dispatcher).await;
+            coordinator.remember_peers(Arc::<dyn Disk>::clone(store.disk()));
+            let parts = ClusterParts { network, clock: own_clock, random, metrics: cluster_metrics };
+            let joined = coordinator.join(cluster, parts, &dispatcher).await;
             joined.expect("the node can be part of the cluster");
         }
         dispatcher.start(&|| alerts.snapshot());
-        let reader = Reader::new(decisions, &name, ring.as_ref().map(Ring::ask_peers));
+        let reader = Reader::new(decisions, &name, coordinator.as_ref().map(Coordinator::ask_peers));
         let api = Api::new(Handles {
             clock: clock.clone(),
             started_at: clock.now(),
@@ -383,16 +386,16 @@ impl Boot {
             tracer: carillon::trace::Tracer::off(),
             cluster: Arc::new(ClusterStatus::default),
         });
-        let program = Program { clock, api, silences, alerts, keeper, dispatcher, store, ring, hooks };
+        let program = Program { clock, api, silences, alerts, keeper, dispatcher, store, coordinator, hooks };
         tokio::spawn(program.clone().collect_garbage());
         program
     }
 }
 
-fn peer(ring: &Ring, together: Together) -> Peer {
+fn peer(coordinator: &Coordinator, together: Together) -> Peer {
     match together {
-        Together::Without(rule) => Peer::among(Arc::new(Lacking::new(ring, rule, PEER_TIMEOUT))),
-        Together::Ring | Together::Not => ring.peer(),
+        Together::Without(rule) => Peer::among(Arc::new(Lacking::new(coordinator, rule, PEER_TIMEOUT))),
+        Together::Cluster | Together::Not => coordinator.peer(),
     }
 }
 
@@ -424,9 +427,9 @@ impl Program {
     }
 
     async fn finish(self) {
-        self.dispatcher.shutdown(app::drain_time(self.ring.as_ref())).await;
-        if let Some(ring) = &self.ring {
-            ring.leave().await;
+        self.dispatcher.shutdown(app::drain_time(self.coordinator.as_ref())).await;
+        if let Some(coordinator) = &self.coordinator {
+            coordinator.leave().await;
         }
         self.keeper.persist_all(&self.alerts.snapshot());
         // An error would only mean a slower start.

@@ -180,7 +180,7 @@ pub const CLASSES: &[Class] = &[
 pub enum Together {
     /// Not at all: shows that the checkers see duplicates.
     Not,
-    Ring,
+    Cluster,
     /// With a rule taken away: shows what it is needed for.
     Without(Without),
 }
@@ -189,7 +189,7 @@ impl Together {
     pub fn name(self) -> String {
         match self {
             Together::Not => "not".to_owned(),
-            Together::Ring => "ring".to_owned(),
+            Together::Cluster => "cluster".to_owned(),
             Together::Without(rule) => rule.name(),
         }
     }
@@ -197,7 +197,7 @@ impl Together {
     pub fn named(name: &str) -> Option<Self> {
         match name {
             "not" => Some(Together::Not),
-            "ring" => Some(Together::Ring),
+            "cluster" => Some(Together::Cluster),
             name => Without::named(name).map(Together::Without),
         }
     }

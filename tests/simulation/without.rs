@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use carillon::{
-    coordination::Ring,
+    coordination::Coordinator,
     nflog::{LogKey, Writer},
     notify::peer::{
         Answers, End, Neighbours, Others, Question,
@@ -48,22 +48,22 @@ impl Without {
     }
 }
 
-/// The ring as a pipeline sees it that lacks a rule.
+/// The coordinator as a pipeline sees it that lacks a rule.
 pub struct Lacking {
-    ring: Ring,
+    coordinator: Coordinator,
     whole: Arc<dyn Neighbours>,
     without: Without,
     peer_timeout: Duration,
 }
 
 impl Lacking {
-    pub fn new(ring: &Ring, without: Without, peer_timeout: Duration) -> Self {
-        Lacking { ring: ring.clone(), whole: ring.neighbours(), without, peer_timeout }
+    pub fn new(coordinator: &Coordinator, without: Without, peer_timeout: Duration) -> Self {
+        Lacking { coordinator: coordinator.clone(), whole: coordinator.neighbours(), without, peer_timeout }
     }
 
     /// Place in the order of names.
     fn position(&self) -> u32 {
-        self.ring.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX))
+        self.coordinator.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX))
     }
 }
 

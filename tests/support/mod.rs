@@ -4,9 +4,9 @@
 #![allow(dead_code, reason = "each test file uses its part")]
 #![allow(clippy::disallowed_methods, reason = "these tests run the real program in real time")]
 
+pub mod cluster;
 pub mod hook;
 pub mod http;
-pub mod ring;
 pub mod smtp;
 
 use std::{

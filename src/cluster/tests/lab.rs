@@ -14,8 +14,8 @@ use prometheus::Registry;
 use tokio::time::{Instant, sleep};
 
 use super::super::{
-    Cluster, ClusterConfig, ClusterError, ClusterMetrics, Digest, Handler, Kind, Member, MemberState, Merge, Network,
-    State, Urgency, sim::SimNet,
+    Cluster, ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Member, MemberState,
+    Merge, Network, State, Urgency, sim::SimNet,
 };
 use crate::{clock::Clock, random::Random};
 
@@ -186,16 +186,9 @@ impl Lab {
         let elapsed = TimeDelta::from_std(origin.elapsed()).unwrap();
         let start = Utc.with_ymd_and_hms(2026, 1, 1, 0, 0, 0).unwrap() + skew;
         let random = Random::seeded(self.seed * 1000 + self.nodes);
-        let cluster = Cluster::start(
-            config,
-            network,
-            Clock::simulated(start + elapsed),
-            random,
-            metrics.clone(),
-            Arc::clone(&state) as Arc<dyn State>,
-            Arc::clone(&echo) as Arc<dyn Handler>,
-        )
-        .await?;
+        let parts =
+            ClusterParts { network, clock: Clock::simulated(start + elapsed), random, metrics: metrics.clone() };
+        let cluster = Cluster::start(config, parts, state.clone(), echo.clone()).await?;
         let downs = Arc::new(Mutex::new(BTreeMap::new()));
         tokio::spawn(watch_downs(cluster.watch(), watched(&cluster), Arc::clone(&downs)));
         Ok(TestNode { name, ip, cluster, state, echo, metrics, downs })

@@ -13,7 +13,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::{Graces, Ring, RingParts};
+use super::{Coordinator, CoordinatorParts, GracePeriods};
 use crate::{
     alert::{
         Posted, fingerprint_of,
@@ -23,7 +23,7 @@ use crate::{
     alert_store::{Alerts, AlertsConfig},
     app::BUILD,
     clock::{Clock, Correction, Time, delta},
-    cluster::{ClusterConfig, ClusterMetrics, sim::SimNet},
+    cluster::{ClusterConfig, ClusterMetrics, ClusterParts, sim::SimNet},
     config::model::{Receiver, Route},
     decision_log::{Decisions, DecisionsConfig, Reader},
     dispatch::{Dispatcher, DispatcherParts, Plan},
@@ -106,7 +106,7 @@ struct Node {
     nflog: Arc<Nflog>,
     keeper: AlertKeeper,
     dispatcher: Dispatcher,
-    ring: Ring,
+    coordinator: Coordinator,
     store: Store,
     saved: Arc<Mutex<u64>>,
     reader: Reader,
@@ -154,7 +154,7 @@ impl World {
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
         world.pass(10.0).await;
         for node in world.alive() {
-            assert!(node.ring.is_settled() && node.ring.view().unwrap().live().count() == 3);
+            assert!(node.coordinator.is_settled() && node.coordinator.view().unwrap().live().count() == 3);
         }
         world
     }
@@ -189,7 +189,7 @@ impl World {
         let alerts = Arc::new(Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: RETENTION }));
         let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
         let restored = keeper.load(&nflog, clock.now()).unwrap();
-        let graces = Graces::of(&restored, clock.now());
+        let grace_periods = GracePeriods::of(&restored, clock.now());
         alerts.restore(restored, clock.now());
         let pauses = Pauses::new(&clock, &alerts, &nflog, &keeper);
         let replica = Replica {
@@ -201,13 +201,13 @@ impl World {
         let config = DecisionsConfig { bytes_max: 1 << 20, age_max: RETENTION };
         let disk = store.disk();
         let decisions = Decisions::open(config, &name, disk, &clock, &metrics, WriterMode::Task);
-        let ring = Ring::new(RingParts {
+        let coordinator = Coordinator::new(CoordinatorParts {
             clock: clock.clone(),
             correction,
             metrics: metrics.clone(),
             replica,
             outbox,
-            graces,
+            grace_periods,
             pauses: pauses.clone(),
             decisions: Reader::new(decisions.clone(), &name, None),
             peer_timeout: secs(15.0),
@@ -219,7 +219,7 @@ impl World {
             metrics: metrics.clone(),
             nflog: nflog.clone(),
             silences: silences.clone(),
-            peer: ring.peer(),
+            peer: coordinator.peer(),
             pauses: pauses.clone(),
             decisions: decisions.clone(),
             events: crate::event_recorder::Events::off(),
@@ -239,11 +239,13 @@ impl World {
             ..ClusterConfig::new(name, format!("{}:{PORT}", ip(place)).parse().unwrap())
         };
         let cluster_metrics = ClusterMetrics::new(metrics.registry());
-        ring.join(config, self.net.host(ip(place)), own_clock, random, cluster_metrics, &dispatcher).await.unwrap();
+        let parts =
+            ClusterParts { network: self.net.host(ip(place)), clock: own_clock, random, metrics: cluster_metrics };
+        coordinator.join(config, parts, &dispatcher).await.unwrap();
         let all = alerts.clone();
         dispatcher.start(&move || all.snapshot());
-        let reader = Reader::new(decisions, &format!("n{place}"), Some(ring.ask_peers()));
-        Some(Node { clock, alerts, silences, nflog, keeper, dispatcher, ring, store, saved, reader })
+        let reader = Reader::new(decisions, &format!("n{place}"), Some(coordinator.ask_peers()));
+        Some(Node { clock, alerts, silences, nflog, keeper, dispatcher, coordinator, store, saved, reader })
     }
 
     fn plan(&self, place: usize) -> Plan {
@@ -271,7 +273,7 @@ impl World {
     /// `kill -9`.
     async fn kill(&mut self, place: usize) {
         let node = self.nodes[place].take().unwrap();
-        node.ring.stop();
+        node.coordinator.stop();
         self.net.kill(ip(place));
         node.dispatcher.shutdown(Duration::ZERO).await;
         node.store.flush().await.unwrap();
@@ -287,7 +289,7 @@ impl World {
     async fn end(&mut self, place: usize, grace: Duration) {
         let node = self.nodes[place].take().unwrap();
         node.dispatcher.shutdown(grace).await;
-        node.ring.leave().await;
+        node.coordinator.leave().await;
         node.store.close().await.unwrap();
         self.net.kill(ip(place));
     }

@@ -24,7 +24,7 @@ fn sight<'o>(outlooks: &'o [Outlook], from: &str, to: &str) -> Option<&'o Sight>
 async fn every_node_says_whom_it_reaches_and_who_is_gone_says_nothing() {
     let mut world = World::new([0; 3]).await;
     world.pass(60.0).await;
-    let outlooks = world.node(2).ring.outlooks().await;
+    let outlooks = world.node(2).coordinator.outlooks().await;
     let names: Vec<&str> = outlooks.iter().map(|outlook| outlook.node.as_str()).collect();
     assert_eq!(names, ["n0", "n1", "n2"]);
     for (from, to) in [("n0", "n1"), ("n0", "n2"), ("n1", "n0"), ("n1", "n2"), ("n2", "n0"), ("n2", "n1")] {
@@ -35,7 +35,7 @@ async fn every_node_says_whom_it_reaches_and_who_is_gone_says_nothing() {
     // A fault between two others is seen from the third.
     world.net.cut_udp_one_way(ip(0), ip(1));
     world.pass(60.0).await;
-    let outlooks = world.node(2).ring.outlooks().await;
+    let outlooks = world.node(2).coordinator.outlooks().await;
     assert_eq!(sight(&outlooks, "n1", "n0").unwrap().udp, Some(false));
     assert_eq!(sight(&outlooks, "n2", "n0").unwrap().udp, Some(true));
     world.net.heal();
@@ -43,7 +43,7 @@ async fn every_node_says_whom_it_reaches_and_who_is_gone_says_nothing() {
     world.kill(0).await;
     world.pass(10.0).await;
     let began = world.clock.monotonic();
-    let outlooks = world.node(2).ring.outlooks().await;
+    let outlooks = world.node(2).coordinator.outlooks().await;
     assert!(world.clock.monotonic() - began < secs(0.1), "who is out of sight is not waited for");
     assert_eq!(outlooks[0], Outlook { node: "n0".to_owned(), sees: None });
     assert_eq!(sight(&outlooks, "n1", "n0").unwrap().state, MemberState::Down);
@@ -53,9 +53,9 @@ async fn every_node_says_whom_it_reaches_and_who_is_gone_says_nothing() {
 async fn a_node_that_hangs_is_waited_for_a_second_at_most() {
     let world = World::new([0; 3]).await;
     world.pass(60.0).await;
-    world.node(0).ring.stall(secs(5.0));
+    world.node(0).coordinator.stall(secs(5.0));
     let began = world.clock.monotonic();
-    let outlooks = world.node(2).ring.outlooks().await;
+    let outlooks = world.node(2).coordinator.outlooks().await;
     assert!(world.clock.monotonic() - began < secs(1.1));
     assert_eq!(outlooks[0].sees, None);
     assert!(sight(&outlooks, "n1", "n0").is_some());

@@ -13,7 +13,8 @@ use std::{
 use carillon::{
     clock::Clock,
     cluster::{
-        Cluster, ClusterConfig, ClusterMetrics, Digest, Handler, Kind, Merge, Network, SecretKey, State, Urgency,
+        Cluster, ClusterConfig, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Merge, Network, SecretKey, State,
+        Urgency,
         network::{Datagrams, Listener, Stream},
         sim::SimNet,
     },
@@ -327,8 +328,8 @@ async fn cluster(net: &SimNet, is_sealed: bool) -> (Vec<Node>, Arc<Mutex<Overhea
         let (state, metrics) = (Arc::new(Records::default()), ClusterMetrics::new(&Registry::new()));
         let clock = Clock::simulated(chrono::DateTime::UNIX_EPOCH + chrono::TimeDelta::days(20_000));
         let random = Random::seeded(u64::from(host));
-        let seams = (Arc::clone(&state) as Arc<dyn State>, Arc::new(Parrot));
-        let cluster = Cluster::start(config, network, clock, random, metrics.clone(), seams.0, seams.1).await;
+        let parts = ClusterParts { network, clock, random, metrics: metrics.clone() };
+        let cluster = Cluster::start(config, parts, state.clone(), Arc::new(Parrot)).await;
         let cluster = cluster.expect("it starts");
         nodes.push(Node { watch: cluster.watch(), cluster, state, metrics });
     }

@@ -1,4 +1,4 @@
-# Three nodes that are one ring: peers by DNS, sealed with a secret, on different machines.
+# Three nodes that are one cluster: peers by DNS, sealed with a secret, on different machines.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: monitoring

@@ -9,7 +9,7 @@ use crate::{
         SeenPeer,
     },
     cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, View, tls::TlsFileError},
-    coordination::Ring,
+    coordination::Coordinator,
     random::Random,
     replication::Replica,
     server_flags::ClusterOptions,
@@ -21,7 +21,7 @@ const FILE: &str = "carillon.node";
 
 /// Why the cluster's flags cannot be followed.
 #[derive(Debug, thiserror::Error)]
-pub enum RingError {
+pub enum SetupError {
     #[error("cannot read {path}: {source}")]
     Read { path: String, source: io::Error },
     #[error("{path} is damaged; remove it to start under a new name")]
@@ -44,11 +44,11 @@ pub(super) struct Identity {
 
 impl Identity {
     /// The name of the flag, or else what the data directory has kept, or else a new one, which is kept.
-    pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, random: &Random) -> Result<Self, RingError> {
+    pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, random: &Random) -> Result<Self, SetupError> {
         let path = || disk.path_of(FILE);
-        let kept = disk.read(FILE).map_err(|source| RingError::Read { path: path(), source })?;
+        let kept = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
         let kept = match kept {
-            Some(bytes) => Some(Self::parse(&bytes).ok_or_else(|| RingError::Damaged { path: path() })?),
+            Some(bytes) => Some(Self::parse(&bytes).ok_or_else(|| SetupError::Damaged { path: path() })?),
             None => None,
         };
         let generation = kept.as_ref().map_or(0, |kept| kept.generation);
@@ -81,13 +81,13 @@ pub(super) fn config(
     options: &ClusterOptions,
     identity: &Identity,
     disk: Arc<dyn SmallFiles>,
-) -> Result<ClusterConfig, RingError> {
+) -> Result<ClusterConfig, SetupError> {
     let name = identity.name.clone();
     let keys = match &options.secret_file {
         Some(path) => {
-            let text =
-                std::fs::read_to_string(path).map_err(|source| RingError::SecretFile { path: path.clone(), source })?;
-            SecretKey::parse(&text).map_err(|source| RingError::Secret { path: path.clone(), source })?
+            let text = std::fs::read_to_string(path)
+                .map_err(|source| SetupError::SecretFile { path: path.clone(), source })?;
+            SecretKey::parse(&text).map_err(|source| SetupError::Secret { path: path.clone(), source })?
         }
         None => Vec::new(),
     };
@@ -125,14 +125,16 @@ pub(super) fn replica(state: &State) -> Replica {
 
 /// What `/api/v2/status` says.
 pub(super) fn status(
-    ring: Option<&Ring>,
+    coordinator: Option<&Coordinator>,
     options: Option<&ClusterOptions>,
 ) -> Arc<dyn Fn() -> ClusterStatus + Send + Sync> {
-    let (Some(ring), Some(options)) = (ring.cloned(), options.cloned()) else {
+    let (Some(coordinator), Some(options)) = (coordinator.cloned(), options.cloned()) else {
         return Arc::new(ClusterStatus::default);
     };
     Arc::new(move || {
-        let (Some(view), Some((name, _))) = (ring.view(), ring.own()) else { return ClusterStatus::default() };
+        let (Some(view), Some((name, _))) = (coordinator.view(), coordinator.own()) else {
+            return ClusterStatus::default();
+        };
         let peers =
             view.live().map(|member| PeerStatus { name: member.name.clone(), address: member.address.to_string() });
         let mut position = 0;
@@ -156,16 +158,16 @@ pub(super) fn status(
         });
         ClusterStatus {
             name: Some(name),
-            settled: ring.is_settled(),
+            settled: coordinator.is_settled(),
             peers: peers.collect(),
             members: members.collect(),
             held_ends: None,
-            setup: setup(&options, &view, &ring),
+            setup: setup(&options, &view, &coordinator),
         }
     })
 }
 
-fn setup(options: &ClusterOptions, view: &View, ring: &Ring) -> ClusterSetup {
+fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> ClusterSetup {
     let names = view.names.iter().map(|name| PeerName {
         host: name.host.clone(),
         addresses: name.addresses,
@@ -178,15 +180,15 @@ fn setup(options: &ClusterOptions, view: &View, ring: &Ring) -> ClusterSetup {
         peers: options.peers.len(),
         names: names.collect(),
         settle_timeout: options.settle_timeout,
-        strangers: ring.strangers(),
+        strangers: coordinator.strangers(),
     }
 }
 
 /// What `/api/v2/carillon/reachability` says.
-pub(super) fn reachability_source(ring: &Ring) -> ReachabilitySource {
-    let ring = ring.clone();
+pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySource {
+    let coordinator = coordinator.clone();
     Arc::new(move || {
-        let ring = ring.clone();
+        let coordinator = coordinator.clone();
         Box::pin(async move {
             let sight = |sight: crate::coordination::Sight| SeenPeer {
                 name: sight.name,
@@ -196,7 +198,7 @@ pub(super) fn reachability_source(ring: &Ring) -> ReachabilitySource {
                 udp_took: sight.udp_took,
                 tcp_took: sight.tcp_took,
             };
-            let all = ring.outlooks().await.into_iter();
+            let all = coordinator.outlooks().await.into_iter();
             all.map(|outlook| ReachabilityReport {
                 node: outlook.node,
                 sees: outlook.sees.map(|sees| sees.into_iter().map(sight).collect()),

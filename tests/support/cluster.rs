@@ -129,14 +129,14 @@ impl Drop for Node {
 }
 
 /// A cluster on loopback.
-pub struct Ring {
+pub struct LocalCluster {
     pub nodes: Vec<Node>,
     _dir: tempfile::TempDir,
 }
 
-impl Ring {
+impl LocalCluster {
     /// `count` nodes with the configuration `config`, not started; `flags` go to each.
-    pub fn new(count: usize, config: &str, flags: &[&str]) -> Ring {
+    pub fn new(count: usize, config: &str, flags: &[&str]) -> LocalCluster {
         let dir = tempfile::tempdir().unwrap();
         let ports = free_ports(2 * count);
         let (web, mesh) = ports.split_at(count);
@@ -151,7 +151,7 @@ impl Ring {
                 Node::new(&format!("n{i}"), &format!("127.0.0.1:{}", web[i]), &home, command)
             })
             .collect();
-        Ring { nodes, _dir: dir }
+        LocalCluster { nodes, _dir: dir }
     }
 
     pub fn start(&self) {
