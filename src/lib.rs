@@ -1,5 +1,5 @@
-//! Carillon: a highly available Prometheus Alertmanager. README says what it does and how it is built;
-//! `main` is the server.
+//! Carillon: a highly available Prometheus Alertmanager. docs/architecture.md describes the modules.
+//! This library is internal to the two programs and their tests, and has no stable API.
 
 #![forbid(unsafe_code)]
 #![deny(clippy::unwrap_used, clippy::expect_used)]

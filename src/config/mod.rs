@@ -2,7 +2,7 @@
 //!
 //! YAML comes in, a [`Config`] goes out in which every default is filled in, every global inherited and every
 //! reference resolved, together with the masked text that `/api/v2/status` shows. The dialect, the keys, the
-//! defaults and the error texts are Alertmanager's (docs/alertmanager/configuration.md, receivers.md).
+//! defaults and the error texts are Alertmanager's (docs/alertmanager/configuration.md).
 //!
 //! The way: [`yaml`] (nodes) → `schema` (the file's structures, each checked by itself) → `inherit` (one part takes
 //! from another) → dump and `convert` (the [`model`]).

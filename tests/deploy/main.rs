@@ -107,7 +107,6 @@ fn no_file_is_left_unchecked() {
 fn files_that_texts_name_exist() {
     let mut texts = BTreeSet::new();
     files_under(&deploy(""), &mut texts);
-    texts.insert(root().join("README.md"));
     let mut named = 0;
     for path in texts {
         let text = std::fs::read_to_string(&path).unwrap();

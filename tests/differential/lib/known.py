@@ -1,7 +1,7 @@
 """Findings that are understood: which class each belongs to. What no rule fits is left for a person to look at."""
 from .truth import DISPUTED, Truth
 
-# What the judged program does. A * at the end: its README says so.
+# What the judged program does. A * at the end: docs/differences.md says so.
 CLASSES = {
     "twin routes": "two routes with the same matchers and receiver: what only one of them has is not notified while the other is busy",
     "restart page": "after a start it notifies as firing what ended while it was down",
