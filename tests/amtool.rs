@@ -42,7 +42,7 @@ time_intervals:
 - {name: never, time_intervals: [{years: ['1990']}]}
 ";
 
-/// What only reads: in each of the three forms, on both servers.
+/// Read-only commands, run in all three output formats against both servers.
 const QUERIES: &[&str] = &[
     "alert",
     "alert query",
@@ -129,7 +129,7 @@ const QUERIES: &[&str] = &[
     "--enable-feature=nothing alert",
 ];
 
-/// What is wrong already on the command line.
+/// Invalid command lines.
 const MISTAKES: &[&str] = &[
     "nothing",
     "--nothing",
@@ -149,7 +149,7 @@ const MISTAKES: &[&str] = &[
     "--http.config.file=nowhere alert",
 ];
 
-/// Differences that are meant: the end of the command line after which they show, the servers, the reason.
+/// Deliberate differences: the end of the command line, and the reason.
 const DIFFERENT: &[(&str, &str)] = &[
     ("extended config", "amtool prints addresses of its memory in place of the values"),
     ("extended config show", "the same"),
@@ -163,7 +163,7 @@ struct Alertmanager {
 
 impl Alertmanager {
     fn start(program: &Path, dir: &Path) -> Alertmanager {
-        // Freed at once; nobody else on this machine takes it in between but by a rare accident.
+        // The port is released at once. Another process is unlikely to take it in between.
         let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
         let child = Command::new(program)
             .arg(format!("--config.file={}", dir.join("alertmanager.yml").display()))
@@ -225,13 +225,13 @@ impl Tools {
     }
 }
 
-/// Without what amtool logs about matchers, which we say in other words and on the other stream.
+/// The output without amtool's matcher warnings, which carillonctl prints on standard error.
 fn plain(output: &[u8]) -> String {
     let text = String::from_utf8_lossy(output);
     text.lines().filter(|line| !line.starts_with("time=")).map(|line| format!("{line}\n")).collect()
 }
 
-/// The line of an error: what we say behind it, and warnings of other kinds, are ours.
+/// The first line of the error, without carillonctl's additional lines and warnings.
 fn error_of(output: &[u8]) -> String {
     let text = String::from_utf8_lossy(output);
     text.lines().find(|line| line.starts_with("amtool: error:")).unwrap_or_default().to_owned()
@@ -344,7 +344,7 @@ fn every_query_is_answered_as_amtool_answers_it() {
     assert!(different.is_empty(), "{}", different.join("\n"));
 }
 
-/// Texts that are new at each call.
+/// Masks the values that differ between calls.
 fn without_ids_and_times(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -373,7 +373,7 @@ fn without_ids_and_times(text: &str) -> String {
     out
 }
 
-/// A life of silences and alerts with one tool; everything it printed.
+/// Runs a sequence of changes to silences and alerts with one tool, and returns its output.
 fn story(tools: &Tools, program: &Path, address: &str) -> String {
     let mut told = String::new();
     let mut call = |line: &str, ids: &[&str]| {
@@ -413,11 +413,11 @@ fn story(tools: &Tools, program: &Path, address: &str) -> String {
 }
 
 #[test]
-fn what_changes_something_changes_the_same_and_says_the_same() {
+fn changing_commands_have_the_same_effect_and_output() {
     let Some((dir, tools, alertmanager, server)) = start() else { return };
     let _ = &dir;
     let expected = story(&tools, &tools.real, &alertmanager.address);
-    // A server that has told the first story must not tell it again: a new one for each.
+    // Each tool gets a fresh server.
     let again = dir_with(CONFIG);
     let second = Alertmanager::start(&peer("alertmanager").unwrap(), again.path());
     assert_eq!(story(&tools, &tools.own, &second.address), expected, "carillonctl with Alertmanager");

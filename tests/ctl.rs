@@ -79,7 +79,7 @@ fn the_doctor_finds_nothing_in_a_good_cluster_and_names_what_is_wrong_in_a_bad_o
     let urls = [format!("http://{}", first.web), format!("http://{}", second.web)];
     let doctor = |form: &str| ctl(&first.dir, &["-o", form, "cluster", "doctor", &urls[0], &urls[1]]);
     wait_for("nothing is wrong", Duration::from_secs(60), || doctor("simple").status.success().then_some(()));
-    // Just after the start nobody was tried in every way.
+    // Right after the start, peers have not been probed over both UDP and TCP yet.
     let good = wait_for("each is tried in both ways", Duration::from_secs(30), || {
         let good = text(&doctor("extended").stdout).to_owned();
         (good.matches("udp tcp").count() == 2).then_some(good)
@@ -103,7 +103,7 @@ fn the_doctor_finds_nothing_in_a_good_cluster_and_names_what_is_wrong_in_a_bad_o
 }
 
 #[test]
-fn a_diff_tells_what_goes_elsewhere() {
+fn diff_lists_alerts_that_change_receivers() {
     let old =
         "route:\n  receiver: r\n  routes: [{matchers: [team=a], receiver: q}]\nreceivers: [{name: r}, {name: q}]\n";
     let dir = dir_with(old);
@@ -121,7 +121,7 @@ fn a_diff_tells_what_goes_elsewhere() {
 }
 
 #[test]
-fn a_fault_in_a_file_is_told_with_its_place_beside_amtools_output() {
+fn check_config_adds_the_error_location_to_amtools_output() {
     let dir = dir_with("route:\n  receiver: nobody\nreceivers: [{name: r}]\n");
     let checked = ctl(dir.path(), &["check-config", "alertmanager.yml"]);
     assert_eq!(checked.status.code(), Some(1));
@@ -147,7 +147,7 @@ fn a_fault_in_a_file_is_told_with_its_place_beside_amtools_output() {
     assert_eq!(ctl(dir.path(), &["check-config", "--strict", "odd.yml"]).status.code(), Some(1));
 }
 
-/// What the shell proposes; `None` where there is no such shell.
+/// The shell's completions; `None` if the shell is not installed.
 fn proposed(shell: &str, script: &str) -> Option<Vec<String>> {
     let dir = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(CTL, dir.path().join("carillonctl")).unwrap();

@@ -1,5 +1,5 @@
-//! "Why was I (not) told?" asked of the real program: an alert is silenced, inhibited, muted by time, told, refused and
-//! told again, and each reason stands in the decision log, on the wire and after a restart.
+//! The decision log of the real program: alerts are silenced, inhibited, muted, notified, rejected and retried, and the
+//! API reports each reason, also after a restart.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -31,7 +31,7 @@ fn wait(server: &Server, parameters: &str, is_wanted: impl Fn(&Value) -> bool) -
 }
 
 fn configuration(hook: &Hook) -> String {
-    // An interval of which every moment is part, and one of which none is: the first of January of a year that is over.
+    // One time interval that always matches, and one in a past year that never does.
     format!(
         "
 route:
@@ -59,7 +59,7 @@ receivers:
 }
 
 #[test]
-fn what_is_notified_again_since_a_silence_has_ended_names_the_silence() {
+fn a_notification_after_a_silence_names_the_silence() {
     let hook = Hook::start();
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), &[]);
@@ -79,12 +79,12 @@ fn what_is_notified_again_since_a_silence_has_ended_names_the_silence() {
 }
 
 #[test]
-fn each_reason_for_telling_and_for_not_telling_is_found() {
+fn every_reason_to_notify_or_not_is_recorded() {
     let hook = Hook::start();
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), &[]);
 
-    // Told.
+    // Notified.
     server.post_alerts(&json!([alert(&json!({"alertname": "Plain", "job": "j"}))]));
     let told = wait(&server, "filter=alertname%3DPlain&outcome=told", |_| true);
     assert_eq!((&told["reason"], &told["count"]), (&json!("first notification"), &json!(1)));
@@ -94,7 +94,7 @@ fn each_reason_for_telling_and_for_not_telling_is_found() {
     assert_eq!((&told["alerts"][0]["told"], &told["log"]["tells"]), (&json!(true), &json!(1)));
     assert_eq!((&told["attempt"]["number"], told["attempt"].get("error")), (&json!(1), None));
     let fingerprint = told["alerts"][0]["fingerprint"].as_str().unwrap().to_owned();
-    // And then nothing new, counted and not repeated.
+    // Flushes with nothing due are counted in one record.
     let idle = wait(&server, &format!("fingerprint={fingerprint}&outcome=not_due"), |d| d["count"].as_u64() > Some(2));
     assert_eq!(idle["reason"], "nothing new");
     assert!(idle["until"].as_str() > idle["last"].as_str(), "the repeat is due later: {idle}");
@@ -113,7 +113,7 @@ fn each_reason_for_telling_and_for_not_telling_is_found() {
     assert_eq!((&quiet["outcome"], &quiet["reason"]), (&json!("quiet"), &json!("muted")));
     assert_eq!(quiet["alerts"][0]["silencedBy"], json!([id]));
     assert_eq!((quiet.get("integration"), &quiet["totals"]["muted"]), (None, &json!(1)));
-    // And the silence knows what it kept quiet.
+    // The silence's page shows what it silenced.
     let page = format!("/silences/{}", id.as_str().unwrap());
     let fact = "ago: 1 alert of one group.";
     assert!(server.text(&page).contains(fact), "{}", server.text(&page));
@@ -133,7 +133,7 @@ fn each_reason_for_telling_and_for_not_telling_is_found() {
     let day = wait(&server, "receiver=day", |_| true);
     assert_eq!(day["alerts"][0]["outside"], json!(["never"]));
 
-    // Refused, tried again, told.
+    // Rejected, retried, notified.
     hook.answer(503);
     server.post_alerts(&json!([alert(&json!({"alertname": "Stubborn"}))]));
     let failed = wait(&server, "filter=alertname%3DStubborn&outcome=failed", |d| d["attempt"]["number"] == 2);
@@ -144,7 +144,7 @@ fn each_reason_for_telling_and_for_not_telling_is_found() {
     let told = wait(&server, "filter=alertname%3DStubborn&outcome=told", |_| true);
     assert!(told["attempt"]["number"].as_u64() > Some(2), "{told}");
 
-    // Whole story, newest first; no secret; still there after `kill -9` and a moment.
+    // The full history is newest first, has no secrets, and survives `kill -9`.
     let story = decisions(&server, "filter=alertname%3DStubborn&limit=500");
     let moments: Vec<&str> = story.iter().map(|decision| decision["at"].as_str().unwrap()).collect();
     assert!(moments.is_sorted_by(|a, b| a >= b), "{moments:?}");
@@ -199,7 +199,7 @@ fn pages_follow_their_cursor_and_bad_parameters_are_refused() {
 }
 
 #[test]
-fn switched_off_nothing_is_written_and_the_answer_says_so() {
+fn a_disabled_log_writes_nothing_and_the_api_reports_it() {
     let hook = Hook::start();
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), &["--decisions.max-size=0"]);

@@ -1,5 +1,5 @@
-//! Configurations that operators run load as they stand, and mail arrives with and without STARTTLS and AUTH.
-//! The servers' names are pointed at a local mail server; nothing else is changed.
+//! Typical production configurations load unchanged, and mail arrives with and without STARTTLS and AUTH. For sending,
+//! the smarthost is replaced with a local mail server.
 
 mod support;
 
@@ -44,7 +44,7 @@ receivers:
         auth_password: "PASSWORD"
 "#;
 
-/// An alert old enough to be told at once, whatever `group_wait` is.
+/// Posts an alert old enough to be notified at once, whatever `group_wait` is.
 fn mail_for(config: &str) -> (Server, tempfile::TempDir) {
     let dir = dir_with(config);
     let server = Server::start(dir.path(), &[]);
@@ -100,7 +100,7 @@ fn the_compose_set_up_mails_with_starttls_and_auth() {
     let smtp = Smtp::start(Offer { starttls: true, auth: true });
     let certificate = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(certificate.path(), &smtp.certificate).unwrap();
-    // The real server's certificate is known to every system; the test's one is not.
+    // The test server's certificate is not among the system's roots.
     let trust =
         format!("auth_password: \"PASSWORD\"\n        tls_config: {{ca_file: '{}'}}", certificate.path().display());
     let config = COMPOSE.replace("smtp.gmail.com:587", &smtp.address).replace("auth_password: \"PASSWORD\"", &trust);

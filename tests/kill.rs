@@ -1,5 +1,5 @@
-//! `kill -9` at any moment: no acknowledged silence is gone, no notification that was told is told again, and a demonstration
-//! leaves nothing behind.
+//! After `kill -9` at any moment, no acknowledged silence is lost and no notification is repeated. A killed demo leaves
+//! no processes or files behind.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -20,7 +20,7 @@ use support::{Server, dir_with, hook::Hook, pass, wait_for};
 /// How often the server is killed.
 const KILLS: u32 = 50;
 
-/// A notification may be told again if the kill came between the receiver's answer and the log's reaching the disk.
+/// A notification may be repeated if the kill came between the receiver's response and the write of its log entry.
 const GRACE: Duration = Duration::from_millis(300);
 
 /// A small generator, so that a run can be repeated by its seed.
@@ -46,7 +46,7 @@ fn silence(name: &str) -> Value {
 }
 
 #[test]
-fn nothing_acknowledged_is_gone_and_nothing_told_is_told_again() {
+fn kills_lose_no_silence_and_repeat_no_notification() {
     let seed = std::env::var("CARILLON_SEED").ok().and_then(|s| s.parse().ok()).unwrap_or(20_261_124);
     println!("seed {seed} (CARILLON_SEED)");
     let mut dice = Dice(seed);
@@ -85,8 +85,8 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         server.kill();
     }
 
-    // Alerts are written behind their answer; senders repeat what fires, and so does this one. What was told
-    // already stays told.
+    // Alerts are written after the response, so they are posted again, as Prometheus would. That must not repeat a
+    // notification.
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&(1..=posted).map(|n| alert(&format!("a{n}"))).collect());
     hook.wait("every alert is told", |told| {
@@ -126,7 +126,7 @@ fn ids(silences: &Value) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_demonstration_that_is_killed_takes_its_nodes_and_its_folder_with_it() {
+fn a_killed_demo_leaves_no_nodes_or_files() {
     let temporary = tempfile::tempdir().unwrap();
     let mut demo = Command::new(env!("CARGO_BIN_EXE_carillon"))
         .arg("demo")

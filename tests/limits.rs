@@ -1,5 +1,5 @@
-//! What happens at the limits: too many alerts, silences and connections, bodies and heads that are too large, clients
-//! that are too slow. Each is refused with an answer that says why, counted, and harms nobody else.
+//! Limits: too many alerts, silences and connections, oversized bodies and heads, and slow clients. Each is rejected
+//! with a reason and counted, without affecting other clients.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -57,7 +57,7 @@ fn status(stream: &mut TcpStream, limit: Duration) -> io::Result<u16> {
 }
 
 #[test]
-fn alerts_of_one_name_above_the_limit_are_dropped_and_counted_and_known_ones_go_on() {
+fn new_alerts_above_the_name_limit_are_dropped_and_known_ones_are_refreshed() {
     let dir = quiet();
     let server = Server::start(dir.path(), &["--alerts.per-alertname-limit=10"]);
     let alerts = |range: std::ops::Range<u32>| -> Value {
@@ -86,7 +86,7 @@ fn silences_above_the_limits_are_refused_and_those_that_are_there_can_be_changed
     assert_eq!(post(&silence("b")).0, 200);
     let (code, text) = post(&silence("c"));
     assert!(code == 400 && text.contains("2"), "{code} {text}");
-    // As clients do it that prolong a silence: all of it comes back, with a later end.
+    // Clients extend a silence by posting all of it back with a later end.
     let mut longer = server.get(&format!("/api/v2/silence/{}", id.as_str().unwrap()));
     longer["endsAt"] = "2099-06-01T00:00:00Z".into();
     assert_eq!(post(&longer).0, 200);
@@ -98,12 +98,12 @@ fn a_body_that_is_too_large_is_refused_by_its_length_or_when_it_grows_too_large(
     let dir = quiet();
     let server = Server::start(dir.path(), &[]);
     let before = memory(&server);
-    // By its word: nothing of it is read.
+    // With a `Content-Length`, the body is not read.
     let mut stream = TcpStream::connect(&server.address).unwrap();
     write!(stream, "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 1000000000000\r\n\r\n")
         .unwrap();
     assert_eq!(status(&mut stream, Duration::from_secs(10)).unwrap(), 413);
-    // Without a word, by what comes. The connection may be closed while more is sent.
+    // Without one, it is rejected once it is too large. The connection may be closed during the write.
     let mut stream = TcpStream::connect(&server.address).unwrap();
     write!(stream, "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n")
         .unwrap();
@@ -176,7 +176,7 @@ fn at_the_limit_of_connections_new_ones_wait_while_notifications_go_on() {
     node.start();
     wait_for("the server answers", Duration::from_secs(20), || node.get("/api/v2/status"));
 
-    // One that is served first and kept posts the alert when all other places are taken.
+    // A connection opened earlier posts the alert once the limit is reached.
     let mut sender = TcpStream::connect(&web).unwrap();
     write!(sender, "GET /-/ready HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
     assert_eq!(status(&mut sender, Duration::from_secs(5)).unwrap(), 200);
@@ -222,7 +222,7 @@ fn slow_clients_do_not_hold_up_others() {
     }
     assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
     assert_eq!(slow.len(), 200);
-    // They do not hold up the end either.
+    // They do not delay shutdown either.
     let started = Instant::now();
     assert_eq!(server.stop(), Some(0));
     assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
@@ -231,7 +231,7 @@ fn slow_clients_do_not_hold_up_others() {
 /// Takes over a minute; `cargo test --test limits -- --ignored`.
 #[test]
 #[ignore = "waits for the time limits of a minute"]
-fn a_client_that_stalls_for_a_minute_is_given_up() {
+fn a_client_that_stalls_for_a_minute_is_disconnected() {
     let dir = quiet();
     let server = Server::start(dir.path(), &["--web.get-concurrency=1"]);
     // An answer far larger than what the system buffers.
@@ -261,7 +261,7 @@ fn a_client_that_stalls_for_a_minute_is_given_up() {
 
 /// Many groups at once with a receiver that hangs: attempts under way are bounded, and another receiver is served.
 #[test]
-fn a_receiver_that_hangs_holds_up_neither_memory_nor_others() {
+fn a_hung_receiver_takes_bounded_memory_and_blocks_no_other() {
     let hook = Hook::start();
     let deaf = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = deaf.local_addr().unwrap();
@@ -304,7 +304,7 @@ fn probe(address: &str) -> Duration {
 
 /// Each group's message takes the template millions of steps.
 #[test]
-fn long_templates_hold_up_nothing() {
+fn slow_templates_do_not_block_requests() {
     const GROUPS: usize = 8;
     let hook = Hook::start();
     let loops = "{{ range .Alerts }}{{ range $.Alerts }}{{ range $.Alerts }}{{ end }}{{ end }}{{ end }}";
@@ -334,7 +334,7 @@ receivers: [{{name: slack, slack_configs: [{{api_url: '{}', channel: c, text: '{
 
 /// A full disk of the log driver, or Ctrl-S in a terminal.
 #[test]
-fn a_log_that_nobody_reads_holds_up_nothing() {
+fn an_unread_log_does_not_block_the_server() {
     const ALERTS: usize = 600;
     /// What a pipe holds at least before it is full: 64 KiB, but only whole lines.
     const PIPE_BYTES: usize = 56 << 10;

@@ -1,5 +1,5 @@
-//! What a receiver is told of alerts that come and go, are forgotten, and come back: the program runs for real, and
-//! forgets what is over at once.
+//! Notifications for alerts that fire, resolve, are garbage-collected and fire again. The real program runs with a very
+//! short GC interval.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -13,7 +13,8 @@ use support::{Server, dir_with, hook::Hook, pass, wait_for};
 
 const FORGETS_AT_ONCE: &[&str] = &["--alerts.gc-interval=50ms"];
 const LIMIT: Duration = Duration::from_secs(40);
-/// By then what is over is forgotten; nobody outside can see it. On a slow machine the tests may see less than they could.
+/// Time for resolved alerts to be collected, which cannot be observed from outside. On a slow machine the tests may
+/// cover less.
 const FORGOTTEN: Duration = Duration::from_millis(300);
 
 fn configuration(hook: &Hook) -> String {
@@ -34,7 +35,7 @@ fn is_over(since: DateTime<Utc>, end: DateTime<Utc>) -> Value {
     json!([{"labels": {"alertname": "A"}, "startsAt": since, "endsAt": end}])
 }
 
-/// The alert fires, is told, ends, is told, and is forgotten.
+/// Fires and resolves the alert, waits for both notifications, and lets it be collected.
 fn live_once(server: &Server, hook: &Hook) {
     let (since, told) = (Utc::now(), hook.told().len());
     server.post_alerts(&fires(since));
@@ -49,7 +50,7 @@ fn statuses(hook: &Hook) -> Vec<String> {
 }
 
 #[test]
-fn an_alert_that_fires_again_after_a_restart_is_told_to_its_end() {
+fn an_alert_that_fires_again_after_a_restart_is_notified_and_resolved() {
     let hook = Hook::start();
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), FORGETS_AT_ONCE);
@@ -62,7 +63,7 @@ fn an_alert_that_fires_again_after_a_restart_is_told_to_its_end() {
 }
 
 #[test]
-fn an_end_that_is_said_again_of_an_alert_that_was_silenced_and_forgotten_is_no_news() {
+fn a_repeated_resolution_of_a_silenced_and_collected_alert_is_not_notified() {
     let hook = Hook::start();
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), FORGETS_AT_ONCE);
@@ -90,7 +91,7 @@ fn an_end_that_is_said_again_of_an_alert_that_was_silenced_and_forgotten_is_no_n
 struct Life {
     since: Option<DateTime<Utc>>,
     end: Option<DateTime<Utc>>,
-    /// How often the end was said.
+    /// How often the resolution was posted.
     end_said: u32,
 }
 
@@ -105,7 +106,7 @@ impl Life {
     }
 }
 
-/// What a sender says of all of them: an end a few times only, so that it is forgotten.
+/// The body of the next post. A resolution is posted only a few times, so that the alert is collected.
 fn said(lives: &mut [Life]) -> Value {
     let known = |(_, life): &(usize, &mut Life)| life.since.is_some() && life.end_said < 3;
     let post = |(number, life): (usize, &mut Life)| {
@@ -117,7 +118,7 @@ fn said(lives: &mut [Life]) -> Value {
     lives.iter_mut().enumerate().filter(known).map(post).collect()
 }
 
-/// The last word that the receiver heard of each alert.
+/// The last status that the receiver got for each alert.
 fn believed(hook: &Hook) -> BTreeMap<String, String> {
     let mut last = BTreeMap::new();
     for told in hook.told() {
@@ -130,7 +131,7 @@ fn believed(hook: &Hook) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn whatever_alerts_do_and_however_often_the_program_starts_the_receiver_is_left_with_the_truth() {
+fn the_receiver_ends_with_the_true_state_after_random_alerts_and_restarts() {
     let seed = std::env::var("CARILLON_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(20_261_217);
     println!("seed {seed} (CARILLON_SEED)");
     let mut state: u64 = seed;

@@ -1,6 +1,6 @@
-//! From Alertmanager to Carillon and back, on one data directory and with one set of flags: silences stay, nothing is
-//! told again. And a cluster of three, replaced node by node. Skipped where `CARILLON_PEER_DIR` names no folder with
-//! `alertmanager`.
+//! Migration from Alertmanager to Carillon and back, with the same data directory and flags: silences are kept and no
+//! notification is repeated. Also replaces a cluster of three node by node. Skipped unless `CARILLON_PEER_DIR` names a
+//! folder with `alertmanager`.
 
 #![allow(clippy::disallowed_methods, reason = "the real programs run in real time")]
 
@@ -18,7 +18,7 @@ use support::{
 
 const OURS: &str = env!("CARGO_BIN_EXE_carillon");
 
-/// Flushes come every second: so long, nothing that is owed stays untold.
+/// Groups flush every second, so anything due is notified within this time.
 const SOME_FLUSHES: Duration = Duration::from_millis(3500);
 
 fn config(hook: &Hook) -> String {
@@ -75,7 +75,7 @@ fn wait_told(hook: &Hook, name: &str, status: &str) {
 }
 
 #[test]
-fn to_carillon_and_back_silences_stay_and_nothing_is_told_again() {
+fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
     let Some(theirs) = peer("alertmanager") else { return };
     let theirs = theirs.to_str().unwrap().to_owned();
     let hook = Hook::start();
@@ -89,7 +89,7 @@ fn to_carillon_and_back_silences_stay_and_nothing_is_told_again() {
         pass(SOME_FLUSHES);
     };
 
-    // Alertmanager: two alerts are told, one is silenced; one silence is over already.
+    // Alertmanager: two alerts are notified, one is silenced, and one silence has expired.
     let node = started(&theirs, &flags, &web, dir.path());
     let quiet = node.post_silence(&silence("Quiet")).unwrap();
     let lifted = node.post_silence(&silence("Lifted")).unwrap();
@@ -122,7 +122,7 @@ fn to_carillon_and_back_silences_stay_and_nothing_is_told_again() {
     assert_eq!(hook.told().len(), 4, "nothing is told again: {:?}", hook.told());
     assert_eq!(node.stop(), Some(0));
 
-    // And forth once more.
+    // Carillon again.
     let node = started(OURS, &flags, &web, dir.path());
     assert_eq!(silences(&node), found);
     senders_repeat(&node, &["Network", "New", "Quiet", "Later"]);

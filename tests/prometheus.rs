@@ -127,7 +127,7 @@ receivers:
     let server = Server::start(dir.path(), &[]);
     let _prometheus = start_prometheus(&program, dir.path(), &app.address, &server.address);
 
-    // Firing: both rules in one notification, by both ways.
+    // Firing: both rules in one notification, by webhook and by mail.
     app.broken.store(true, Ordering::SeqCst);
     let first = hook.wait("the first notification", |told| told.first().cloned());
     assert_eq!(
@@ -138,7 +138,7 @@ receivers:
     let mail = smtp.wait("the first mail", |mails| mails.first().cloned());
     assert!(mail.text.contains("[FIRING:2]"), "{}", mail.text);
 
-    // Silenced: the other alert alone is told as resolved in the end.
+    // Silenced: only the other alert is notified as resolved.
     let now = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "AppNeedsCare", "isRegex": false}],

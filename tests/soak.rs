@@ -51,7 +51,7 @@ impl Plan {
     }
 }
 
-/// What burns: place in the list and generation, so that churn replaces one alert by another.
+/// The firing alerts. Each has an index and a generation, so that churn can replace it with a new one.
 struct Fleet {
     generations: Vec<u64>,
     starts: Vec<DateTime<Utc>>,
@@ -227,10 +227,10 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     judge(&first);
 }
 
-/// Its name, where it stands in a sample, and by how much it may grow.
+/// A measure's name, its accessor, and the growth that is allowed.
 type Figure = (&'static str, fn(&Sample) -> f64, f64);
 
-/// The last quarter against the second one: in the first everything still fills up.
+/// Compares the last quarter with the second, since the first is warm-up.
 fn judge(samples: &[Sample]) {
     let quarter = samples.len() / 4;
     if quarter < 3 {

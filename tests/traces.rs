@@ -1,5 +1,4 @@
-//! The section `tracing` of the real program: one trace from the post of an alert, another from the flush to the
-//! receiver, a collector that is away, a reload, and the end.
+//! Tracing in the real program: the traces of a post and of a flush, an unreachable collector, reload and shutdown.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -27,7 +26,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 const PARENT: &str = "b7ad6b7169203331";
 
-/// The messages of OTLP, as far as this test looks.
+/// The parts of OTLP's messages that these tests read.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Export {
     #[prost(message, repeated, tag = "1")]
@@ -95,7 +94,7 @@ impl Outside {
         )
     }
 
-    /// Waits for a span of this name, by whichever way it came.
+    /// Waits for a span of this name, over gRPC or HTTP.
     fn wait(&self, name: &str) -> Span {
         wait_for(&format!("the span {name}"), LIMIT, || self.spans.lock().unwrap().get(name)?.last().cloned())
     }
@@ -192,7 +191,7 @@ fn a_post_and_a_notification_are_traces_and_a_reload_changes_the_collector() {
     write(&section("client_type: http"));
     assert_eq!(server.post("/-/reload", &json!({})).unwrap().0, 200);
     post(&server, "B");
-    // What waits goes out at the end.
+    // Queued spans are exported at shutdown.
     let before = outside.count("POST /api/v2/alerts");
     assert_eq!(server.stop(), Some(0));
     assert!(outside.count("POST /api/v2/alerts") >= 2, "{before}");
@@ -200,7 +199,7 @@ fn a_post_and_a_notification_are_traces_and_a_reload_changes_the_collector() {
 }
 
 #[test]
-fn a_collector_that_is_away_delays_nothing_and_a_section_without_a_share_tells_receivers_so() {
+fn an_unreachable_collector_delays_nothing_and_unsampled_traces_are_marked() {
     let outside = Outside::start();
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let dir = dir_with(&outside.config(&format!("tracing: {{endpoint: '{closed}', insecure: true}}")));
@@ -213,7 +212,7 @@ fn a_collector_that_is_away_delays_nothing_and_a_section_without_a_share_tells_r
 }
 
 #[test]
-fn that_the_other_nodes_were_asked_is_a_part_of_the_attempt() {
+fn asking_the_peers_is_a_span_of_the_attempt() {
     let outside = Outside::start();
     let section = format!("tracing: {{endpoint: '{}', insecure: true, sampling_fraction: 1}}", outside.address);
     let cluster = LocalCluster::new(2, &outside.config(&section), &[]);
@@ -227,7 +226,7 @@ fn that_the_other_nodes_were_asked_is_a_part_of_the_attempt() {
 }
 
 #[test]
-fn a_section_that_cannot_work_ends_the_start() {
+fn an_invalid_tracing_section_prevents_the_start() {
     let dir = dir_with("route: {receiver: r}\nreceivers: [{name: r}]\ntracing: {endpoint: 'http://x:4318'}\n");
     let log = Server::try_start(dir.path(), &[]).err().unwrap();
     assert!(log.contains("failed to build a new tracer provider: tracing endpoint must be host:port"), "{log}");

@@ -1,4 +1,4 @@
-//! Which rules can concern a label set at all.
+//! Finds the inhibition rules that may match a label set.
 
 use std::collections::HashMap;
 
@@ -7,8 +7,8 @@ use crate::alert::{
     matcher::{Literals, Matcher},
 };
 
-/// One side of all rules. A rule stands under each value that one of its matchers requires of a label;
-/// rules without such a matcher are candidates for every alert.
+/// The source or the target side of all rules. A rule is indexed under each value that one of its matchers allows for a
+/// label. Rules without such a matcher are candidates for every alert.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     by_name: Vec<(Box<str>, ByValue)>,
@@ -44,20 +44,20 @@ impl Index {
         }
     }
 
-    /// How many rules can concern `labels`.
+    /// The number of rules that may match `labels`.
     pub(super) fn count(&self, labels: &Labels) -> usize {
         let lists = self.by_name.iter().filter_map(|(name, values)| values.get(labels.get(name).unwrap_or("")));
         self.everywhere.len() + lists.map(Vec::len).sum::<usize>()
     }
 
-    /// Calls `visit` with every rule that can concern `labels`, ascending, until it returns false.
+    /// Calls `visit` with every rule that may match `labels`, in ascending order, until it returns false.
     pub(super) fn for_each(&self, labels: &Labels, mut visit: impl FnMut(usize) -> bool) {
         let mut lists: Vec<&[usize]> = Vec::with_capacity(self.by_name.len() + 1);
         for (name, values) in &self.by_name {
             lists.extend(values.get(labels.get(name).unwrap_or("")).map(Vec::as_slice));
         }
         lists.push(&self.everywhere);
-        // A rule stands in one list only, so merging them by the least head visits each once, in order.
+        // A rule is in only one of these lists, so merging them visits each rule once, in order.
         while let Some(list) = lists.iter_mut().filter(|list| !list.is_empty()).min_by_key(|list| list[0]) {
             let rule = list[0];
             *list = &list[1..];
@@ -68,12 +68,12 @@ impl Index {
     }
 }
 
-/// The values that a label must have, one of them, if the matcher names them.
+/// The values that the matcher allows, if it lists them.
 fn requirement(matcher: &Matcher) -> Option<Literals<'_>> {
     matcher.literals()
 }
 
-/// How many rules would stand under each name and value.
+/// How many rules could be indexed under each name and value.
 fn crowding<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
     let mut crowd = HashMap::new();
     for matcher in rules.iter().flat_map(|matchers| matchers.iter()) {
@@ -84,7 +84,7 @@ fn crowding<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
     crowd
 }
 
-/// The crowd that a look-up would meet if the rule stood under this matcher's values.
+/// How many candidates a lookup would find if the rule were indexed under this matcher's values.
 fn cost(matcher: &Matcher, crowd: &HashMap<(&str, &str), usize>) -> usize {
     requirement(matcher)
         .into_iter()

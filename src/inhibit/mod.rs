@@ -1,13 +1,12 @@
-//! Inhibition: while a source alert fires, the targets of its rule are not told.
+//! Inhibition: while a source alert fires, the targets of its rule are not notified.
 //!
-//! The rules and every alert that is new or changed come in; the question "who inhibits this label set
-//! now" is answered. Routes, silences and notifications are unknown here. A source inhibits whether or
-//! not it is itself muted. Rules: docs/alertmanager/pipeline.md, but where Alertmanager remembers one source
-//! for each combination of equal labels, all are remembered and tried, in order of fingerprint.
+//! The inhibitor observes new and changed alerts, and finds the source that inhibits a label set. It does not depend on
+//! routes or silences, so a muted source still inhibits. The rules are in docs/alertmanager/pipeline.md. Unlike
+//! Alertmanager 0.34.0, it keeps all sources for each combination of equal labels, and tries them in order of
+//! fingerprint.
 //!
-//! With many rules an alert is not held against each. Both sides of a rule are indexed by the values
-//! that one of their matchers requires ([`index`]), and sources by the values of the labels that have to be equal:
-//! whichever leaves less is tried.
+//! To avoid trying every rule, both sides of the rules are indexed by matcher values ([`index`]), and sources by the
+//! values of their `equal` labels. A lookup uses the index with fewer candidates.
 
 mod index;
 
@@ -27,19 +26,19 @@ use crate::{
     config::InhibitRule,
 };
 
-/// A source that ended this long ago is dropped when a look-up meets it; should it fire again, that is
-/// a change, which is observed. The margin covers clocks and calls that are slightly out of order.
+/// A lookup drops sources that ended this long ago. One that fires again is observed again. The margin covers clocks
+/// and calls that are slightly out of order.
 const DROP_AFTER: Duration = Duration::from_secs(300);
 
-/// See the module.
+/// The inhibition rules and their source alerts.
 #[derive(Debug)]
 pub struct Inhibitor {
     rules: Vec<Rule>,
-    /// As they were given.
+    /// The rules as configured.
     given: Vec<Arc<InhibitRule>>,
     by_source: Index,
     by_target: Index,
-    /// The lists of labels that have to be equal, each once and sorted. There are many rules and few of these.
+    /// The distinct `equal` lists, each sorted. Many rules share one.
     equals: Vec<Vec<String>>,
     hasher: RandomState,
     sources: RwLock<Sources>,
@@ -49,7 +48,7 @@ pub struct Inhibitor {
 struct Rule {
     source: Matchers,
     target: Matchers,
-    /// Its place in [`Inhibitor::equals`].
+    /// Index into [`Inhibitor::equals`].
     equal: usize,
 }
 
@@ -58,7 +57,7 @@ struct Rule {
 struct Sources {
     /// By the hash of the labels that have to be equal.
     slots: HashMap<u64, Slot>,
-    /// Where each source stands.
+    /// Where each source is in `slots`.
     places: HashMap<Fingerprint, Vec<Place>>,
 }
 
@@ -74,7 +73,7 @@ struct Place {
 #[derive(Debug)]
 struct Source {
     entry: Arc<Entry>,
-    /// It matches the target side as well: it cannot inhibit alerts that are such sources themselves.
+    /// The source also matches the target side, so it cannot inhibit alerts that match both sides.
     is_target: bool,
 }
 
@@ -105,7 +104,7 @@ impl Inhibitor {
         }
     }
 
-    /// Takes note of an alert that is new or changed. May be told the same again.
+    /// Records a new or changed alert. Idempotent.
     pub fn observe(&self, entry: &Arc<Entry>) {
         let labels = entry.labels();
         let mut found: Vec<(Place, bool)> = Vec::new();
@@ -121,13 +120,13 @@ impl Inhibitor {
         }
     }
 
-    /// The store has forgotten the alert.
+    /// Removes an alert that has left the alert store.
     pub fn forget(&self, fingerprint: Fingerprint) {
         self.write().remove(fingerprint);
     }
 
-    /// The source that mutes an alert of these labels at `now`, and the index of the rule: of the first
-    /// rule that does, the active source of the lowest fingerprint.
+    /// The source that inhibits these labels at `now`, and its rule's index. The first rule wins, and within it the
+    /// active source with the lowest fingerprint.
     #[must_use]
     pub fn inhibited_by(&self, labels: &Labels, now: Time) -> Option<(Fingerprint, usize)> {
         let mut stale = Vec::new();
@@ -136,13 +135,13 @@ impl Inhibitor {
         found
     }
 
-    /// The rule at this place of the list.
+    /// The rule with this index.
     #[must_use]
     pub fn rule(&self, index: usize) -> Option<Arc<InhibitRule>> {
         self.given.get(index).cloned()
     }
 
-    /// The alert that [`Inhibitor::inhibited_by`] has named.
+    /// The source alert that [`Inhibitor::inhibited_by`] returned.
     #[must_use]
     pub fn source(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {
         self.read().entry(fingerprint).cloned()
@@ -172,7 +171,7 @@ impl Inhibitor {
         found
     }
 
-    /// What inhibits by the first rule in this slot that does.
+    /// The source and index of the first rule in this slot that inhibits.
     fn first_in(
         &self,
         slot: &Slot,
@@ -234,7 +233,7 @@ impl Inhibitor {
         }
     }
 
-    /// `equal` is a place in `equals`.
+    /// `equal` is an index into `equals`.
     fn equal_hash(&self, equal: usize, labels: &Labels) -> u64 {
         let mut hasher = self.hasher.build_hasher();
         equal.hash(&mut hasher);

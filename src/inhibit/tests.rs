@@ -121,7 +121,7 @@ fn the_first_rule_that_inhibits_wins() {
 }
 
 #[test]
-fn a_forgotten_source_inhibits_no_more() {
+fn a_removed_source_stops_inhibiting() {
     let inhibitor = Inhibitor::new(&[rule("s=1", "t=1", &[]), rule("s=1", "t=2", &["c"])]);
     let source = alert("s=1 c=x", 100);
     inhibitor.observe(&source);
@@ -146,7 +146,7 @@ fn a_source_that_ended_long_ago_is_dropped_and_comes_back_when_observed() {
 }
 
 #[test]
-fn an_alert_meets_only_the_rules_that_name_its_values() {
+fn only_rules_indexed_under_an_alerts_values_are_candidates() {
     let rules: Vec<InhibitRule> = (0..500)
         .map(|k| {
             rule(&format!("alertname=down,svc=s{k}"), &format!("sev=~\"warning|info\",team=t{}", k % 20), &["svc"])
@@ -166,7 +166,7 @@ fn an_alert_meets_only_the_rules_that_name_its_values() {
     assert!(candidates("sev=warning").is_empty());
 }
 
-// All rules together, against the plain reading: every source is held against every rule.
+// Compares the inhibitor with a naive model that tries every source with every rule.
 
 fn a_side() -> impl Strategy<Value = &'static str> {
     prop::sample::select(vec!["a=x", "a=~\"x|y\"", "a!=x", "b=x", "b=~\".+\",c=y", "a=y,b=y", "c=x"])
@@ -186,7 +186,7 @@ fn numbered(number: usize) -> String {
 
 proptest! {
     #[test]
-    fn an_alert_is_inhibited_by_the_first_rule_and_the_least_source_that_can(
+    fn the_first_rule_and_the_lowest_fingerprint_win(
         rules in proptest::collection::vec(a_rule(), 1..20),
         sources in proptest::collection::vec((1..27usize, 0..100i64), 0..12),
         forgotten in proptest::collection::vec(1..27usize, 0..4),

@@ -1,5 +1,5 @@
-//! The silences that ended within the last hour, for the question which of them kept an alert quiet. They have an
-//! index of their own, so that a search for active silences does not meet them.
+//! The silences that ended within the last hour, used to notify their alerts again. They have a separate index, so that
+//! they do not slow down lookups of active silences.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ const KEPT_FOR: TimeDelta = TimeDelta::hours(1);
 #[derive(Default)]
 pub(super) struct Ended {
     index: Index,
-    /// By end: where each is filed.
+    /// The index keys of each silence, ordered by its end.
     places: BTreeMap<(Time, Slot), Places>,
 }
 
@@ -30,7 +30,7 @@ impl Ended {
         self.places.last_key_value().map(|((end, _), _)| *end)
     }
 
-    /// Takes a silence that is over at `now`, unless that is too long ago.
+    /// Adds a silence that has ended, unless it ended too long before `now`.
     pub fn insert(&mut self, slot: Slot, silence: &Silence, now: Time) {
         if silence.is_usable() && silence.ends_at >= now - KEPT_FOR {
             let places = self.index.insert(slot, silence);
@@ -54,7 +54,7 @@ impl Ended {
         }
     }
 
-    /// Those that may fit these labels; one may come twice.
+    /// Visits the silences that may match these labels, possibly more than once.
     pub fn candidates(&self, labels: &Labels, mut each: impl FnMut(Slot)) {
         self.index.candidates(labels, 0, |slot, _| each(slot));
     }

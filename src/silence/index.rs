@@ -1,9 +1,8 @@
-//! Which silences may fit an alert, found by its labels rather than by trying all.
+//! Finds the silences that may match an alert, without trying all of them.
 //!
-//! Each matcher set of a silence is filed under one of its conditions that only a few values can meet (`=`, or
-//! `=~` of plain alternatives) or that says how the value begins (`=~"web-.*"`): the one with the fewest silences
-//! filed so far. An alert then only has to try what is filed under its own labels, and the few silences that
-//! cannot be filed.
+//! Each matcher set is indexed under one of its matchers that has few possible values (`=`, or `=~` of plain
+//! alternatives) or a fixed prefix (`=~"web-.*"`), choosing the one with the fewest entries so far. An alert is
+//! compared only with the entries under its own labels, and with the few silences that cannot be indexed.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -16,16 +15,16 @@ use xxhash_rust::xxh64::xxh64;
 use super::model::{MatcherSets, Silence};
 use crate::alert::{Labels, matcher::Matcher};
 
-/// A silence's place in the order in which they came; never used twice.
+/// A silence's sequence number. Never reused.
 pub(super) type Slot = u64;
 
-/// Alternatives of one matcher that are worth a place each.
+/// A matcher with more alternatives is not used as a key.
 const LITERALS_MAX: usize = 64;
 
-/// So many bytes of a beginning are looked at: each length in use costs each alert a look.
+/// Prefixes are cut to this many bytes, because each length in use costs every alert a lookup.
 const START_MAX: usize = 32;
 
-/// For the same reason a place for whole values is preferred, until so many silences are there.
+/// For the same reason whole values are preferred as keys, until they have this many more entries.
 const START_COST: usize = 8;
 
 /// Keys are hashes already.
@@ -46,12 +45,11 @@ impl Hasher for Identity {
 
 #[derive(Default)]
 pub(super) struct Index {
-    /// By hash of name and value; each list is sorted. Two pairs with one hash share a list: all that is found
-    /// is tried anyway.
+    /// By hash of name and value; each list is sorted. Collisions are harmless, since every candidate is matched.
     filed: ByHash<Vec<Filed>>,
-    /// By hash of name and beginning of the value.
+    /// By hash of name and value prefix.
     begun: ByHash<Begun>,
-    /// By hash of name: the lengths of those beginnings, each with the number of places that have it.
+    /// By hash of name: the prefix lengths in use, each with its number of keys.
     lengths: ByHash<BTreeMap<usize, usize>>,
     /// Sorted.
     unfiled: Vec<Filed>,
@@ -65,7 +63,7 @@ struct Begun {
     silences: Vec<Filed>,
 }
 
-/// The beginning of a label's value.
+/// A prefix of a label's value.
 #[derive(Clone, Copy)]
 struct Start {
     name: u64,
@@ -82,16 +80,16 @@ impl Start {
     }
 }
 
-/// Where a matcher set may be filed.
+/// The keys under which a matcher set can be indexed.
 enum Place {
     Values(Vec<u64>),
     Start(Start),
 }
 
-/// What is tried lies beside its slot: looking each one up elsewhere would cost more than trying it.
+/// Matchers are stored with the slot, because looking them up would cost more than matching them.
 type Filed = (Slot, MatcherSets);
 
-/// Where a silence is filed; empty: among the unfiled.
+/// The index keys of a silence; empty if it is in `unfiled`.
 pub(super) type Places = Box<[u64]>;
 
 fn place_of(name: &str, value: &str) -> u64 {
@@ -108,7 +106,7 @@ impl Index {
         self.size
     }
 
-    /// Files a silence.
+    /// Adds a silence and returns its keys.
     pub fn insert(&mut self, slot: Slot, silence: &Silence) -> Places {
         self.size += 1;
         let mut places = Vec::new();
@@ -157,7 +155,7 @@ impl Index {
         }
     }
 
-    /// What is filed under a beginning, which has a place from now on.
+    /// The entries under a prefix. Creates the key if it is new.
     fn begun(&mut self, start: Start) -> &mut Vec<Filed> {
         let begun = self.begun.entry(start.place).or_insert_with(|| {
             *self.lengths.entry(start.name).or_default().entry(start.length).or_default() += 1;
@@ -179,7 +177,7 @@ impl Index {
         }
     }
 
-    /// Slots after `newer_than` whose silence may fit these labels, with its matchers; one may come twice.
+    /// Visits the slots after `newer_than` that may match these labels, possibly more than once.
     pub fn candidates(&self, labels: &Labels, newer_than: Slot, mut each: impl FnMut(Slot, &MatcherSets)) {
         let mut all_newer = |filed: &[Filed]| {
             let from = filed.partition_point(|(slot, _)| *slot <= newer_than);
@@ -208,7 +206,7 @@ impl Index {
         }
     }
 
-    /// The place of the matcher under which the fewest silences are filed.
+    /// The keys of the matcher that has the fewest entries so far.
     fn cheapest(&self, set: &[Matcher]) -> Option<Place> {
         let mut best: Option<(usize, Place)> = None;
         for matcher in set {
@@ -231,7 +229,7 @@ impl Index {
                 best = Some((cost, Place::Values(places)));
             }
         }
-        // No alternatives at all: nothing can fit, but it must be filed somewhere.
+        // A matcher without alternatives yields no keys, so its silence goes into `unfiled`.
         best.map(|(_, place)| place).filter(|place| !matches!(place, Place::Values(values) if values.is_empty()))
     }
 }
@@ -263,7 +261,7 @@ mod tests {
     };
 
     #[test]
-    fn a_pattern_is_found_by_how_the_value_begins_and_leaves_nothing_behind() {
+    fn a_pattern_is_indexed_by_its_prefix_and_removed_completely() {
         let long = "x".repeat(START_MAX + 5);
         let patterns = ["web-1.*".to_owned(), "web-.+".to_owned(), "db-.*".to_owned(), format!("{long}.*")];
         let mut index = Index::default();

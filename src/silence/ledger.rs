@@ -1,15 +1,13 @@
-//! All silences of this node, their lives in time, and who is silenced by which: pure, without lock or clock.
+//! All silences of this node, their states, and which alerts they match. Pure: no lock, no clock.
 //!
-//! States change by time alone, without events: two ordered sets of starts and ends tell at any moment which
-//! silences have passed a border since the last look, so that counting by state and keeping ended ones out of
-//! the index costs nothing per silence.
+//! States change with time alone. Two sets ordered by start and by end yield the silences whose state has changed since
+//! the last call, so counting by state and removing ended silences from the index need no scan.
 //!
-//! For each alert it is remembered which active or pending silences fit it, up to which slot that is known. An
-//! edit under one id never changes matchers, so only silences that came later have to be tried; one whose
-//! matchers did change (or that came back to life) gets a new slot. Times are looked at when asked: a pending
-//! silence that fits is in the list before it is active.
+//! For each alert, the matching active and pending silences are cached with the last slot that was tried, so only newer
+//! silences have to be matched. A silence gets a new slot if its matchers change or it becomes active again. Start and
+//! end are checked at each query.
 //!
-//! Of those that are over, the last hour's are in an index of their own (`ended`).
+//! Silences that ended within the last hour have a separate index (`ended`).
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -49,25 +47,25 @@ pub(super) struct Ledger {
     ended: Ended,
     /// See [`Ledger::none_ends_until`].
     none_ends_until: Arc<AtomicI64>,
-    /// The latest moment looked at.
+    /// The time up to which states have been advanced.
     seen: Option<Time>,
     known: FingerprintMap<Known>,
 }
 
 struct Entry {
     silence: Arc<Silence>,
-    /// Where it is filed; `None`: not in the index, because it is over or cannot be used.
+    /// Its index keys; `None` if it has ended or is unusable.
     places: Option<Places>,
 }
 
-/// The silences that fit one alert.
+/// The cached matches of one alert.
 struct Known {
     /// Everything up to this slot has been tried.
     up_to: Slot,
     slots: Box<[Slot]>,
 }
 
-/// What one question cost.
+/// The cost of one query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Work {
     pub scanned: u64,
@@ -97,7 +95,7 @@ impl Ledger {
         self.records.get(slot).map(|entry| &entry.silence)
     }
 
-    /// The latest moment looked at. To go back behind it costs as much as to load all silences.
+    /// The time up to which states have been advanced. Going back costs as much as loading all silences.
     pub fn seen(&self) -> Option<Time> {
         self.seen
     }
@@ -134,7 +132,7 @@ impl Ledger {
         self.last_slot
     }
 
-    /// The old slot, if everything known about it stays right.
+    /// The old slot, if the cached matches stay valid.
     fn slot_for_edit(&mut self, slot: Slot, edited: &Silence, now: Time) -> Slot {
         self.leave_life(slot);
         let Some(entry) = self.records.get(&slot) else { return self.next_slot() };
@@ -171,7 +169,7 @@ impl Ledger {
         }
     }
 
-    /// The silence is over.
+    /// Moves a silence that has ended out of the index.
     fn retire(&mut self, slot: Slot, now: Time) {
         self.unindex(slot);
         if let Some(entry) = self.records.get(&slot) {
@@ -185,7 +183,7 @@ impl Ledger {
         }
     }
 
-    /// Notes what began and ended up to `now`.
+    /// Applies the starts and ends up to `now`.
     fn advance(&mut self, now: Time) {
         match self.seen {
             Some(seen) if now < seen => return self.live_again(now),
@@ -209,7 +207,7 @@ impl Ledger {
         self.ended.drop_old(now);
     }
 
-    /// The clock was set back: what seemed over may not be.
+    /// Recomputes states after the clock was set back, since ended silences may be active again.
     fn live_again(&mut self, now: Time) {
         self.seen = Some(now);
         self.pending.clear();
@@ -218,7 +216,7 @@ impl Ledger {
         silences.into_iter().for_each(|silence| self.put(silence, now));
     }
 
-    /// The active silences that fit an alert.
+    /// The active silences that match an alert.
     pub fn silenced_by(
         &mut self,
         alert: Fingerprint,
@@ -288,7 +286,7 @@ impl Ledger {
 
     fn note_next_end(&self) {
         if self.ended.is_empty() {
-            // What is pending does not end before it begins.
+            // A pending silence cannot end before its start.
             let next =
                 [&self.active, &self.pending].into_iter().filter_map(|set| set.first()).map(|(time, _)| *time).min();
             let next = next.map_or(i64::MAX, |time| time.timestamp_millis());
@@ -305,7 +303,7 @@ impl Ledger {
         black_box(alerts.filter_map(|alert| self.known.get(&alert)).fold(0, |sum, known| sum ^ known.up_to));
     }
 
-    /// The alert is gone.
+    /// Drops an alert's cached matches.
     pub fn forget(&mut self, alert: Fingerprint) {
         self.known.remove(&alert);
     }

@@ -1,9 +1,8 @@
-//! Silences: make, edit, expire, list, and say which alert is silenced by which.
+//! Silences: creating, editing, expiring and listing them, and matching them with alerts.
 //!
-//! The rules of one silence are in `model`, all of them together in `ledger` (with its `index`, and those that have
-//! just `ended`), the protobuf form in `wire`. This file is the shared handle: it takes the clock, writes each change
-//! through the store before it is acknowledged, passes it on to the peers, counts, and cleans up. It knows labels and
-//! matchers, and nothing of alerts, groups or HTTP.
+//! `model` has the rules for one silence, `ledger` the collection (with `index` and `ended`), and `wire` the protobuf
+//! form. This file is the shared handle: it reads the clock, stores each change before acknowledging it, sends it to
+//! the peers, updates metrics and collects garbage. It depends on labels and matchers, not on groups or HTTP.
 
 mod ended;
 mod index;
@@ -46,7 +45,7 @@ use crate::{
 /// The snapshot file that Alertmanager reads and writes.
 const SNAPSHOT: &str = "silences";
 
-/// Who makes or ends a silence waits for the disk so long. It is in force meanwhile, and is written when that is possible.
+/// How long a request waits for the disk. After a timeout the change stays in effect and is written later.
 const DISK_MAX: Duration = Duration::from_secs(5);
 
 /// Settings of the silences.
@@ -64,8 +63,7 @@ pub struct SilencesConfig {
     pub mode: ParseMode,
 }
 
-/// Why the silences cannot be loaded. Fatal, like in the reference: starting without them would notify what is
-/// silenced.
+/// Why the silences cannot be loaded. Fatal, as in Alertmanager: starting without them would notify silenced alerts.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     #[error(transparent)]
@@ -76,7 +74,7 @@ pub enum LoadError {
     Snapshot { path: String, source: SnapshotError },
 }
 
-/// Why a silence was not made or changed; the texts are what the API answers (docs/alertmanager/api.md).
+/// Why a silence was not created or edited. The API returns these messages (docs/alertmanager/api.md).
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum SetError {
     #[error("Failed to create silence: start time must be before end time")]
@@ -131,18 +129,18 @@ impl Default for Query {
     }
 }
 
-/// A question that is older than the one before it by less was overtaken: the clock need not be asked, for each alert of
-/// each flush.
+/// A query that is older than the previous one by less than this is taken to be reordered, without checking whether the
+/// clock was set back. That saves a clock read for each alert of each flush.
 const OVERTAKEN: TimeDelta = TimeDelta::seconds(1);
 
-/// What somebody did to a silence.
+/// The kind of a change to a silence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SilenceChange {
     Created,
     Updated,
 }
 
-/// Hears of it.
+/// Called for each local change.
 pub type Watcher = Box<dyn Fn(SilenceChange, &Silence) + Send + Sync>;
 
 /// All silences. Shared by reference; only [`Silences::set`] and [`Silences::expire`] wait, for the disk.
@@ -159,7 +157,7 @@ pub struct Silences {
     metrics: Arc<Metrics>,
 }
 
-/// What surrounds the silences.
+/// The services that [`Silences`] uses.
 pub struct Dependencies {
     pub store: Store,
     pub outbox: Outbox,
@@ -243,8 +241,8 @@ impl Silences {
         self.ledger.lock()
     }
 
-    /// The ledger, and the moment to ask it about: `now`, or a later one that it has seen. Requests overtake each other,
-    /// and a long list asks as of its beginning; only the clock itself can say that it was set back.
+    /// Locks the ledger and returns the time to query it at: `now`, or the later time that it has advanced to. Requests
+    /// can be reordered, so an older `now` is used only if the clock confirms that it was set back.
     fn ledger_at(&self, now: Time) -> (MutexGuard<'_, Ledger>, Time) {
         let ledger = self.ledger();
         let now = match ledger.seen().filter(|seen| now < *seen) {
@@ -265,7 +263,7 @@ impl Silences {
     /// Makes a silence, or changes one, by the rules of docs/alertmanager/api.md. Returns when it is on disk.
     ///
     /// # Errors
-    /// When the draft is refused (nothing has changed then), or when the disk does not take it (see [`NotDurable`]).
+    /// When the draft is refused (nothing has changed then), or when the write fails (see [`NotDurable`]).
     pub async fn set(&self, draft: Draft) -> Result<SilenceId, SetError> {
         let now = self.clock.now();
         let checked = model::check(draft, self.config.mode, now).map_err(|refusal| match refusal {
@@ -369,21 +367,20 @@ impl Silences {
         }
     }
 
-    /// Hands own changes to the peers. Under the lock, so that they see changes in the order in which memory does.
+    /// Sends local changes to the peers. Called under the lock, to keep their order.
     fn pass_on(&self, changed: &[Silence]) {
         for silence in changed {
             self.outbox.push(Kind::Silence, silence.id.as_str().as_bytes(), || wire::encode(silence));
         }
     }
 
-    /// Says what is held from now on, for comparing with peers. Under the lock, so that the last word is the last.
+    /// Updates the digest that is compared with peers. Called under the lock, so that the latest version wins.
     fn hold(&self, silence: &Silence) {
         let updated = silence.updated_at.timestamp_nanos_opt().unwrap_or_default();
         self.outbox.hold(Kind::Silence, || (silence.id.as_str(), updated.cast_unsigned()), silence.expires_at);
     }
 
-    /// Puts changed silences in force, and hands them to the disk. Under the lock, so that it sees
-    /// changes in the order in which memory did.
+    /// Applies changes and queues them for the disk. Called under the lock, to keep their order.
     fn commit(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) -> Durable {
         let mut changes = Changes::with_capacity(changed.len());
         for silence in changed {
@@ -398,7 +395,7 @@ impl Silences {
     /// Ends a silence now; one that is over already stays as it is. Returns when that is on disk.
     ///
     /// # Errors
-    /// When there is no such silence, or the disk does not take it.
+    /// When there is no such silence, or the write fails.
     pub async fn expire(&self, id: &str) -> Result<(), ExpireError> {
         let (id, durable) = {
             let (mut ledger, now) = self.ledger_at(self.clock.now());
@@ -415,9 +412,9 @@ impl Silences {
         durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
     }
 
-    /// `watcher` hears of silences that are made and changed here.
+    /// Registers the callback for silences that are created or edited on this node.
     pub fn set_watcher(&self, watcher: Watcher) {
-        // There is one.
+        // Only the first watcher is kept.
         let _ = self.watcher.set(watcher);
     }
 
@@ -456,8 +453,7 @@ impl Silences {
         list
     }
 
-    /// The active silences that fit an alert, by id. What was found is remembered for the alert until
-    /// [`Silences::forget`].
+    /// The ids of the active silences that match an alert. Matches are cached until [`Silences::forget`].
     #[must_use]
     pub fn silenced_by(&self, alert: Fingerprint, labels: &Labels, now: Time) -> Vec<SilenceId> {
         let mut work = Work::default();
@@ -473,17 +469,17 @@ impl Silences {
         ids
     }
 
-    /// Whether [`Silences::lifted`] can find anything for some alert: a look without a lock.
+    /// Whether [`Silences::lifted`] can return a silence for any alert. Takes no lock.
     #[must_use]
     pub fn may_be_lifted(&self, now: Time) -> bool {
         now.timestamp_millis() >= self.none_ends_until.load(Ordering::Relaxed)
     }
 
-    /// The silence whose end calls for notifying an alert again: it fits these labels, has ended since `told`, when the
-    /// receiver last heard that the alert fires, and had kept it quiet for at least `least` since then. Of several the
-    /// one that ended last. An end is known for an hour, or until the silence is forgotten if that comes first.
+    /// The silence whose end makes an alert due again: it matches these labels, ended after `told` (the last
+    /// notification that the alert fires), and was active for at least `least` since then. Of several, the one that
+    /// ended last. Ends are kept for an hour, or until the silence is removed.
     ///
-    /// Whether another silence is still active is for [`Silences::silenced_by`] to say.
+    /// Another silence may still be active: see [`Silences::silenced_by`].
     #[must_use]
     pub fn lifted(&self, labels: &Labels, told: Time, least: Duration, now: Time) -> Option<SilenceId> {
         if !self.may_be_lifted(now) {
@@ -493,12 +489,12 @@ impl Silences {
         ledger.lifted(labels, told, delta(least), now).map(|silence| silence.id.clone())
     }
 
-    /// Has what is known of these alerts fetched from memory, for questions that follow.
+    /// Loads the cached matches of these alerts into the CPU cache, ahead of queries.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         self.ledger().prefetch(alerts);
     }
 
-    /// The alert is gone from the alert store.
+    /// Drops the cached matches of an alert that has left the alert store.
     pub fn forget(&self, alert: Fingerprint) {
         self.ledger().forget(alert);
     }
@@ -510,16 +506,16 @@ impl Silences {
         ledger.counts(now)
     }
 
-    /// Takes in a peer's record: the newer one wins. Returns whether it was news.
+    /// Merges a peer's record; the newer one wins. Returns whether anything changed.
     ///
     /// # Errors
-    /// When the bytes are no silence.
+    /// When the bytes are not a valid silence.
     pub fn merge(&self, bytes: &[u8]) -> Result<bool, SnapshotError> {
         let silence = wire::decode(bytes)?;
         let (mut ledger, now) = self.ledger_at(self.clock.now());
         let is_news = match ledger.get(silence.id.as_str()) {
             Some(mine) => is_newer(&silence, mine),
-            // Others forget it at another time than we did: it must not come back.
+            // Peers collect garbage at other times, and must not bring back a removed silence.
             None => silence.expires_at >= now,
         };
         if !is_news {
@@ -547,7 +543,7 @@ impl Silences {
         self.all().iter().map(|silence| change(silence)).collect()
     }
 
-    /// Forgets what is past its retention and writes the snapshot file. Blocks on the disk.
+    /// Removes silences past their retention and writes the snapshot file. Blocks on the disk.
     ///
     /// # Errors
     /// When the snapshot cannot be written; the old one stays.
@@ -586,7 +582,7 @@ impl Silences {
     }
 }
 
-/// Whole records, the newer one wins; of two that are equally new the greater content, the same on every node.
+/// Last write wins. Ties are broken by content, so that all nodes agree.
 fn is_newer(theirs: &Silence, mine: &Silence) -> bool {
     theirs
         .updated_at

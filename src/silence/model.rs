@@ -50,7 +50,7 @@ impl fmt::Display for SilenceId {
     }
 }
 
-/// By time alone; in the order in which lists show them.
+/// Determined by time alone. Lists are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum State {
     Active,
@@ -77,7 +77,7 @@ pub struct MatcherText {
     pub value: String,
 }
 
-/// What other programs wrote and we do not use, kept so that it is written back.
+/// Fields from other programs that are not used here, but are written back.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Foreign {
     /// Present if these matchers do not compile: the silence is then neither used nor shown.
@@ -85,10 +85,10 @@ pub(super) struct Foreign {
     pub receiver_sets: Vec<Vec<MatcherText>>,
 }
 
-/// What a silence silences: whatever fits all matchers of any of these sets.
+/// A silence matches an alert if all matchers of any of these sets do.
 pub type MatcherSets = Arc<[Box<[Matcher]>]>;
 
-/// Whether an alert of these labels is meant.
+/// Whether any of the sets matches these labels.
 pub(super) fn fits(sets: &MatcherSets, labels: &Labels) -> bool {
     sets.iter().any(|set| set.iter().all(|matcher| matcher.matches(labels)))
 }
@@ -102,7 +102,7 @@ pub struct Silence {
     pub starts_at: Time,
     pub ends_at: Time,
     pub updated_at: Time,
-    /// Garbage from then on.
+    /// When the silence may be removed.
     pub expires_at: Time,
     pub created_by: Box<str>,
     pub comment: Box<str>,
@@ -112,7 +112,7 @@ pub struct Silence {
 
 #[cfg(test)]
 impl Silence {
-    /// For tests of those who write silences down.
+    /// For tests of modules that serialize silences.
     pub(crate) fn with_matchers(
         id: &str,
         matchers: Vec<Matcher>,
@@ -136,7 +136,7 @@ impl Silence {
 }
 
 impl Silence {
-    /// As lists show it.
+    /// The state that the API shows.
     #[must_use]
     pub fn state(&self, now: Time) -> State {
         if !self.has_begun(now) {
@@ -154,12 +154,12 @@ impl Silence {
         self.has_begun(now) && now <= self.ends_at
     }
 
-    /// One that began when it was made is in force wherever it is known, also where the clock is behind.
+    /// A silence that was active when created is active on every node, even one whose clock is behind.
     pub(super) fn has_begun(&self, now: Time) -> bool {
         self.starts_at <= now || self.starts_at <= self.updated_at
     }
 
-    /// Whether it kept quiet for at least `least`, up to its end, what had been notified at `told`.
+    /// Whether it was active for at least `least` between the notification at `told` and its end.
     pub(super) fn kept_quiet(&self, told: Time, least: TimeDelta) -> bool {
         let quiet = self.ends_at - self.starts_at.max(told);
         // One that was expired before it began ends where it starts.
@@ -211,12 +211,12 @@ impl Silence {
     }
 }
 
-/// When a silence that ends at `ends_at` is forgotten.
+/// When a silence that ends at `ends_at` may be removed.
 pub(super) fn end_of_life(ends_at: Time, retention: Duration) -> Time {
     ends_at.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC)
 }
 
-/// Those of `silences` that are `wanted`, in the order of lists; what cannot be used is not shown.
+/// The usable silences that are `wanted`, in the API's order.
 pub(super) fn list(
     silences: Vec<Arc<Silence>>,
     now: Time,
@@ -242,7 +242,7 @@ fn list_order(a: (&Silence, State), b: (&Silence, State)) -> Ordering {
     a.1.cmp(&b.1).then(within).then_with(|| a.0.id.cmp(&b.0.id))
 }
 
-/// A silence as somebody wants it.
+/// A requested silence, not yet validated.
 #[derive(Clone, Debug)]
 pub struct Draft {
     /// Of the silence to be changed; `None` or empty makes a new one.
@@ -287,7 +287,7 @@ pub(super) enum Refusal {
     Invalid(InvalidSilence),
 }
 
-/// Checks a draft in the reference's order.
+/// Validates a draft, in Alertmanager's order.
 pub(super) fn check(draft: Draft, mode: ParseMode, now: Time) -> Result<Checked, Refusal> {
     let Some(ends_at) = draft.ends_at else { return Err(Refusal::StartNotBeforeEnd) };
     if draft.starts_at.is_some_and(|starts_at| starts_at >= ends_at) {
@@ -317,7 +317,7 @@ fn compile(texts: &[MatcherText], mode: ParseMode) -> Result<Box<[Matcher]>, Inv
             return Err(InvalidSilence::Name { index, name: text.name.clone() });
         }
         let matcher = Matcher::new(text.op, text.name.as_str(), text.value.as_str()).map_err(|anchored| {
-            // The client is told about the expression that it wrote.
+            // The error quotes the client's expression, without the added anchors.
             let source = re2::compile(&text.value).err().map_or(anchored, MatcherError::Regex);
             InvalidSilence::Regex { index, value: text.value.clone(), source }
         })?;

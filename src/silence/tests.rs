@@ -1,4 +1,4 @@
-//! The rules of silences, and all of them together against a plain reading of the rules.
+//! Tests of the rules for silences, and comparisons with a naive model.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +87,7 @@ async fn refused(draft: Draft) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bad_silence_is_refused_in_the_words_of_the_reference() {
+async fn invalid_silences_get_alertmanagers_errors() {
     use MatchOp::{Equal, Regex};
     let until = Some(at(2000));
     assert_eq!(
@@ -160,7 +160,7 @@ async fn an_active_silence_keeps_its_id_while_matchers_and_start_stay() {
     let edited = silences.set(edit(draft(&two, start, Some(at(1500))))).await.unwrap();
     assert_eq!(edited, id);
     assert_eq!(silences.get(id.as_str()).unwrap().0.ends_at, at(1500));
-    // The same matchers in another order are others.
+    // The same matchers in another order count as a change.
     let turned = silences.set(edit(draft(&[two[1], two[0]], start, Some(at(1500))))).await.unwrap();
     assert_ne!(turned, id);
     let (old, state) = silences.get(id.as_str()).unwrap();
@@ -218,9 +218,9 @@ async fn a_list_shows_active_pending_and_expired_ones_in_order() {
     assert_eq!(silences.counts(at(1000)), Counts { active: 2, pending: 2, expired: 2 });
 }
 
-/// To answer it as of then would mean to file every silence anew, for each alert of a long list.
+/// Answering for the earlier time would rebuild the index for each alert of a long list.
 #[tokio::test(start_paused = true)]
-async fn a_question_that_others_overtook_is_answered_as_of_now() {
+async fn a_reordered_query_is_answered_for_the_latest_time() {
     let silences = open(&MemoryDisk::new());
     silences.set(plain(500)).await.unwrap();
     let alert = labels(&[("a", "b")]);
@@ -248,7 +248,7 @@ async fn an_acknowledged_silence_survives_a_loss_of_power() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silence_that_the_disk_does_not_take_is_in_effect_and_says_so() {
+async fn a_silence_that_cannot_be_written_takes_effect_and_returns_an_error() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
     disk.fail(Some(io::ErrorKind::StorageFull), 0);
@@ -264,7 +264,7 @@ async fn a_silence_that_the_disk_does_not_take_is_in_effect_and_says_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_store_and_snapshot_the_newer_record_wins() {
+async fn the_newer_record_wins_between_store_and_snapshot() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
     for (id, updated_at) in [("older", 1), ("newer", 9)] {
@@ -283,7 +283,7 @@ async fn of_store_and_snapshot_the_newer_record_wins() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn maintenance_forgets_after_the_retention_and_writes_what_the_next_start_reads() {
+async fn maintenance_removes_old_silences_and_writes_a_readable_snapshot() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
     let gone = silences.set(plain(10)).await.unwrap();
@@ -300,7 +300,7 @@ async fn maintenance_forgets_after_the_retention_and_writes_what_the_next_start_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cut_off_snapshot_ends_the_start() {
+async fn a_truncated_snapshot_prevents_the_start() {
     let disk = MemoryDisk::new();
     let mut file = Vec::new();
     snapshot::encode(&wire::message(&silence("x", "a=b", 0, 1, 1)), &mut Vec::new(), &mut file).unwrap();
@@ -311,7 +311,7 @@ async fn a_cut_off_snapshot_ends_the_start() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_record_ends_the_start_and_says_what_to_do() {
+async fn a_damaged_record_prevents_the_start_and_the_error_says_what_to_do() {
     let disk = MemoryDisk::new();
     let store = Store::on(Arc::new(disk.clone()), testing::metrics(), WriterMode::Task).unwrap();
     store.put(Table::Silences, *b"x", b"not protobuf".to_vec()).await.unwrap();
@@ -322,7 +322,7 @@ async fn a_damaged_record_ends_the_start_and_says_what_to_do() {
 }
 
 #[test]
-fn a_silence_comes_back_from_its_bytes() {
+fn a_silence_survives_encoding_and_decoding() {
     let mut original = silence("id", "a=b,c!=d,e=~\"f.*\",g!~h", 10, 20, 15);
     original.matcher_sets = Arc::from([matchers("a=b"), matchers("c=~\"d|e\"")]);
     assert_eq!(wire::decode(&wire::encode(&original)).unwrap(), original);
@@ -351,9 +351,9 @@ fn an_edit_is_newer_than_what_it_edits_even_if_the_clock_went_back() {
 }
 
 #[test]
-fn a_silence_that_began_when_it_was_made_is_in_force_where_the_clock_is_behind() {
+fn a_silence_created_active_is_active_where_the_clock_is_behind() {
     let mut ledger = Ledger::default();
-    // Made at 100 by a clock that is right, and heard of at 30.
+    // Created at 100 by a correct clock, and received when the local clock shows 30.
     for made in [silence("now", "a=b", 100, 200, 100), silence("later", "a=b", 150, 200, 100)] {
         ledger.put(Arc::new(made), at(30));
     }
@@ -413,7 +413,7 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
     check(&open(&disk));
 }
 
-// All silences together, against the plain rule: every silence is asked about every alert.
+// Compares the ledger with a naive model that matches every silence with every alert.
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -454,7 +454,7 @@ fn an_alert(number: usize) -> Labels {
 
 proptest! {
     #[test]
-    fn an_alert_is_silenced_by_exactly_those_that_fit_it_and_are_active(
+    fn an_alert_is_silenced_by_exactly_the_active_matching_silences(
         steps in proptest::collection::vec(a_step(), 1..60), scanned in any::<bool>(),
     ) {
         let mut ledger = Ledger::default();
@@ -496,7 +496,7 @@ proptest! {
     }
 
     #[test]
-    fn of_two_records_both_nodes_keep_the_same(
+    fn merging_two_records_gives_the_same_result_on_both_nodes(
         a in (some_matchers(), 0..3i64), b in (some_matchers(), 0..3i64),
     ) {
         let (a, b) = (silence("x", &a.0, 0, 10, a.1), silence("x", &b.0, 0, 10, b.1));
@@ -516,7 +516,7 @@ proptest! {
 
     /// Times are minutes.
     #[test]
-    fn an_alert_was_kept_quiet_by_the_one_that_ended_last_of_those_that_fit(
+    fn lifted_returns_the_matching_silence_that_ended_last(
         rounds in proptest::collection::vec((
             proptest::option::of((0..8u8, some_matchers(), -90..30i64, 0..90i64)),
             -20..50i64,
@@ -546,7 +546,7 @@ proptest! {
                 s.starts_at < s.ends_at && s.ends_at > told && s.ends_at - s.starts_at.max(told) >= least
             });
             let last = counting.filter(|s| s.matches(&labels)).max_by_key(|s| (s.ends_at, &s.id)).map(|s| &s.id);
-            // As at a flush: this first.
+            // A flush calls this first.
             let _ = ledger.silenced_by(labels.fingerprint(), &labels, now, &mut Work::default());
             let calm = now.timestamp_millis() < ledger.none_ends_until().load(Ordering::Relaxed);
             prop_assert!(!calm || last.is_none());

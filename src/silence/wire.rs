@@ -123,7 +123,7 @@ pub fn message(silence: &Silence) -> MeshSilence {
 /// Reads one record.
 ///
 /// # Errors
-/// When the bytes are no silence.
+/// When the bytes are not a valid silence.
 pub fn decode(bytes: &[u8]) -> Result<Silence, SnapshotError> {
     read(MeshSilence::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?)
 }

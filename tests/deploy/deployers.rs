@@ -1,4 +1,4 @@
-//! The command lines of those who start Alertmanager today: operators, charts, roles (docs/alertmanager/deployers.md).
+//! The command lines that operators, charts and roles pass to Alertmanager (docs/alertmanager/deployers.md).
 
 use crate::options;
 

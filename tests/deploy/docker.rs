@@ -34,7 +34,7 @@ fn last(name: &str) -> String {
 }
 
 #[test]
-fn the_image_looks_like_the_well_known_one() {
+fn the_image_has_the_layout_of_alertmanagers() {
     let list = |name| serde_json::from_str::<Vec<String>>(&last(name)).unwrap();
     assert_eq!(list("ENTRYPOINT"), ["/bin/alertmanager"]);
     let options = options(&list("CMD"));

@@ -1,5 +1,5 @@
-//! The kustomize base and the overlay of three nodes. What they say to each other is checked here; that every key is
-//! one that Kubernetes knows was checked with its schemas (README beside them).
+//! The kustomize base and the three-node overlay. These tests check that the objects are consistent with each other,
+//! not that they follow Kubernetes' schemas (see deploy/README.md).
 
 use std::collections::BTreeSet;
 
@@ -56,7 +56,7 @@ fn args(statefulset: &Value) -> Vec<String> {
 }
 
 #[test]
-fn each_kustomization_lists_what_lies_beside_it() {
+fn each_kustomization_lists_the_files_in_its_directory() {
     for folder in ["base", "overlays/three-nodes"] {
         let kustomization = yaml(&format!("kubernetes/{folder}/kustomization.yaml"));
         let mut listed: BTreeSet<String> = texts(&kustomization["resources"]).into_iter().collect();
@@ -75,7 +75,7 @@ fn each_kustomization_lists_what_lies_beside_it() {
 }
 
 #[test]
-fn the_configuration_loads_and_stands_where_the_flags_look_for_it() {
+fn the_configuration_loads_and_is_mounted_at_the_flags_path() {
     loads(&deploy("kubernetes/base/alertmanager.yml"));
     let map = &base("kustomization.yaml")["configMapGenerator"][0];
     let statefulset = base("statefulset.yaml");
@@ -174,7 +174,7 @@ fn nodes_are_kept_apart_and_taken_down_one_at_a_time_with_time_to_drain() {
 }
 
 #[test]
-fn the_pod_can_do_nothing_it_does_not_need() {
+fn the_pod_has_minimal_privileges() {
     let plain = base("statefulset.yaml");
     let context = &container(&plain)["securityContext"];
     assert_eq!(

@@ -1,6 +1,5 @@
-//! Everything under `deploy/` is what it says: files parse, name each other rightly, their flags and configurations are
-//! accepted, their metrics exist. Where the real tools are installed (systemd-analyze, kubectl, promtool) they are
-//! asked as well.
+//! Checks the files under `deploy/`: they parse, their references resolve, their flags and configurations are accepted,
+//! and their metrics exist. systemd-analyze, kubectl and promtool are run too if they are installed.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -50,7 +49,7 @@ fn loads(path: &Path) {
     assert_eq!(loaded.warnings, Vec::<String>::new(), "{path:?}");
 }
 
-/// The server takes these arguments.
+/// Parses server arguments, which must be valid.
 fn options(args: &[String]) -> server_flags::Options {
     match server_flags::parse(args.iter().cloned(), "v") {
         Ok(server_flags::Command::Run(options)) => *options,
@@ -63,7 +62,7 @@ fn texts(value: &Value) -> Vec<String> {
     array.iter().map(|item| item.as_str().unwrap_or_else(|| panic!("no text: {item}")).to_owned()).collect()
 }
 
-/// The program, if it is installed, or else a message.
+/// The program if it is installed. Otherwise prints that the check is skipped.
 fn tool(name: &str) -> Option<Command> {
     let found =
         Command::new(name).arg("--help").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();

@@ -31,7 +31,7 @@ fn panels() -> Vec<Value> {
     dashboard["panels"].as_array().unwrap().clone()
 }
 
-/// What two nodes show when alerts have been told, and suppressed, and one of the nodes has gone.
+/// The metrics of two nodes after alerts were notified and suppressed, and one node has stopped.
 fn scrape() -> String {
     let hook = Hook::start();
     let config = format!(
@@ -78,7 +78,7 @@ fn every_metric_that_rules_and_dashboard_use_exists() {
 }
 
 #[test]
-fn every_rule_has_a_name_a_severity_and_words() {
+fn every_rule_has_a_name_a_severity_and_annotations() {
     let mut names = BTreeSet::new();
     for rule in rules() {
         let name = rule["alert"].as_str().unwrap().to_owned();

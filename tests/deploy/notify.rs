@@ -1,4 +1,4 @@
-//! What the service manager is told, from the start to the end.
+//! Notifications to systemd, from start to shutdown.
 
 use std::{
     os::unix::net::UnixDatagram,
@@ -11,7 +11,7 @@ use crate::support::{cluster, dir_with, wait_for};
 const CONFIG: &str = "{route: {receiver: r}, receivers: [{name: r}]}";
 
 #[test]
-fn the_service_manager_hears_of_start_life_reload_and_end() {
+fn systemd_gets_ready_watchdog_reload_and_stop_messages() {
     let dir = dir_with(CONFIG);
     let manager = UnixDatagram::bind(dir.path().join("notify")).unwrap();
     manager.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
@@ -36,7 +36,7 @@ fn the_service_manager_hears_of_start_life_reload_and_end() {
     };
 
     assert!(hear_but_heartbeats().starts_with("READY=1\n"));
-    // It serves when it says so.
+    // The server accepts connections once it reports that it is ready.
     assert!(std::net::TcpStream::connect(&web).is_ok());
     assert!((0..3).all(|_| hear() == "WATCHDOG=1"));
 

@@ -12,7 +12,7 @@ pub const FILES: &[&str] = &[
     "systemd/three-nodes/prometheus.yml",
 ];
 
-/// Settings of a unit by section and key; a key may stand several times.
+/// Settings of a unit by section and key. Keys may repeat.
 fn unit() -> BTreeMap<(String, String), Vec<String>> {
     let mut settings: BTreeMap<_, Vec<String>> = BTreeMap::new();
     let mut section = String::new();
@@ -57,7 +57,7 @@ fn the_units_command_line_is_accepted_with_both_environment_files() {
 }
 
 #[test]
-fn the_unit_gives_the_state_directory_that_the_flags_name_and_takes_the_rest_away() {
+fn the_unit_provides_the_storage_path_and_is_sandboxed() {
     assert_eq!(service("StateDirectory"), "alertmanager");
     assert_eq!((service("Type").as_str(), service("Restart").as_str()), ("notify", "always"));
     for hardening in ["NoNewPrivileges", "PrivateTmp", "PrivateDevices", "ProtectHome", "MemoryDenyWriteExecute"] {

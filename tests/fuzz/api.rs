@@ -22,9 +22,9 @@ pub struct Requests {
     runtime: Runtime,
     ground: Ground,
     api: Arc<Api>,
-    /// Of the last silence that was made: "known" in a path.
+    /// The id of the last created silence. Replaces "known" in paths.
     silence: String,
-    /// Since the API was made: it begins anew before it has grown large.
+    /// Requests since the API was created. It is recreated before it grows large.
     answered: usize,
 }
 
@@ -290,7 +290,7 @@ impl Target for Requests {
     }
 }
 
-/// What a path may hold stays, the rest is written as an escape.
+/// Percent-encodes the characters that a path cannot contain.
 fn escaped_path(text: &str) -> String {
     text.bytes()
         .map(|byte| {

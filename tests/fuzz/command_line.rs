@@ -61,7 +61,7 @@ impl Target for CommandLine {
 
     fn run(&mut self, case: &Case) -> bool {
         let text = case.as_text();
-        // A file that an argument names is read; devices have no end.
+        // `@file` arguments are read, and reading a device might never end.
         let arguments = text.lines().filter(|line| !line.starts_with("@/dev")).map(str::to_owned);
         match server_flags::parse(arguments, "version") {
             Ok(_) => true,

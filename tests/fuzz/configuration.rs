@@ -1,5 +1,5 @@
-//! Configuration files: composed of parts that are valid, then spoiled. What is accepted goes on to routing,
-//! inhibition, time intervals and templates, and its masked dump must be readable again without a panic.
+//! Configuration files, composed of valid parts and then mutated. Accepted ones are used for routing, inhibition, time
+//! intervals and templates, and parsing their masked dump must not panic.
 
 use std::{path::Path, sync::Arc};
 
@@ -20,7 +20,7 @@ use crate::{
 pub struct Configuration {
     alerts: Vec<Labels>,
     moments: Vec<Time>,
-    /// Every so many accepted ones the dump is read too.
+    /// Counts accepted files. The dump of every nth one is parsed too.
     accepted: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The decision log: files that were spoiled, and what peers ask and answer.
+//! The decision log: corrupted files, and peers' queries and responses.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -32,7 +32,7 @@ use crate::{
 const CONFIG: DecisionsConfig = DecisionsConfig { bytes_max: 1 << 20, age_max: Duration::from_secs(432_000) };
 const FILE: &str = "decisions/0000000001-1";
 
-/// In a time of its own, so that a case depends on nothing but its number.
+/// Uses virtual time, so that a case depends only on its number.
 pub struct DecisionLog {
     runtime: Runtime,
     clock: Clock,
@@ -41,7 +41,7 @@ pub struct DecisionLog {
     answer: Arc<Mutex<Bytes>>,
 }
 
-/// Whatever a decision can hold.
+/// A random decision.
 fn decision(rng: &mut Rng) -> Decision {
     let word = |rng: &mut Rng| ["", "a", "node-1", "\u{202e}é", "x y\n"][rng.below(5)].to_owned();
     let labels = |rng: &mut Rng| -> Labels { (0..rng.below(4)).map(|n| (format!("l{n}"), word(rng))).collect() };
@@ -161,7 +161,7 @@ impl DecisionLog {
                 assert_eq!(text.parse::<Cursor>().as_ref(), Ok(&next), "a cursor comes back");
                 query.cursor = Some(next);
                 pages += 1;
-                // A peer that lies may say "more" for ever.
+                // A faulty peer may report more pages for ever.
                 if pages == 20 {
                     break;
                 }
@@ -171,7 +171,7 @@ impl DecisionLog {
     }
 }
 
-/// Some that the decisions name.
+/// Silence ids that occur in the decisions.
 fn silences() -> Vec<Arc<str>> {
     ["a", "node-1", "x y\n"].map(Arc::from).to_vec()
 }

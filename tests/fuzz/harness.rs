@@ -1,9 +1,8 @@
-//! Runs a target over many made inputs, and tells what happened in figures.
+//! Runs a target over many generated inputs and reports statistics.
 //!
-//! A case is a pure function of the seed and its number. What can go wrong and how it is caught:
-//! a panic (or a failed assertion of the target) is caught and its input written to a file; a case that takes too long
-//! counts as a failure, and one that never ends is ended from outside, its input made once more for the report; a
-//! stack overflow ends the process, and the number of the case stands in the file that the runner keeps for it.
+//! A case is a pure function of the seed and its number. Panics and failed assertions are caught, and their input is
+//! written to a file. A slow case counts as a failure. A watchdog ends the process when a case hangs, and regenerates
+//! its input for the report. After a stack overflow, the case's number is in the runner's progress file.
 
 use std::{
     any::Any,
@@ -33,9 +32,9 @@ use crate::rng::Rng;
 const SLOW: Duration = Duration::from_secs(20);
 /// The memory of the process may not grow by more at once.
 const GROWTH_KB_MAX: u64 = 768 << 10;
-/// Cases below this are not looked at for their memory: that takes time itself.
+/// Memory is checked only after cases slower than this, because the check takes time.
 const SUSPECT: Duration = Duration::from_millis(20);
-/// From then on a case is taken to be one that never ends.
+/// A case that runs this long is considered hung.
 const HANG: Duration = Duration::from_secs(120);
 /// Panics at different places that are collected before a run gives up.
 const FAILURES_MAX: usize = 20;
@@ -53,7 +52,7 @@ impl Case {
         Case { kind, bytes: text.into().into_bytes() }
     }
 
-    /// What is no UTF-8 in it is replaced.
+    /// The input as text, with invalid UTF-8 replaced.
     pub fn as_text(&self) -> std::borrow::Cow<'_, str> {
         String::from_utf8_lossy(&self.bytes)
     }
@@ -63,7 +62,7 @@ impl Case {
 pub trait Target {
     const NAME: &'static str;
 
-    /// Everything that is not in the input. Made anew after a panic.
+    /// Creates the target's state. Called again after a panic.
     fn new() -> Self;
 
     /// Makes an input out of random numbers and nothing else.
@@ -73,12 +72,12 @@ pub trait Target {
     fn run(&mut self, case: &Case) -> bool;
 }
 
-/// What the environment says.
+/// Settings from environment variables.
 struct Settings {
     seed: u64,
     first: u64,
     cases: u64,
-    /// Asked for: tell on standard error, past the test harness.
+    /// A long run was requested, so the report bypasses the test harness's output capture.
     is_long: bool,
 }
 
@@ -103,13 +102,13 @@ impl Settings {
     }
 }
 
-/// The case at hand, for who watches from outside.
+/// The current case, for the watchdog.
 #[derive(Default)]
 struct Progress {
     case: AtomicU64,
 }
 
-/// Figures of one kind of inputs.
+/// Statistics for one kind of input.
 #[derive(Default)]
 struct Kind {
     accepted: u64,
@@ -117,13 +116,13 @@ struct Kind {
     took: Duration,
 }
 
-/// Figures of a run.
+/// Statistics of a run.
 #[derive(Default)]
 struct Tally {
     kinds: BTreeMap<&'static str, Kind>,
     bytes: u64,
     slowest: (Duration, u64),
-    /// By place and words: how many, and a case.
+    /// By location and message: the count, and an example case.
     failures: BTreeMap<String, (u64, u64)>,
 }
 
@@ -213,7 +212,7 @@ impl Tally {
     }
 }
 
-/// Ends the process when one case does not.
+/// Ends the process when a case hangs.
 fn watch<T: Target>(settings: &Settings, progress: &Progress, done: &mpsc::Receiver<()>) {
     let clock = Clock::system();
     let mut last = (u64::MAX, clock.monotonic());
@@ -280,7 +279,7 @@ fn tell(settings: &Settings, text: &str) {
     if settings.is_long { complain(text) } else { println!("{text}") }
 }
 
-/// Past the test harness, which keeps what is printed until the end.
+/// Prints to standard error, bypassing the test harness's output capture.
 fn complain(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
@@ -295,7 +294,7 @@ fn peak_memory_kb() -> u64 {
 /// Where the last panic of any thread was: a parser may run on a thread of its own.
 static LAST_PLACE: Mutex<Option<String>> = Mutex::new(None);
 
-/// Panics of this thread so far, also of those that somebody has caught, as a runtime does with a task's.
+/// The number of panics on this thread, including caught ones such as those of tasks.
 pub fn panics_here() -> u64 {
     PANICS.get()
 }
@@ -321,7 +320,7 @@ fn remember_places_of_panics(tells_all: bool) {
     });
 }
 
-/// The words are cut: they often repeat the input, and one cause would count as many.
+/// The message is truncated: it often quotes the input, so one cause would count as many.
 fn place_and_words(panic: &(dyn Any + Send)) -> String {
     let place = LAST_PLACE.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
     let words =

@@ -1,5 +1,4 @@
-//! Lists of mail addresses as they stand in `to`: composed into a message that is never sent, for its body is a template
-//! that fails.
+//! Address lists in `to`. The message is composed but never sent, because its body template fails.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Every parser that reads something from outside, fed with made inputs: what people write, spoiled; and what
-//! grammars can make. Nothing may panic, overflow the stack, or take long; some answers are checked as well.
+//! Feeds every parser of external input with mutated examples and with inputs generated from grammars. Nothing may
+//! panic, overflow the stack, or take long. Some results are checked as well.
 //!
 //! By default a few inputs each, the same at every run. A long run, for one target or all:
 //!
@@ -7,10 +7,9 @@
 //! CARILLON_FUZZ_CASES=1000000 CARILLON_FUZZ_SEED=7 cargo test --release --test fuzz regexes
 //! ```
 //!
-//! The report tells inputs, time, accepted and refused, the slowest, and every kind of failure with a file that holds
-//! its input. `CARILLON_FUZZ_FIRST` begins with another case: with `CARILLON_FUZZ_CASES=1` it replays one. After a
-//! stack overflow, which ends the process, the number of the case stands in `carillon-fuzz-….case` in the temporary
-//! directory.
+//! The report has counts, times, the slowest case, and each kind of failure with a file that holds its input.
+//! `CARILLON_FUZZ_FIRST` sets the first case; with `CARILLON_FUZZ_CASES=1` it replays one. After a stack overflow, the
+//! case's number is in `carillon-fuzz-….case` in the temporary directory.
 
 mod api;
 mod command_line;
@@ -54,7 +53,7 @@ fn any_configuration_is_accepted_or_refused() {
 }
 
 #[test]
-fn any_matcher_is_accepted_or_refused_and_can_be_asked() {
+fn any_matcher_is_refused_or_can_be_evaluated() {
     fuzz::<matchers::MatcherTexts>(1_500);
 }
 
@@ -114,21 +113,21 @@ fn any_record_of_decisions_and_any_answer_about_them_is_read_or_refused() {
 }
 
 #[test]
-fn any_datagram_of_a_stranger_is_survived() {
+fn a_node_survives_any_foreign_datagram() {
     fuzz::<gossip::Packets<false>>(1_500);
 }
 
 #[test]
-fn any_datagram_of_a_stranger_is_counted_where_there_is_a_secret() {
+fn an_encrypted_cluster_counts_any_foreign_datagram() {
     fuzz::<gossip::Packets<true>>(1_500);
 }
 
 #[test]
-fn any_stream_of_a_stranger_is_survived() {
+fn a_node_survives_any_foreign_stream() {
     fuzz::<gossip::Streams<false>>(700);
 }
 
 #[test]
-fn any_stream_of_a_stranger_changes_nothing_where_there_is_a_secret() {
+fn an_encrypted_cluster_is_unchanged_by_any_foreign_stream() {
     fuzz::<gossip::Streams<true>>(700);
 }

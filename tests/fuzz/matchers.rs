@@ -1,5 +1,5 @@
-//! Matcher texts in the three modes, with the rule that chooses between the grammars as the oracle, and canonical
-//! printing as the way back.
+//! Matchers in the three modes. Checks the rule that chooses between the grammars, and that the canonical form parses
+//! back.
 
 use carillon::alert::{
     Labels,
@@ -150,7 +150,7 @@ impl Target for MatcherTexts {
 
 type Read = Result<Vec<Matcher>, MatcherError>;
 
-/// The classic reading where there is one, else the new one, else the classic complaint.
+/// Fallback mode gives the classic result, else the UTF-8 result, else the classic error.
 fn check_choice(classic: &Read, utf8: &Read, fallback: &Read) {
     match (classic, utf8, fallback) {
         (Ok(classic), _, Ok(chosen)) => assert!(same(classic, chosen), "the classic reading wins"),

@@ -1,5 +1,4 @@
-//! Ways to spoil an input: bytes, characters, tokens, lines and their indentation, numbers, brackets, and parts of
-//! two inputs put together.
+//! Mutations of bytes, characters, tokens, lines, indentation, numbers and brackets, and splicing of two inputs.
 
 use crate::rng::Rng;
 
@@ -62,7 +61,7 @@ impl Words<'_> {
         rng.pick(self.corpus)
     }
 
-    /// A corpus input, spoiled zero to `most` times.
+    /// A corpus input with zero to `most` mutations.
     pub fn mutant(&self, rng: &mut Rng, most: usize) -> Vec<u8> {
         let mut bytes = self.input(rng).as_bytes().to_vec();
         for _ in 0..rng.between(0, most) {
@@ -71,7 +70,7 @@ impl Words<'_> {
         bytes
     }
 
-    /// As [`Words::mutant`]; what is no UTF-8 is replaced.
+    /// Like [`Words::mutant`], with invalid UTF-8 replaced.
     pub fn mutant_text(&self, rng: &mut Rng, most: usize) -> String {
         String::from_utf8_lossy(&self.mutant(rng, most)).into_owned()
     }
@@ -138,7 +137,7 @@ fn change_byte(rng: &mut Rng, bytes: &mut [u8]) {
     };
 }
 
-/// A stretch that begins anywhere; mostly short.
+/// A random range, usually short.
 fn stretch(rng: &mut Rng, bytes: &[u8]) -> std::ops::Range<usize> {
     let from = rng.below(bytes.len() + 1);
     let longest = if rng.one_in(4) { bytes.len() } else { 12 };
@@ -210,7 +209,7 @@ fn lines(bytes: &[u8]) -> Vec<Vec<u8>> {
     bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect()
 }
 
-/// A block of lines goes, comes twice, or stands elsewhere.
+/// Deletes, duplicates or moves a block of lines.
 fn move_lines(rng: &mut Rng, bytes: &mut Vec<u8>) {
     let mut all = lines(bytes);
     if all.is_empty() {
@@ -250,7 +249,7 @@ fn indent(rng: &mut Rng, bytes: &mut Vec<u8>) {
     *bytes = all.concat();
 }
 
-/// Brackets inside each other: around a stretch, or opened and left so.
+/// Inserts nested brackets, around a range or unclosed.
 fn nest(rng: &mut Rng, bytes: &mut Vec<u8>) {
     const PAIRS: [(&str, &str); 9] = [
         ("[", "]"),

@@ -26,7 +26,7 @@ use carillon::{
 
 const RETENTION: Duration = Duration::from_secs(120 * 3600);
 
-/// What everything else stands on.
+/// The services that all other parts depend on.
 pub struct Ground {
     pub clock: Clock,
     pub metrics: Arc<Metrics>,
@@ -77,7 +77,7 @@ impl Ground {
         Arc::new(Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: RETENTION }))
     }
 
-    /// Of a node with peers, with nothing in it.
+    /// The empty replicated state of a cluster node.
     pub fn replica(&self) -> Replica {
         let store = self.store(MemoryDisk::new()).expect("memory does not fail");
         let (alerts, outbox) = (Self::alerts(), Outbox::bounded(100));

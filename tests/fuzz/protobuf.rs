@@ -40,7 +40,7 @@ impl Message {
 pub struct Records<'r>(pub &'r mut Rng);
 
 impl Records<'_> {
-    /// Records as they stand in a snapshot file.
+    /// Records in the format of a snapshot file.
     pub fn file(&mut self, one: fn(&mut Self) -> Message) -> Vec<u8> {
         let mut out = Message::default();
         for _ in 0..self.0.between(1, 4) {
@@ -203,7 +203,7 @@ impl Records<'_> {
         self.meshed(&entry)
     }
 
-    /// Few different ones, so that entries speak of the same alerts.
+    /// Few distinct values, so that entries refer to the same alerts.
     fn hash(&mut self) -> u64 {
         if self.0.one_in(6) { self.any_number() } else { self.0.below(5) as u64 }
     }

@@ -1,4 +1,4 @@
-//! Records of peers: what is accepted is merged, and merged once more changes nothing.
+//! Peers' records: accepted ones are merged, and merging them again changes nothing.
 
 use std::sync::Arc;
 
@@ -24,10 +24,10 @@ pub struct Records {
     merged: usize,
 }
 
-/// The replica begins anew before it has grown large.
+/// The replica is recreated after this many cases, before it grows large.
 const AGE_MAX: usize = 400;
 
-/// Bytes of a record, spoiled in half of the cases.
+/// A record's bytes, mutated in half of the cases.
 pub fn spoiled(rng: &mut Rng, bytes: Vec<u8>, most: usize) -> Vec<u8> {
     let words = Words {
         corpus: &["\u{a}\u{4}\u{8}\u{1}"],

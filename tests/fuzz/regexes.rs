@@ -1,5 +1,5 @@
-//! Regular expressions of RE2: from a grammar, from people, spoiled. What is accepted is run, and a pattern that is
-//! recognised as one of the simple shapes must answer as the compiled program does.
+//! RE2 expressions, generated from a grammar or mutated from examples. Accepted ones are run, and a pattern with a
+//! simple shape must match the same texts as its compiled program.
 
 use carillon::alert::re2::{Anchored, compile};
 
@@ -134,7 +134,7 @@ fn atom(rng: &mut Rng, depth: usize, out: &mut String) {
             "\\Qa.b\\E",
         ])),
         3 => out.push_str(rng.pick(&[".", ".*", ".+", "^", "$", "\\b", "\\B", "\\A", "\\z", "\\d", "\\W", "\\s"])),
-        // Large tables, which programs take long to be made of.
+        // Large classes, which are slow to compile.
         4 if rng.one_in(8) => out.push_str(rng.pick(&["\\pL", "\\P{Lu}", "\\p{Greek}", "[^\\PL\\d]", "(?i:\\pL)"])),
         4 | 5 => class(rng, out),
         _ => {
@@ -218,7 +218,7 @@ impl Target for Regexes {
 
     fn run(&mut self, case: &Case) -> bool {
         let pattern = case.as_text();
-        // Making programs is what takes time: some stand for all.
+        // Compiling is slow, so only a sample is compiled.
         if pattern.len().is_multiple_of(4)
             && let Ok(regex) = compile(&pattern)
         {

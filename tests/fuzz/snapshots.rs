@@ -1,5 +1,5 @@
-//! The files of the storage path: Alertmanager's snapshots, and our database with its journal. A start with any content
-//! of them ends with what they hold or with an error that says what is wrong.
+//! The files of the storage path: Alertmanager's snapshots, the database and its journal. With any content, a start
+//! either loads them or fails with a clear error.
 
 use std::{fmt::Write as _, sync::OnceLock};
 
@@ -90,7 +90,7 @@ impl Starter {
         }
     }
 
-    /// A start, a look at everything, a maintenance run, and another start.
+    /// Starts, reads everything, runs maintenance, and starts again.
     async fn start(&self, disk: MemoryDisk) -> bool {
         let Some(found) = self.open(&disk).await else { return false };
         // The disk is as the first start left it; the second one must find the same.
@@ -123,7 +123,7 @@ impl Starter {
     }
 }
 
-/// A journal whose frames have right sums, so that what they hold is read.
+/// A journal with valid checksums, so that its frames are parsed.
 fn journal(rng: &mut Rng) -> Vec<u8> {
     let mut out = Vec::new();
     let mut number = rng.below(3) as u64;
@@ -199,7 +199,7 @@ fn patches(rng: &mut Rng) -> String {
     let size = whole_database().len();
     let mut out = String::new();
     for _ in 0..rng.between(0, 6) {
-        // Headers and roots stand in the first pages.
+        // Headers and roots are in the first pages.
         let at = if rng.one_in(2) { rng.below(size.min(16 << 10)) } else { rng.below(size) };
         match rng.below(6) {
             0 => drop(writeln!(out, "length {at}")),

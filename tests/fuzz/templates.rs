@@ -1,5 +1,5 @@
-//! Templates: of Go's grammar with our functions, from people, spoiled; as plain text and as HTML, as a configured
-//! string and as a file of the user's.
+//! Templates, generated from Go's grammar or mutated from examples. They are used as text and as HTML, as configuration
+//! values and as template files.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -106,7 +106,7 @@ fn words() -> Words<'static> {
     Words { corpus: corpus!("templates.txt"), tokens: &TOKENS }
 }
 
-/// What functions and places want.
+/// The types of arguments and results.
 #[derive(Clone, Copy, PartialEq)]
 enum Type {
     Any,
@@ -119,7 +119,7 @@ enum Type {
 
 const TYPES: [Type; 6] = [Type::Any, Type::Text, Type::Number, Type::List, Type::Map, Type::Time];
 
-/// Functions with what they want and give.
+/// Functions with their argument and result types.
 const FUNCTIONS: [(&str, &[Type], Type); 44] = {
     use Type::{Any, List, Map, Number, Text, Time};
     [
@@ -176,7 +176,7 @@ struct Grammar<'r> {
     out: String,
     /// Pieces still to be written: bounds the whole.
     left: usize,
-    /// Ranges around: each multiplies the work.
+    /// The number of enclosing ranges. Each multiplies the work.
     ranges: usize,
 }
 
@@ -424,7 +424,7 @@ impl Grammar<'_> {
     }
 }
 
-/// Depth, width and repetition beyond reason.
+/// Extreme depth, width and repetition.
 fn excessive(rng: &mut Rng) -> String {
     let depth = rng.between(1, 3_000);
     match rng.below(14) {

@@ -1,4 +1,4 @@
-//! A webhook receiver that records what it is told.
+//! A webhook receiver that records notifications.
 
 use std::{
     io::{self, BufRead, BufReader, Write},
@@ -65,7 +65,7 @@ impl Hook {
         format!("http://{}/hook", self.address)
     }
 
-    /// Answers with this status from now on; only what was answered with 200 is recorded as told.
+    /// Sets the status of further responses. Only requests answered with 200 are recorded.
     pub fn answer(&self, status: u16) {
         self.status.store(status, Ordering::SeqCst);
     }
@@ -74,7 +74,7 @@ impl Hook {
         self.told.lock().unwrap().clone()
     }
 
-    /// Waits until `accept` finds what it looks for among all that was told.
+    /// Waits until `accept` returns a value for the recorded notifications.
     pub fn wait<T>(&self, text: &str, mut accept: impl FnMut(&[Told]) -> Option<T>) -> T {
         super::wait_for(text, Duration::from_secs(40), || accept(&self.told.lock().unwrap()))
     }
@@ -86,12 +86,12 @@ fn serve(stream: &TcpStream, record: &Mutex<Vec<Told>>, status: &AtomicU16) -> O
         let (path, body) = read_request(&mut reader).ok()??;
         let status = status.load(Ordering::SeqCst);
         if status == 200 {
-            // Recorded before the answer leaves: what the sender takes as told is here.
+            // Recorded before responding, so that everything the sender counts as delivered is visible to the test.
             let json = serde_json::from_slice(&body).unwrap_or(Value::Null);
             record.lock().unwrap().push(Told { path, json, arrived: Instant::now() });
         }
         let mut writer = stream;
-        // In one piece: the rest of an answer waits for 40 ms in the system.
+        // One write, because the kernel would delay a second one by 40 ms.
         writer.write_all(format!("HTTP/1.1 {status} X\r\nContent-Length: 0\r\n\r\n").as_bytes()).ok()?;
     }
 }

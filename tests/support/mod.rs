@@ -20,7 +20,7 @@ use std::{
 
 use serde_json::Value;
 
-/// Waits for `what` to give an answer; the state it waits for decides, not the clock.
+/// Polls `what` until it returns a value. Panics after `limit`.
 pub fn wait_for<T>(text: &str, limit: Duration, mut what: impl FnMut() -> Option<T>) -> T {
     let end = Instant::now() + limit;
     loop {
@@ -32,7 +32,7 @@ pub fn wait_for<T>(text: &str, limit: Duration, mut what: impl FnMut() -> Option
     }
 }
 
-/// Lets `time` pass: only for "nothing more happens".
+/// Sleeps. Use it only to check that nothing more happens.
 pub fn pass(time: Duration) {
     let end = Instant::now() + time;
     while let Some(left) = end.checked_duration_since(Instant::now()) {
@@ -163,7 +163,8 @@ pub fn dir_with(config: &str) -> tempfile::TempDir {
     dir
 }
 
-/// A program of the reference, from the folder that the environment names; `None` (and a message) without.
+/// A program (`alertmanager`, `amtool`, `prometheus`) in `CARILLON_PEER_DIR`. If it is missing, prints that the test is
+/// skipped.
 pub fn peer(program: &str) -> Option<PathBuf> {
     let found =
         std::env::var_os("CARILLON_PEER_DIR").map(|dir| PathBuf::from(dir).join(program)).filter(|path| path.exists());

@@ -1,4 +1,4 @@
-//! The grammar Alertmanager began with: `{name="value",name=~value}` with classic label names.
+//! The classic grammar: `{name="value",name=~value}` with classic label names.
 
 use super::{MatchOp, Matcher, MatcherError};
 
@@ -62,7 +62,7 @@ fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || c == ':'
 }
 
-/// The value without its optional quotes; `None` if a quote stands anywhere else unescaped.
+/// The value without its optional quotes; `None` if it contains another unescaped quote.
 fn unescape(raw: &str) -> Option<String> {
     let (mut open, body) = match raw.strip_prefix('"') {
         Some(body) => (true, body),

@@ -1,8 +1,7 @@
 //! Matchers: one condition on one label, and lists of them.
 //!
-//! A label that is missing counts as empty, everywhere. Routing, inhibition, silences and the API's
-//! filters all ask here. Texts are read in [`parse`]; printing is the canonical form that route and
-//! group keys are made of.
+//! A missing label counts as empty. Routing, inhibition, silences and API filters all use these matchers. [`parse`]
+//! reads them; `Display` gives the canonical form used in route and group keys.
 
 mod classic;
 mod parse;
@@ -71,7 +70,7 @@ impl fmt::Display for MatchOp {
     }
 }
 
-/// Why a text is no matcher, in the words of Alertmanager.
+/// Why a matcher is invalid. The messages are Alertmanager's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MatcherError {
     #[error("bad matcher format: {0}")]
@@ -80,14 +79,14 @@ pub enum MatcherError {
     UnescapedQuote(String),
     #[error(transparent)]
     Regex(#[from] RegexError),
-    /// The UTF-8 grammar does not fit; position and expectation are in the text.
+    /// A syntax error in the UTF-8 grammar, with position and expected token.
     #[error("{0}")]
     Syntax(String),
     #[error("failed to create matcher: {0}")]
     Create(RegexError),
     #[error("unexpected open or close brace: {0}")]
     UnexpectedBrace(String),
-    /// Where exactly one matcher is wanted.
+    /// No matcher where exactly one is expected.
     #[error("no matchers")]
     None,
     #[error("expected 1 matcher, found {0}")]
@@ -127,7 +126,7 @@ impl Matcher {
         &self.value
     }
 
-    /// Whether a label of this value fits.
+    /// Whether this label value matches.
     #[must_use]
     pub fn matches_value(&self, value: &str) -> bool {
         let fits = match &self.pattern {
@@ -137,20 +136,20 @@ impl Matcher {
         fits == self.op.is_equal()
     }
 
-    /// Whether the label set fits; a missing label is an empty one.
+    /// Whether the label set matches. A missing label counts as empty.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matches_value(labels.get(&self.name).unwrap_or(""))
     }
 
-    /// Whether a set without this label fits.
+    /// Whether a label set without this label matches.
     #[must_use]
     pub fn matches_empty(&self) -> bool {
         self.matches_value("")
     }
 
-    /// The only values that can fit, where they are few and known: `=`, and `=~` of plain alternatives.
-    /// Whoever keeps many matchers indexes them by these. Sorted, without repetition.
+    /// All values that match, sorted and unique, if they are few and known: for `=`, and for `=~` of plain
+    /// alternatives. Used to index matchers.
     #[must_use]
     pub fn literals(&self) -> Option<Literals<'_>> {
         match (self.op, &self.pattern) {
@@ -160,7 +159,7 @@ impl Matcher {
         }
     }
 
-    /// What every value that can fit begins with, where that is known of a `=~`; empty: not known.
+    /// The prefix of all values that a `=~` matches; empty if unknown.
     #[must_use]
     pub fn start(&self) -> &str {
         match (self.op, &self.pattern) {
@@ -174,7 +173,7 @@ impl Matcher {
     }
 }
 
-/// The values that [`Matcher::literals`] tells.
+/// The result of [`Matcher::literals`].
 #[derive(Clone, Copy, Debug)]
 pub enum Literals<'a> {
     One(&'a str),
@@ -198,7 +197,7 @@ impl<'a> Literals<'a> {
         }
     }
 
-    /// No value at all can fit.
+    /// Whether no value can match.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.len() == 0

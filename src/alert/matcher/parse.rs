@@ -14,7 +14,7 @@ pub enum ParseMode {
     Classic,
 }
 
-/// What was read, and what its writer should know.
+/// The parsed matchers, and a warning for the user if there is one.
 #[derive(Clone, Debug)]
 pub struct Parsed {
     pub matchers: Vec<Matcher>,
@@ -50,7 +50,7 @@ pub fn parse_matchers(mode: ParseMode, input: &str) -> Result<Vec<Matcher>, Matc
     parse_with_notice(mode, input).map(|parsed| parsed.matchers)
 }
 
-/// As [`parse_matchers`], telling also what should be logged about the text.
+/// Like [`parse_matchers`], but also returns the warning to log.
 pub fn parse_with_notice(mode: ParseMode, input: &str) -> Result<Parsed, MatcherError> {
     choose(mode, input, utf8::matchers, classic::matchers)
 }

@@ -128,7 +128,7 @@ fn each_mode_reads_what_alertmanager_reads() {
 }
 
 #[test]
-fn the_writer_is_told_when_the_grammars_differ() {
+fn a_notice_is_returned_when_the_grammars_differ() {
     let notice = |input: &str| parse_with_notice(ParseMode::Fallback, input).unwrap().notice;
     assert_eq!(notice("foo=bar"), None);
     assert_eq!(notice("{}"), None);
@@ -171,7 +171,7 @@ fn label_names_are_any_text_unless_classic() {
 }
 
 #[test]
-fn the_values_that_can_fit_are_told() {
+fn literal_values_are_listed() {
     let literals = |text: &str| matcher(text).literals().map(|l| l.iter().map(str::to_owned).collect::<Vec<_>>());
     assert_eq!(literals("a=b"), Some(vec!["b".to_owned()]));
     assert_eq!(literals(r#"a=~"y|x""#), Some(vec!["x".to_owned(), "y".to_owned()]));
@@ -191,8 +191,8 @@ proptest! {
     }
 
     #[test]
-    fn what_is_printed_reads_back(name in any::<String>(), value in any::<String>(), negated: bool) {
-        // Values that are printed raw may hold characters that only classic or quoted forms bear.
+    fn printed_matchers_parse_back(name in any::<String>(), value in any::<String>(), negated: bool) {
+        // Values that are printed raw may contain characters that only the classic or quoted forms allow.
         let op = if negated { MatchOp::NotEqual } else { MatchOp::Equal };
         let matcher = Matcher::new(op, name, value).unwrap();
         let printed = matcher.to_string();

@@ -1,6 +1,6 @@
 //! The UTF-8 grammar: any label name, values in Go quotes or bare.
 //!
-//! `[{] matcher (, matcher)* [,] [}]`. Places in error texts count characters, as Alertmanager's do.
+//! `[{] matcher (, matcher)* [,] [}]`. Positions in errors count characters, as in Alertmanager.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ enum Kind {
     Quoted,
 }
 
-/// A piece of the input with its place.
+/// A token with its position.
 #[derive(Clone, Copy, Debug)]
 struct Token<'a> {
     kind: Kind,
@@ -92,7 +92,7 @@ impl<'a> Parser<'a> {
     }
 
     fn close(&mut self, open: bool) -> Result<(), MatcherError> {
-        // The places of these two count from the start of the input.
+        // The positions in these two errors count from the start of the input.
         match (open, self.advance("")?) {
             (true, Some(Token { kind: Kind::CloseBrace, .. })) | (false, None) => Ok(()),
             (false, Some(token)) => {
@@ -126,7 +126,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The next token, left where it is.
+    /// The next token, without consuming it.
     fn peek(mut self) -> Result<Option<Token<'a>>, String> {
         self.token()
     }
@@ -200,7 +200,7 @@ impl<'a> Parser<'a> {
         self.at += count;
     }
 
-    /// Over that many ASCII characters, which are known to be there.
+    /// Skips `count` characters, which must be present and ASCII.
     fn skip(&mut self, count: usize) {
         self.rest = self.rest.get(count..).unwrap_or("");
         self.at += count;

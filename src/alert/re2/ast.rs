@@ -10,7 +10,7 @@ pub(super) enum Node {
     Dot,
     Look(Look),
     Class(Class),
-    /// `(?flags)`: holds for the rest of the group it stands in.
+    /// `(?flags)`: applies to the rest of the enclosing group.
     Flags(Flags),
     Group {
         kind: GroupKind,
@@ -75,7 +75,7 @@ pub(super) enum ClassItem {
     Range(char, char),
     /// `\d`, `[:alpha:]`: ASCII ranges.
     Ascii { ranges: &'static [(char, char)], negated: bool },
-    /// A Unicode property in the crate's words, `gc=Lu`.
+    /// A Unicode property in the syntax of the `regex` crate: `gc=Lu`.
     Property { name: String, negated: bool },
     /// A property that no character of a Rust string has: surrogates.
     Nothing { negated: bool },
@@ -99,7 +99,7 @@ pub(super) fn print(node: &Node) -> String {
     printer.out
 }
 
-/// The same pattern for who asks only whether it matches: no group remembers what it matched.
+/// The pattern without capture groups, for callers that only test for a match.
 pub(super) fn print_without_captures(node: &Node) -> String {
     let mut printer = Printer { captures_dropped: true, ..Printer::default() };
     printer.node(node);
@@ -107,7 +107,7 @@ pub(super) fn print_without_captures(node: &Node) -> String {
 }
 
 impl Node {
-    /// Steps of its program, roughly.
+    /// The approximate size of the compiled program, in instructions.
     pub(super) fn steps(&self) -> u64 {
         match self {
             Node::Literal(_) | Node::Dot | Node::Look(_) | Node::Flags(_) => 1,
@@ -122,7 +122,7 @@ impl Node {
         }
     }
 
-    /// Groups that remember what they matched.
+    /// The number of capture groups.
     pub(super) fn captures(&self) -> u64 {
         match self {
             Node::Literal(_) | Node::Dot | Node::Look(_) | Node::Flags(_) | Node::Class(_) => 0,
@@ -214,7 +214,7 @@ impl Printer {
     }
 
     fn repeat(&mut self, node: &Node, min: u32, max: Option<u32>, lazy: bool) {
-        // A group of its own keeps the operator from meeting another one, or a look-around.
+        // A non-capturing group keeps the operator from directly following another operator or an assertion.
         let bare = matches!(node, Node::Literal(_) | Node::Dot | Node::Class(_) | Node::Group { .. });
         if !bare {
             self.out.push_str("(?:");

@@ -1,10 +1,9 @@
 //! Regular expressions as Go's RE2 reads them, run by the `regex` crate.
 //!
-//! A pattern is parsed by RE2's rules ([`parse`]), so that what Alertmanager refuses is refused in the
-//! same words, and written again for the crate ([`ast`]), where every construct means what it means in
-//! Go: ASCII classes and word boundaries, `\Q…\E`, octal escapes, literal braces, plain brackets in
-//! classes. In matchers a dot stands for line breaks too, as in Prometheus since version 3: one expression must not
-//! mean two things in one stack. Matchers mostly use a few simple forms; these run without any program ([`shape`]).
+//! [`parse`] follows RE2's rules, so invalid patterns get Alertmanager's errors. [`ast`] prints the result for the
+//! crate with Go's semantics: ASCII classes and word boundaries, `\Q…\E`, octal escapes, literal braces, plain brackets
+//! in classes. In matchers a dot also matches line breaks, so that an expression means the same as in Prometheus 3.
+//! Common simple patterns are matched without compiling them ([`shape`]).
 
 mod ast;
 mod parse;
@@ -44,7 +43,7 @@ pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
 }
 
 const TOO_LARGE: &str = "expression too large";
-/// While it matches, the program may remember a place for each of its steps and groups; so many are 64 MB.
+/// Matching may store a position for each instruction and capture group. This many take 64 MB.
 const PLACES_MAX: u64 = 4 << 20;
 
 /// More than the parser allows in depth, with room for the groups that printing adds.
@@ -54,7 +53,7 @@ const PROGRAM_BYTES_MAX: usize = 128 << 20;
 /// Bytes of the states that a thread caches while it matches. Thousands of programs can be alive.
 const CACHE_BYTES_MAX: usize = 256 << 10;
 
-/// Steps of a program: more take seconds to build.
+/// Limit of a program's instructions. Larger programs take seconds to compile.
 const STEPS_MAX: u64 = 2_000_000;
 
 fn build(
@@ -75,7 +74,7 @@ fn build(
         .map_err(|_| RegexError::new(TOO_LARGE, pattern))
 }
 
-/// A pattern that is asked only whether it matches a whole value. Cheap to clone.
+/// A pattern that is matched against whole values, without captures. Cheap to clone.
 ///
 /// Simple forms need no program, and equal patterns share one, so that ten thousand silences with
 /// regexes cost neither the time nor the memory of ten thousand programs.
@@ -115,7 +114,7 @@ impl Anchored {
         }
     }
 
-    /// What every text that matches begins with, where the pattern is as simple as `web-.*`; empty: not known.
+    /// The prefix of all matching texts, for simple patterns like `web-.*`; empty if unknown.
     #[must_use]
     pub fn start(&self) -> &str {
         match &self.0 {
@@ -125,13 +124,13 @@ impl Anchored {
     }
 }
 
-/// Programs in use, by source. The map holds none of them alive.
+/// Weak references to the programs in use, by source.
 static PROGRAMS: LazyLock<Mutex<Programs>> = LazyLock::new(Mutex::default);
 
 #[derive(Default)]
 struct Programs {
     by_source: HashMap<Box<str>, Weak<Regex>>,
-    /// Size at which dead ones are swept out.
+    /// The size at which unused entries are removed.
     sweep_at: usize,
 }
 

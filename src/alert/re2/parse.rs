@@ -1,4 +1,4 @@
-//! RE2's grammar with Go's (Perl-like) flags. What is refused, and in which words, is Go's.
+//! RE2's grammar with Go's (Perl-like) flags, and with Go's errors.
 
 use super::{
     RegexError,
@@ -10,8 +10,7 @@ mod escape;
 
 /// Counts above this, alone or as the product of nested ones, are refused.
 const REPEAT_MAX: u32 = 1_000;
-/// Nested constructs. Go allows 1,000; the crate's compiler is recursive, and this is as much as a thread's
-/// stack bears with a wide margin.
+/// Limit of nesting. Go allows 1,000, but the crate's compiler is recursive and must stay well within a thread's stack.
 const DEPTH_MAX: usize = 250;
 
 pub(super) fn parse(pattern: &str) -> Result<Node, RegexError> {
@@ -35,7 +34,7 @@ struct Frame {
     current: Vec<Piece>,
 }
 
-/// A construct with the figures that limits are about.
+/// A construct with the measures that the limits apply to.
 struct Piece {
     node: Node,
     /// Greatest product of nested counts.
@@ -66,7 +65,7 @@ impl Frame {
     }
 }
 
-/// One piece of several; a single one stays what it is.
+/// Joins several pieces into one. A single piece is returned unchanged.
 fn gather(mut pieces: Vec<Piece>, join: fn(Vec<Node>) -> Node) -> Piece {
     if pieces.len() == 1
         && let Some(piece) = pieces.pop()
@@ -171,7 +170,7 @@ impl<'a> Parser<'a> {
         self.leaf(c.len_utf8(), Node::Literal(c));
     }
 
-    /// A construct of that many bytes.
+    /// Consumes `bytes` bytes and adds `node`.
     fn leaf(&mut self, bytes: usize, node: Node) {
         self.skip(bytes);
         self.push(node);
@@ -187,12 +186,12 @@ impl<'a> Parser<'a> {
         self.open.last_mut().expect("the frame of the whole pattern")
     }
 
-    /// Over that many bytes, known to be there and to end a character.
+    /// Skips `bytes` bytes, which must be present and end at a character boundary.
     fn skip(&mut self, bytes: usize) {
         self.rest = self.rest.get(bytes..).unwrap_or("");
     }
 
-    /// What of `before` has been read since.
+    /// The part of `before` that has been consumed.
     fn read_since(&self, before: &'a str) -> &'a str {
         &before[..before.len() - self.rest.len()]
     }
@@ -313,7 +312,7 @@ impl<'a> Parser<'a> {
         if let Some(last) = self.last_repeat {
             return Err(RegexError::new("invalid nested repetition operator", self.read_since(last)));
         }
-        // Flags are no construct of their own: the operator reaches over them.
+        // Flags cannot be repeated, so the operator applies to the construct before them.
         let current = &mut self.frame().current;
         let Some(place) = current.iter().rposition(|piece| !matches!(piece.node, Node::Flags(_))) else {
             return Err(RegexError::new("missing argument to repetition operator", operator));
@@ -338,7 +337,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// A count without sign; a leading zero makes it no count. Too large ones are a number that is refused later.
+/// An unsigned count without leading zeros. Counts that are too large are rejected later.
 fn count(digits: &str) -> Option<u64> {
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) || (digits.len() > 1 && digits.starts_with('0'))
     {

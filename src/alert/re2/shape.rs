@@ -2,9 +2,9 @@
 
 use super::ast::{Class, ClassItem, GroupKind, Look, Node};
 
-/// Most texts of [`Shape::Texts`]. A list that people write by hand is shorter.
+/// Limit of the texts in a [`Shape::Texts`]. Handwritten lists are shorter.
 const TEXTS_MAX: usize = 256;
-/// Several texts that are longer together are left to a program: they would cost more than it.
+/// Limit of their total size. Beyond it a compiled program is cheaper.
 const TEXTS_BYTES_MAX: usize = 64 << 10;
 
 /// A simple anchored pattern.
@@ -46,7 +46,7 @@ impl Shape {
     }
 }
 
-/// The earliest place for each text leaves most for those behind it, so no other needs to be tried.
+/// Taking the first occurrence of each text leaves the most input for the rest, so no backtracking is needed.
 fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
     for (i, gap) in gaps.iter().enumerate() {
         if gap.some {
@@ -80,8 +80,7 @@ pub(super) fn of(node: &Node) -> Option<Shape> {
     }
 }
 
-/// What stands between `^` and `$`, without groups and anchors that add nothing. `None` if it is not anchored
-/// on both sides as a whole.
+/// The pattern between `^` and `$`, without redundant groups and anchors. `None` unless it is anchored at both ends.
 fn without_anchors(node: &Node) -> Option<&Node> {
     let Node::Concat(nodes) = node else { return None };
     let [Node::Look(Look::Begin | Look::TextBegin), inner, Node::Look(Look::End | Look::TextEnd)] = nodes.as_slice()
@@ -141,7 +140,7 @@ fn texts(node: &Node) -> Option<Vec<String>> {
     (found.len() <= TEXTS_MAX).then_some(found)
 }
 
-/// Each text goes on with each of the tails. `None`: they become too many.
+/// Replaces `heads` with every combination of a head and a tail. `None` if there are too many.
 fn append(heads: &mut Vec<String>, tails: &[String]) -> Option<()> {
     match tails {
         [tail] => heads.iter_mut().for_each(|head| head.push_str(tail)),

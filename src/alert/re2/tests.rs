@@ -1,4 +1,4 @@
-//! The dialect, held against what the reference accepts, refuses and matches.
+//! Compares the dialect with what Alertmanager accepts, rejects and matches.
 
 use proptest::prelude::*;
 
@@ -17,7 +17,7 @@ fn matcher_program(pattern: &str) -> Result<Regex, RegexError> {
     compile(&format!("(?s){}", anchored(pattern)))
 }
 
-/// Patterns that the reference accepts.
+/// Patterns that Alertmanager accepts.
 const ACCEPTED: &[&str] = &[
     r"a{,2}",
     r"a{",
@@ -126,7 +126,7 @@ const ACCEPTED: &[&str] = &[
     r"(?:(?:(?:x{100}){10}){1})",
 ];
 
-/// Patterns that the reference refuses, with its words.
+/// Patterns that Alertmanager rejects, with its errors.
 const REFUSED: &[(&str, &str)] = &[
     (r"(", r"missing closing ): `^(?:()$`"),
     (r"a**", r"invalid nested repetition operator: `**`"),
@@ -212,7 +212,7 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn what_the_reference_accepts_is_accepted() {
+fn patterns_that_alertmanager_accepts_are_accepted() {
     for pattern in ACCEPTED {
         assert!(Anchored::new(pattern).is_ok(), "{pattern}: {:?}", Anchored::new(pattern));
         assert!(
@@ -224,7 +224,7 @@ fn what_the_reference_accepts_is_accepted() {
 }
 
 #[test]
-fn what_the_reference_refuses_is_refused_in_its_words() {
+fn invalid_patterns_get_alertmanagers_errors() {
     for (pattern, words) in REFUSED {
         let error = Anchored::new(pattern).map_or_else(|e| e.to_string(), |_| "accepted".to_owned());
         assert_eq!(error, format!("error parsing regexp: {words}"), "{pattern}");
@@ -335,7 +335,7 @@ fn equal_patterns_share_one_program() {
 }
 
 #[test]
-fn deep_nesting_is_refused_and_not_overflown() {
+fn deep_nesting_is_rejected_without_a_stack_overflow() {
     let deep = |n: usize| format!("{}a{}", "(".repeat(n), ")".repeat(n));
     assert!(compile(&deep(80)).is_ok());
     assert!(compile(&deep(100_000)).unwrap_err().to_string().contains("nests too deeply"));
@@ -357,7 +357,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_accepted_compiles(pattern in r"([a-c.^$|()*+?\[\]\\{}0-9:imsUPpdwbQE<>,-]|\[\[:alpha:\]|\\x41|\{2,3\}|\(\?){0,12}") {
+    fn accepted_patterns_compile(pattern in r"([a-c.^$|()*+?\[\]\\{}0-9:imsUPpdwbQE<>,-]|\[\[:alpha:\]|\\x41|\{2,3\}|\(\?){0,12}") {
         if parse::parse(&pattern).is_ok() {
             prop_assert!(compile(&pattern).is_ok(), "{}", ast::print(&parse::parse(&pattern).unwrap()));
         }

@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 
 use super::quote;
 
-/// Why a text is no duration; the words are those operators know from Alertmanager.
+/// Why a duration is invalid. The messages are Alertmanager's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DurationError {
     #[error("time: invalid duration {}", quote(.0))]
@@ -107,10 +107,10 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
-/// `whole.fraction` units in nanoseconds; what lies below one is cut off.
+/// `whole.fraction` units, truncated to nanoseconds.
 fn part(whole: &str, fraction: &str, unit: u64) -> Option<u128> {
     let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
-    // 18 digits say more than a nanosecond of a week needs, and fit.
+    // 18 digits resolve a nanosecond even in weeks, and do not overflow.
     let digits = &fraction[..fraction.len().min(18)];
     let numerator: u128 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
     let denominator = 10u128.pow(u32::try_from(digits.len()).ok()?);
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn go_durations_are_refused_in_the_known_words() {
+    fn invalid_go_durations_get_alertmanagers_errors() {
         for (text, error) in [
             ("", "time: invalid duration \"\""),
             ("-", "time: invalid duration \"-\""),
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_know_days_and_weeks() {
+    fn flags_accept_days_and_weeks() {
         assert_eq!(parse_flag_duration("1w1d1h"), Ok(TimeDelta::hours(24 * 8 + 1)));
         assert_eq!(parse_flag_duration("1.5d"), Ok(TimeDelta::hours(36)));
         assert!(parse_flag_duration("1y").is_err());
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn prometheus_durations_are_refused_in_the_known_words() {
+    fn invalid_prometheus_durations_get_alertmanagers_errors() {
         for (text, error) in [
             ("", "empty duration string"),
             ("30", "not a valid duration string: \"30\""),

@@ -1,7 +1,6 @@
 //! Text forms that must agree with Alertmanager byte for byte: Go quoting, label sets, times, durations.
 //!
-//! Group keys, log keys, the API and the configuration dump are made of these. Pure functions over
-//! strings and numbers; nothing here knows what the text is for.
+//! Pure functions, used for group keys, log keys, the API and the configuration dump.
 
 mod duration;
 mod quote;

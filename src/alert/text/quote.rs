@@ -66,7 +66,7 @@ pub fn label_set(labels: &Labels) -> String {
     out
 }
 
-/// Why a text is no Go string literal.
+/// Why a Go string literal is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnquoteError {
     #[error("invalid syntax")]
@@ -75,7 +75,7 @@ pub enum UnquoteError {
     NotUtf8,
 }
 
-/// What a Go string literal in double quotes stands for (`strconv.Unquote`).
+/// The value of a double-quoted Go string literal (`strconv.Unquote`).
 pub fn unquote(literal: &str) -> Result<String, UnquoteError> {
     let inner = literal.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).ok_or(UnquoteError::Syntax)?;
     let mut bytes = Vec::with_capacity(inner.len());
@@ -112,7 +112,7 @@ fn unescape(rest: &mut std::str::Chars<'_>, out: &mut Vec<u8>) -> Result<(), Unq
     Ok(())
 }
 
-/// `count` further digits behind those already in `value`.
+/// Reads `count` more digits into `value`.
 fn number(rest: &mut std::str::Chars<'_>, mut value: u32, count: usize, radix: u32) -> Result<u32, UnquoteError> {
     for _ in 0..count {
         let digit = rest.next().and_then(|c| c.to_digit(radix)).ok_or(UnquoteError::Syntax)?;
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_go_refuses_in_a_literal_is_refused() {
+    fn literals_that_go_rejects_are_rejected() {
         for literal in [
             "",
             "\"",

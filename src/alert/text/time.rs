@@ -1,11 +1,11 @@
-//! Moments: what the API accepts (docs/alertmanager/api.md), and two printed forms.
+//! Timestamps: the formats that the API accepts (docs/alertmanager/api.md), and two output formats.
 
 use chrono::{DateTime, Datelike as _, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike as _};
 
 use super::quote;
 use crate::clock::Time;
 
-/// The text is no moment in any accepted form.
+/// The text is not a timestamp in any accepted format.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot read {} as a date and time", quote(.0))]
 pub struct TimeError(pub String);
@@ -144,7 +144,7 @@ pub fn push_rfc3339_nano(out: &mut String, time: Time) {
 
 /// `2024-05-06T07:08:09`. By hand, since alerts are written by the hundred thousand.
 fn push_seconds(out: &mut String, time: Time) {
-    // Asked itself, each of the parts would be moved to the time zone first.
+    // Converted once, because each accessor of a zoned time would convert it again.
     let time = time.naive_utc();
     match u32::try_from(time.year()) {
         Ok(year) if year <= 9999 => push_padded(out, year, 4),
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn the_zero_of_go_is_known() {
+    fn gos_zero_time_is_recognized() {
         assert!(is_go_zero(parse_time("0001-01-01T00:00:00Z").unwrap()));
         assert!(!is_go_zero(DateTime::UNIX_EPOCH));
     }

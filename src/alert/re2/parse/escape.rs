@@ -1,4 +1,4 @@
-//! What a backslash makes of the characters behind it.
+//! Backslash escapes.
 
 use super::Parser;
 use crate::alert::re2::{RegexError, ast::ClassItem};
@@ -118,8 +118,8 @@ impl Parser<'_> {
 /// Scripts whose full name has four letters, like the ISO codes of scripts, which Go does not know.
 const SHORT_SCRIPTS: [&str; 9] = ["ahom", "cham", "kawi", "lisu", "miao", "modi", "newa", "thai", "toto"];
 
-/// A general category or a script, in the words of the `regex` crate, which knows more properties, more
-/// names for them, and an `is` before them.
+/// Translates a general category or a script for the `regex` crate. The crate accepts more than Go does: other
+/// properties, aliases, and the prefix `is`.
 fn property_item(name: &str, negated: bool) -> Option<ClassItem> {
     if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ' ' | '-')) {
         return None;
