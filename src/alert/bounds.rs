@@ -1,32 +1,31 @@
-//! Which firings of one period an explicit end is the end of.
+//! Decides which firings within one period an explicit end applies to.
 //!
-//! Behind a load balancer a node may hear that an alert fires again before it hears that it had ended, and takes the
-//! new firing for a refresh of the old one. What tells the two apart is the start that the sender gave: moments of one
-//! sender, which no node's clock and no order of arrival can shift. So a record remembers the newest such start, and an
-//! end how far it reaches; whichever is later holds.
+//! Behind a load balancer a node may receive a new firing before the end of the old one, and take it for a refresh.
+//! Only the sender's `startsAt` distinguishes the two, because it depends neither on a node's clock nor on the order of
+//! arrival. So a record keeps the newest such start and the latest start that its end covers. The later of them wins.
 
 use chrono::TimeDelta;
 
 use super::{Alert, Posted};
 use crate::clock::Time;
 
-/// What records of one period need besides the alert's picture to be joined. Each is only written down where it is
-/// not what the picture says by itself: most alerts have none.
+/// Extra times needed to merge records of one period. Each is stored only if it differs from its default, so most
+/// alerts have none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bounds {
-    /// The newest start that a sender gave; otherwise it is that of the alert.
+    /// The newest start that a sender gave. Default: the alert's start.
     pub newest_start: Option<Time>,
-    /// Of an explicit end: firings that started up to then are over; otherwise those that started before it.
+    /// The latest start that the explicit end covers. Default: every start before the end.
     pub ended_through: Option<Time>,
-    /// Of an alert that was ended: until when its senders had said that it fires; `Time::MAX_UTC` for ever.
+    /// For an ended alert, the `endsAt` of its last firing post; `Time::MAX_UTC` if it had none.
     pub fires_until: Option<Time>,
 }
 
-/// The bounds of an alert with nothing left out.
+/// [`Bounds`] with the defaults filled in.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reach {
     pub newest_start: Time,
-    /// How far the explicit end reaches, and the end itself.
+    /// The latest start that the explicit end covers, and the end itself.
     pub ended: Option<(Time, Time)>,
     pub fires_until: Option<Time>,
 }
@@ -44,7 +43,7 @@ impl Reach {
         }
     }
 
-    /// A later firing takes the end back; an end that reaches as far as the newest start holds.
+    /// Merges two bounds. The end survives only if it covers the newest start.
     #[must_use]
     pub fn joined(self, other: Self) -> Self {
         let newest_start = self.newest_start.max(other.newest_start);
@@ -55,7 +54,7 @@ impl Reach {
         }
     }
 
-    /// Makes the alert what the bounds say, which are of its period.
+    /// Sets the alert's end and bounds. They must belong to its period.
     pub fn put_into(self, alert: &mut Alert) {
         alert.explicit = self.ended.is_some();
         let end = self.ended.map(|(_, end)| end).or(self.fires_until);
@@ -82,15 +81,14 @@ impl Bounds {
     }
 }
 
-/// An end is that of every firing that started before it, and of those that were known where it was said.
+/// An end covers every firing that started before it, and the newest one known to the node that received it.
 fn least_through(end: Time, newest_start: Time) -> Time {
     let before = end.checked_sub_signed(TimeDelta::nanoseconds(1)).unwrap_or(end);
     before.max(newest_start)
 }
 
 impl Alert {
-    /// Bounds and an end that another program wrote, made to agree with each other and with the rest, so that joining
-    /// the alert with itself changes nothing.
+    /// Makes decoded bounds consistent with the alert, so that merging it with itself changes nothing.
     pub fn normalize_bounds(&mut self) {
         if self.bounds.is_some() || self.ends_at == Some(Time::MAX_UTC) {
             let reach = Reach::of(self);
@@ -98,13 +96,13 @@ impl Alert {
         }
     }
 
-    /// Ends the alert as a sender did of whom the teller of this record had not heard.
+    /// Applies an explicit end that the source of this record did not know.
     pub fn end_at(&mut self, end: Time) {
         let reach = Reach::of(self);
         Reach { ended: Some((least_through(end, reach.newest_start), end)), ..reach }.put_into(self);
     }
 
-    /// Whether anybody ever said of this period that it fires.
+    /// Whether this period was ever posted as firing.
     #[must_use]
     pub fn has_fired(&self) -> bool {
         !self.explicit || self.bounds.as_deref().is_some_and(|bounds| bounds.fires_until.is_some())
@@ -118,7 +116,7 @@ impl Alert {
 }
 
 impl Posted<'_> {
-    /// The start, as far as it is the sender's word: one that was made up moves on with each post.
+    /// The sender's start. A defaulted start is capped at `now`.
     fn own_start(&self, now: Time) -> Time {
         if self.start_given { self.starts_at } else { self.starts_at.min(now) }
     }
@@ -141,7 +139,7 @@ impl Posted<'_> {
         if self.ends_at > now {
             return Reach { newest_start, ended: None, fires_until: Some(end) };
         }
-        // Whatever was known here to fire is what the sender ended.
+        // The end covers every firing that this node knows.
         let through = least_through(end, newest_start).max(self.starts_at);
         let through = known.ended.map_or(through, |(known, _)| known.max(through));
         Reach { newest_start, ended: Some((through, end)), fires_until: known.fires_until }

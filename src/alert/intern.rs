@@ -6,21 +6,20 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::labels::{FingerprintHasher, Labels, Names};
 
-/// Beyond this the texts plainly are not shared, and remembering them costs more than it saves.
+/// With more distinct texts than this, the table costs more than sharing saves.
 const TEXTS_MAX: usize = 10_000;
 
-/// Room for working that is kept from one set to the next.
+/// Bytes of the scratch buffer that are kept between calls.
 const SCRATCH_KEPT: usize = 64 << 10;
 
 type ByHash<T> = HashMap<u64, Arc<T>, BuildHasherDefault<FingerprintHasher>>;
 
-/// Gives equal texts one home. The alerts of a rule have one generator URL and the same names of labels, and there
-/// may be thousands of them.
+/// Shares equal texts. The thousands of alerts of one rule have the same generator URL and label names.
 #[derive(Debug, Default)]
 pub struct Interner {
-    /// By hash; of two with the same one the newer is remembered.
+    /// By hash; on a collision the newer text stays.
     texts: ByHash<str>,
-    /// By a sketch of them, in the same way.
+    /// By [`Names::sketch_of`]; on a collision the newer names stay.
     names: ByHash<Names>,
     scratch: String,
 }

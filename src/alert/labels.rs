@@ -29,7 +29,7 @@ impl fmt::Debug for Fingerprint {
     }
 }
 
-/// Something for each of many alerts.
+/// A map keyed by fingerprint.
 pub type FingerprintMap<T> = HashMap<Fingerprint, T, BuildHasherDefault<FingerprintHasher>>;
 
 /// Fingerprints are hashes already. One multiplication spreads them over the bits that the map looks at.
@@ -54,13 +54,13 @@ impl Hasher for FingerprintHasher {
 
 /// A set of labels or annotations: unique names in byte order, each with a value.
 ///
-/// The type keeps empty values; whoever takes labels from outside drops them (annotations keep theirs).
+/// Empty values are kept. Callers drop them from posted labels, but not from annotations.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Labels {
     names: Arc<Names>,
-    /// Where each value ends, then the values without separators; empty without labels. The ends are in the
-    /// same text to save an allocation: digits to the base of 128, which all are characters of one byte, as
-    /// many for each as the first character says.
+    /// The end offset of each value, then the values without separators; empty without labels. Offsets share the string
+    /// to save an allocation. They are base-128 digits (valid one-byte UTF-8); the first byte is the number of digits
+    /// per offset.
     values: Arc<str>,
 }
 
@@ -89,7 +89,7 @@ impl Names {
             && pairs.iter().enumerate().all(|(index, (name, _))| self.get(index) == name.as_ref())
     }
 
-    /// A number that tells sets of names apart, mostly.
+    /// A cheap hash of the names. Collisions are likely.
     pub(super) fn sketch_of<N: AsRef<str>, V>(pairs: &[(N, V)]) -> u64 {
         let mix = |hash: u64, part: usize| (hash ^ part as u64).wrapping_mul(0x0000_0100_0000_01b3);
         pairs.iter().fold(pairs.len() as u64, |hash, (name, _)| {
@@ -221,7 +221,7 @@ impl Labels {
         (0..self.len()).map(|index| self.names.get(index))
     }
 
-    /// Whether both have the very same names in memory. If not, they may be equal nevertheless.
+    /// Whether both point to the same allocation of names. `false` does not mean that the names differ.
     #[must_use]
     pub fn shares_names(&self, other: &Labels) -> bool {
         Arc::ptr_eq(&self.names, &other.names)
@@ -237,7 +237,7 @@ impl Labels {
         })
     }
 
-    /// These values, one behind the other.
+    /// The values, concatenated.
     #[must_use]
     pub fn joined_values(&self) -> &str {
         self.iter().values
@@ -249,14 +249,14 @@ impl Labels {
         &self.values
     }
 
-    /// Reads a little of each line of memory that the values are in, to have them near; the number means nothing.
+    /// Reads one byte of each cache line of the values, to prefetch them. The result has no meaning.
     #[must_use]
     pub fn touch(&self) -> u8 {
         const LINE: usize = 64;
         self.values.bytes().step_by(LINE).fold(0, |sum, byte| sum ^ byte)
     }
 
-    /// Bytes of text in it, about.
+    /// Approximate size in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
         self.names.text.len() + self.values.len()
@@ -303,7 +303,7 @@ impl<'a> Column<'a> {
     }
 }
 
-/// One of so many values in what claims to be a [`Labels::values_text`]; `None`: it is none.
+/// The value at `index` of a [`Labels::values_text`] with `labels` values; `None` if the text is malformed.
 #[must_use]
 pub fn value_in(text: &str, labels: usize, index: usize) -> Option<&str> {
     if index >= labels {

@@ -1,10 +1,10 @@
-//! How two pictures of one alert become one: pure rules, no clock, no lock.
+//! Pure rules for merging two copies of one alert.
 //!
-//! Two situations differ. [`merge`] joins two *records*, ours and a peer's or a stored one; it is
-//! commutative, associative and idempotent, so nodes agree in whatever order records travel. [`merge_across_periods`] adds what a node
-//! can conclude from the two.
-//! [`absorb`] takes in a *post* of a sender, which alone can start a new period (one firing from its
-//! start to its resolution), and follows Alertmanager's rule for overlapping activity.
+//! [`merge`] joins two *records*, ours and a peer's or a stored one. It is commutative, associative and idempotent, so
+//! nodes agree in whatever order records arrive. [`merge_across_periods`] adds what can be concluded from both.
+//!
+//! [`absorb`] applies a sender's *post*, following Alertmanager's rule for overlapping activity. Only a post can start
+//! a new period (one firing, from its start to its resolution).
 
 use std::cmp::Ordering;
 
@@ -13,28 +13,28 @@ use chrono::TimeDelta;
 use super::{Alert, Interner, Labels, Posted, bounds::Reach};
 use crate::clock::Time;
 
-/// Clocks that are kept right differ by less.
+/// The largest difference expected between synchronized clocks.
 const CLOCKS_DIFFER: TimeDelta = TimeDelta::milliseconds(200);
 
-/// What taking in an alert did to the picture we had.
+/// How a post or a record changed the stored alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
     /// The alert was unknown (it may have been resolved on arrival).
     New,
-    /// A sender says it is over, and we did not know that. Running out of time is no change: it has no event.
+    /// A sender has resolved it. Expiry is not reported as a change.
     Resolved,
     /// It was over, and fires again: in a new period, or in the same one if it had only expired.
     Refired,
     /// Something that notifications show is different: annotations, generator URL, start.
     Changed,
-    /// It was known from disk only, and still fires; `is_news`: as [`Change::Changed`] beside it.
+    /// It was unconfirmed and still fires. With `is_news` it has also [`Change::Changed`].
     Confirmed { is_news: bool },
-    /// Nothing but times of life moved.
+    /// Only `ends_at` and `updated_at` moved.
     Refreshed,
 }
 
 impl Change {
-    /// Whether the record of the alert says anything new that disk and peers should have.
+    /// Whether the change has to be written to disk and sent to peers.
     #[must_use]
     pub fn is_news(self) -> bool {
         !matches!(self, Change::Confirmed { is_news: false } | Change::Refreshed)
@@ -72,14 +72,14 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// What two nodes know together, which may be more than [`merge`] says: nodes that were apart have counted the periods of an
-/// alert differently, and a sender may have ended the higher one where it has the lower number.
+/// [`merge`], but an explicit end in the lower period may also end the higher one. Nodes that were partitioned may have
+/// numbered the same firing differently.
 #[must_use]
 pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     let mut merged = merge(a, b);
     let (lower, higher) = if a.period < b.period { (a, b) } else { (b, a) };
-    // An end from before it began is that of another firing, which may have had the same start. What never fired there was
-    // called ended by a clock that was ahead.
+    // An end before the higher period began belongs to another firing, even with the same start. A period that never
+    // fired only looked ended, to a clock that was ahead.
     let is_known_end = lower.period < higher.period && lower.has_fired();
     let ended = Reach::of(lower).ended.filter(|(_, end)| is_known_end && *end > higher.accepted_at);
     if ended.is_some() {
@@ -89,13 +89,13 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// Order of the part that is taken whole from one record: what was said of a later firing counts, though the end of the
-/// one before it may have been repeated since. The content behind `updated_at` breaks ties.
+/// Decides which record supplies annotations and URL. The start comes first, because the end of an earlier firing may
+/// have been posted more recently. The content itself breaks ties.
 fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool) {
     (alert.newest_start(), alert.updated_at, &alert.annotations, &*alert.generator_url, alert.timeout)
 }
 
-/// What changed for readers between two pictures of one alert, judged at `now`.
+/// Classifies the difference between two copies of one alert at `now`.
 #[must_use]
 pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     if old.resolved_at(now) && !new.resolved_at(now) {
@@ -113,7 +113,7 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     }
 }
 
-/// The first record of an alert that nobody here knew.
+/// Builds the record of an alert that is new to this node.
 #[must_use]
 pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner) -> Alert {
     let mut alert = Alert {
@@ -133,23 +133,22 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
     alert
 }
 
-/// Takes a post into a known alert, in place and without copying text that did not change.
+/// Applies a post to a known alert, in place and without copying unchanged text.
 ///
-/// Times follow docs/alertmanager/api.md: where the activity ranges overlap the start is the earlier
-/// one, a resolution is taken as it is (the later one if both are over), and a firing post shortens
-/// the life of the alert only if that was a mere timeout; without overlap the post replaces.
+/// Times follow docs/alertmanager/api.md. If the activity ranges overlap, the earlier start stays, a resolution is
+/// taken as it is (the later one if both are resolved), and a firing post moves the end earlier only if that end came
+/// from `resolve_timeout`. Without overlap the post replaces the times.
 ///
-/// A new period begins when a firing post meets an alert that a sender had ended, or one that had
-/// expired before the post's start. An alert that merely expired and is posted with a start inside
-/// its life was never over: its sender was late.
+/// A firing post begins a new period if a sender had ended the alert, or if it had expired before the post's start. An
+/// expired alert that is posted with an earlier start continues its period: the sender was late.
 ///
-/// Two posts are from before what is known, and change nothing: the end of an earlier firing than the one that goes on,
-/// and a firing that had not ended when it was said. Only nodes that hear of one alert by turns see them.
+/// Posts that arrive out of order, as behind a load balancer, are ignored: the end of an earlier firing, and a firing
+/// from before the known end.
 pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
     if is_late(alert, posted, now) {
         return Change::Refreshed;
     }
-    // What a sender has ended is over, also where the clock has not come that far.
+    // An explicit end counts even if this node's clock has not reached it.
     let (was_over, is_over) = (alert.explicit || alert.resolved_at(now), posted.ends_at <= now);
     let refired = was_over && !is_over;
     let (start, end) = merged_times(alert, posted, was_over, is_over);
@@ -177,19 +176,19 @@ pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Int
     }
 }
 
-/// By which moment a post of a known alert counts. Whoever ends an alert now may go by a clock that is a little ahead: such
-/// an end must not pass for a firing that lives for an instant.
+/// The time at which a post of a known alert is evaluated. The sender's clock may be slightly ahead, and its "ends now"
+/// must not be taken for a very short firing.
 #[must_use]
 pub fn effective_time(posted: &Posted<'_>, now: Time) -> Time {
     let is_end = !posted.timeout && now < posted.ends_at && posted.ends_at <= now + CLOCKS_DIFFER;
     if is_end { posted.ends_at } else { now }
 }
 
-/// Whether the post is from before what is known of the alert.
+/// Whether the post is older than the stored state.
 fn is_late(alert: &Alert, posted: &Posted<'_>, now: Time) -> bool {
     if posted.ends_at > now {
-        // Handled by an earlier moment than that of the end: a node that stood still, or whose clock is behind. What has
-        // never fired here was called ended by a clock that was ahead.
+        // `now` can be before a known end after a pause, or with a slow clock. An alert accepted after its end only
+        // looked ended, to a clock that was ahead.
         let ended_later = |end| end > now && alert.accepted_at < end && (posted.starts_at < end || !posted.start_given);
         return alert.explicit && alert.ends_at.is_some_and(ended_later);
     }
@@ -202,7 +201,7 @@ fn is_late(alert: &Alert, posted: &Posted<'_>, now: Time) -> bool {
 
 /// Start and end after the post.
 fn merged_times(alert: &Alert, posted: &Posted<'_>, was_over: bool, is_over: bool) -> (Time, Time) {
-    // A life without a known end goes on for ever.
+    // An alert without an end is active for ever.
     let inside = |at: Time| at > alert.starts_at && alert.ends_at.is_none_or(|end| at < end);
     if !inside(posted.starts_at) && !inside(posted.ends_at) {
         return (posted.starts_at, posted.ends_at);
@@ -267,7 +266,7 @@ mod tests {
     }
 
     /// Change, start, end, period, accepted, explicit.
-    fn story(posts: &[(i64, i64, i64, bool)]) -> (Change, i64, i64, u64, i64, bool) {
+    fn summary(posts: &[(i64, i64, i64, bool)]) -> (Change, i64, i64, u64, i64, bool) {
         let (alert, change) = after(posts);
         let end = alert.ends_at.map_or(i64::MAX, |end| end.timestamp());
         (change, alert.starts_at.timestamp(), end, alert.period, alert.accepted_at.timestamp(), alert.explicit)
@@ -275,43 +274,43 @@ mod tests {
 
     #[test]
     fn a_refresh_moves_the_end_only() {
-        assert_eq!(story(&[(10, 5, 100, false), (20, 5, 110, false)]), (Change::Refreshed, 5, 110, 1, 10, false));
+        assert_eq!(summary(&[(10, 5, 100, false), (20, 5, 110, false)]), (Change::Refreshed, 5, 110, 1, 10, false));
     }
 
     #[test]
     fn a_shorter_life_is_taken_only_from_a_timeout() {
-        assert_eq!(story(&[(10, 5, 100, false), (20, 6, 90, false)]), (Change::Refreshed, 5, 100, 1, 10, false));
-        assert_eq!(story(&[(10, 5, 100, true), (20, 6, 90, false)]), (Change::Refreshed, 5, 90, 1, 10, false));
+        assert_eq!(summary(&[(10, 5, 100, false), (20, 6, 90, false)]), (Change::Refreshed, 5, 100, 1, 10, false));
+        assert_eq!(summary(&[(10, 5, 100, true), (20, 6, 90, false)]), (Change::Refreshed, 5, 90, 1, 10, false));
     }
 
     #[test]
     fn an_earlier_start_is_shown() {
-        assert_eq!(story(&[(10, 5, 100, false), (20, 3, 90, false)]), (Change::Changed, 3, 100, 1, 10, false));
+        assert_eq!(summary(&[(10, 5, 100, false), (20, 3, 90, false)]), (Change::Changed, 3, 100, 1, 10, false));
     }
 
     #[test]
     fn a_resolution_is_taken_and_its_repetition_is_no_news() {
-        assert_eq!(story(&[(10, 5, 100, false), (20, 5, 15, false)]), (Change::Resolved, 5, 15, 1, 10, true));
+        assert_eq!(summary(&[(10, 5, 100, false), (20, 5, 15, false)]), (Change::Resolved, 5, 15, 1, 10, true));
         let repeated = [(10, 5, 100, false), (20, 5, 15, false), (30, 5, 15, false)];
-        assert_eq!(story(&repeated), (Change::Refreshed, 5, 15, 1, 10, true));
+        assert_eq!(summary(&repeated), (Change::Refreshed, 5, 15, 1, 10, true));
     }
 
     #[test]
     fn of_two_overlapping_resolutions_the_later_holds() {
         let two = [(10, 5, 100, false), (20, 5, 15, false), (21, 7, 19, false), (22, 5, 15, false)];
-        assert_eq!(story(&two), (Change::Refreshed, 5, 19, 1, 10, true));
+        assert_eq!(summary(&two), (Change::Refreshed, 5, 19, 1, 10, true));
     }
 
     #[test]
     fn a_resolution_after_the_expiry_is_news() {
-        assert_eq!(story(&[(10, 5, 20, false), (30, 5, 18, false)]), (Change::Resolved, 5, 20, 1, 10, true));
+        assert_eq!(summary(&[(10, 5, 20, false), (30, 5, 18, false)]), (Change::Resolved, 5, 20, 1, 10, true));
     }
 
     #[test]
     fn firing_after_an_explicit_end_begins_a_period() {
         for start in [5, 8, 15, 40] {
             let posts = [(10, 5, 100, false), (20, 5, 15, false), (50, start, 150, false)];
-            let (change, shown_start, end, period, accepted, explicit) = story(&posts);
+            let (change, shown_start, end, period, accepted, explicit) = summary(&posts);
             assert_eq!((change, end, period, accepted, explicit), (Change::Refired, 150, 2, 50, false));
             // The start that is shown follows Alertmanager's rule of overlap.
             assert_eq!(shown_start, if start == 8 { 5 } else { start });
@@ -321,10 +320,10 @@ mod tests {
     #[test]
     fn a_late_sender_continues_the_period_that_had_expired() {
         for start in [5, 8, 19] {
-            let (change, _, end, period, accepted, _) = story(&[(10, 5, 20, false), (30, start, 60, false)]);
+            let (change, _, end, period, accepted, _) = summary(&[(10, 5, 20, false), (30, start, 60, false)]);
             assert_eq!((change, end, period, accepted), (Change::Refired, 60, 1, 10));
         }
-        let (change, start, _, period, accepted, _) = story(&[(10, 5, 20, false), (30, 25, 60, false)]);
+        let (change, start, _, period, accepted, _) = summary(&[(10, 5, 20, false), (30, 25, 60, false)]);
         assert_eq!((change, start, period, accepted), (Change::Refired, 25, 2, 30));
     }
 
@@ -337,8 +336,8 @@ mod tests {
         assert_eq!(merged, merge(&firing, &over));
     }
 
-    /// The first record of what one node heard.
-    fn heard(posts: &[(i64, i64, i64, bool)]) -> Alert {
+    /// The record of a node that received these posts.
+    fn received(posts: &[(i64, i64, i64, bool)]) -> Alert {
         after(posts).0
     }
 
@@ -346,8 +345,8 @@ mod tests {
     #[test]
     fn a_firing_that_began_after_the_end_is_not_ended_by_it_whoever_heard_what() {
         let fires = [(43, 43, 79, false)];
-        let ended = heard(&[fires[0], (118, 43, 107, false)]);
-        let again = heard(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);
+        let ended = received(&[fires[0], (118, 43, 107, false)]);
+        let again = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);
         assert_eq!((again.starts_at, again.period), (at(43), 1), "the other node cannot know better");
         let merged = merge(&ended, &again);
         assert_eq!(merged, merge(&again, &ended));
@@ -355,7 +354,7 @@ mod tests {
         assert_eq!(change_between(&ended, &merged, at(120)), Change::Refired);
         // It stays so whatever copy of the end comes by, and its own end ends it.
         assert_eq!(merge(&merged, &ended), merged);
-        let over = heard(&[fires[0], (100, 43, 136, false), (118, 112, 154, false), (160, 112, 158, false)]);
+        let over = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false), (160, 112, 158, false)]);
         for record in [merge(&merged, &over), merge(&merge(&over, &ended), &again)] {
             assert_eq!((record.explicit, record.ends_at), (true, Some(at(158))));
         }
@@ -363,17 +362,17 @@ mod tests {
 
     #[test]
     fn a_node_that_hears_only_the_new_end_ends_the_firing_too() {
-        let again = heard(&[(43, 43, 150, false), (118, 112, 154, false)]);
-        let over = heard(&[(43, 43, 150, false), (160, 112, 158, false)]);
+        let again = received(&[(43, 43, 150, false), (118, 112, 154, false)]);
+        let over = received(&[(43, 43, 150, false), (160, 112, 158, false)]);
         assert!(merge(&again, &over).explicit);
         // A tool that ends by giving the start once more.
-        assert!(merge(&again, &heard(&[(43, 43, 150, false), (160, 112, 112, false)])).explicit);
+        assert!(merge(&again, &received(&[(43, 43, 150, false), (160, 112, 112, false)])).explicit);
     }
 
     #[test]
     fn the_other_of_two_replicas_is_ended_as_ever() {
-        let both = heard(&[(43, 43, 150, false), (45, 45, 150, false)]);
-        assert!(merge(&both, &heard(&[(43, 43, 150, false), (108, 43, 107, false)])).explicit);
+        let both = received(&[(43, 43, 150, false), (45, 45, 150, false)]);
+        assert!(merge(&both, &received(&[(43, 43, 150, false), (108, 43, 107, false)])).explicit);
     }
 
     #[test]
@@ -384,25 +383,25 @@ mod tests {
             absorb(&mut alert, &made_up(now), at(now), &mut Interner::default());
         }
         // The sender's clock is behind by ten seconds.
-        let over = heard(&[(43, 43, 343, true), (122, 112, 112, false)]);
+        let over = received(&[(43, 43, 343, true), (122, 112, 112, false)]);
         assert!(merge(&alert, &over).explicit);
     }
 
     #[test]
     fn the_late_end_of_an_earlier_firing_changes_nothing_and_a_senders_own_word_always_does() {
         let (fires, again, late) = ((43, 43, 150, false), (118, 112, 190, false), (130, 43, 107, false));
-        assert_eq!(story(&[fires, again, late]), (Change::Refreshed, 43, 190, 1, 43, false));
+        assert_eq!(summary(&[fires, again, late]), (Change::Refreshed, 43, 190, 1, 43, false));
         let apart = [fires, (107, 43, 107, false), again, (130, 44, 108, false)];
-        assert_eq!(story(&apart), (Change::Refreshed, 112, 190, 2, 118, false));
-        assert_eq!(story(&[fires, again, (130, 112, 120, false)]).0, Change::Resolved);
-        // Nothing is known of an earlier firing: the last word of the only sender counts.
-        assert_eq!(story(&[again, late]).0, Change::Resolved);
+        assert_eq!(summary(&apart), (Change::Refreshed, 112, 190, 2, 118, false));
+        assert_eq!(summary(&[fires, again, (130, 112, 120, false)]).0, Change::Resolved);
+        // No earlier firing is known, so the last post wins.
+        assert_eq!(summary(&[again, late]).0, Change::Resolved);
     }
 
     #[test]
     fn a_firing_that_waited_beyond_its_end_is_late_and_one_that_began_after_it_is_a_new_period() {
-        let ended = heard(&[(43, 43, 150, false), (118, 43, 107, false)]);
-        // By the moment at which this node stood still, or by a clock that is behind.
+        let ended = received(&[(43, 43, 150, false), (118, 43, 107, false)]);
+        // Evaluated at the start of a pause, or by a slow clock.
         let at_95 = |starts| {
             let mut alert = ended.clone();
             let change = absorb(&mut alert, &post(starts, 190, false), at(95), &mut Interner::default());
@@ -415,7 +414,7 @@ mod tests {
     #[test]
     fn what_a_clock_that_was_ahead_called_ended_fires_with_the_next_post() {
         let posts = [(120, 1, 40, false), (10, 1, 50, false)];
-        assert_eq!(story(&posts), (Change::Refired, 1, 50, 2, 10, false));
+        assert_eq!(summary(&posts), (Change::Refired, 1, 50, 2, 10, false));
     }
 
     #[test]
@@ -428,23 +427,23 @@ mod tests {
 
     #[test]
     fn a_senders_end_counts_for_the_same_firing_under_a_higher_number() {
-        // Both heard of the first firing; then they were apart, and only one heard of the two that followed.
+        // Both nodes received the first firing. During a partition only one received the next two.
         let (first, over) = ((10, 5, 100, false), (20, 5, 15, false));
-        let far = heard(&[first, over, (30, 28, 99, false), (40, 28, 35, false), (161, 160, 212, false)]);
-        let near = heard(&[first, (170, 160, 170, false)]);
+        let far = received(&[first, over, (30, 28, 99, false), (40, 28, 35, false), (161, 160, 212, false)]);
+        let near = received(&[first, (170, 160, 170, false)]);
         assert_eq!((far.period, near.period, near.explicit), (3, 1, true));
         let both = merge_across_periods(&far, &near);
         assert_eq!((both.period, both.explicit, both.ends_at), (3, true, Some(at(170))));
         assert_eq!(merge_across_periods(&near, &far), both);
         assert_eq!((merge_across_periods(&both, &far), merge_across_periods(&both, &near)), (both.clone(), both));
         // A copy of an end from before it began, though a script gives each firing the same start.
-        let again = heard(&[first, over, (30, 5, 99, false)]);
-        assert_eq!(merge_across_periods(&again, &heard(&[first, over])), again);
-        let ahead = heard(&[(200, 160, 212, false), (201, 160, 212, false)]);
+        let again = received(&[first, over, (30, 5, 99, false)]);
+        assert_eq!(merge_across_periods(&again, &received(&[first, over])), again);
+        let ahead = received(&[(200, 160, 212, false), (201, 160, 212, false)]);
         let ahead = Alert { ends_at: Some(at(190)), explicit: true, bounds: None, ..ahead };
         assert_eq!(merge_across_periods(&far, &ahead), far);
         // It has begun again since.
-        let later = heard(&[first, over, (30, 28, 99, false), (161, 160, 212, false), (175, 172, 230, false)]);
+        let later = received(&[first, over, (30, 28, 99, false), (161, 160, 212, false), (175, 172, 230, false)]);
         assert_eq!(merge_across_periods(&later, &near), later);
     }
 
@@ -512,7 +511,7 @@ mod tests {
             prop_assert_eq!(merge(&merge(&a, &b), &c), merge(&a, &merge(&b, &c)));
         }
 
-        /// Who says nothing of bounds, as the first releases do, is joined as they join.
+        /// Records of early releases have no bounds, and merge as they did there.
         #[test]
         fn records_without_bounds_are_joined_as_ever(a in any_alert(), b in any_alert()) {
             let first = |alert: &Alert| alert.ends_at.map_or(alert.starts_at, |end| end.min(alert.starts_at));

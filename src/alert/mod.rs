@@ -1,6 +1,4 @@
-//! Labels, fingerprints, matchers, and the alert with its merge rule.
-//!
-//! The words everything else is written in. This room knows nothing of any other but the clock's types.
+//! Labels, fingerprints, matchers, and the alert with its merge rule. No I/O and no clock.
 
 mod bounds;
 mod intern;
@@ -98,8 +96,8 @@ impl Posted<'_> {
     }
 }
 
-/// The one place where an alert of some label set lives: store, groups, inhibitor and API share it.
-/// Labels never change; the rest does, under a lock that is held for a few instructions only.
+/// The single copy of an alert, shared by store, groups, inhibitor and API. Labels never change; the rest is behind a
+/// lock that is held briefly.
 #[derive(Debug)]
 pub struct Entry {
     fingerprint: Fingerprint,
@@ -115,20 +113,20 @@ impl Entry {
         Entry::with_fingerprint(alert.fingerprint(), alert)
     }
 
-    /// Of an alert whose fingerprint has been computed already.
+    /// Like [`Entry::new`], with a precomputed fingerprint.
     #[must_use]
     pub fn with_fingerprint(fingerprint: Fingerprint, alert: Alert) -> Self {
         let unconfirmed_until = AtomicI64::new(0);
         Entry { fingerprint, labels: alert.labels.clone(), alert: Mutex::new(alert), unconfirmed_until }
     }
 
-    /// The alert is known from disk only, or from before this node stood still. Until a sender says that it still fires,
-    /// or until this moment, nobody is notified of it who does not know of it already.
+    /// Marks an alert that is known only from disk or from before a pause. It causes no new notification until a sender
+    /// confirms it, or until `until`.
     pub fn mark_unconfirmed(&self, until: Time) {
         self.unconfirmed_until.store(until.timestamp_millis().max(1), Ordering::Relaxed);
     }
 
-    /// Until when the alert waits for a sender to confirm it; `None`: somebody has.
+    /// Until when the alert waits for confirmation; `None` if it is confirmed.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
         match self.unconfirmed_until.load(Ordering::Relaxed) {
@@ -137,7 +135,7 @@ impl Entry {
         }
     }
 
-    /// Somebody says that the alert still fires. Returns whether that was in doubt.
+    /// Records that the alert still fires. Returns whether it was unconfirmed.
     pub fn confirm(&self) -> bool {
         self.unconfirmed_until.load(Ordering::Relaxed) != 0 && self.unconfirmed_until.swap(0, Ordering::Relaxed) != 0
     }

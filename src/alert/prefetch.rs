@@ -1,15 +1,14 @@
-//! Going through many alerts. They lie in memory wherever there was room when they came, so a reader waits for
-//! memory at nearly each. Memory answers many questions at once as fast as one: [`Lookahead`] lets a reader ask
-//! for the next few together, [`prefetch`] and its like do it for alerts.
+//! Prefetching for loops over many alerts. Alerts are scattered over the heap, so nearly each one is a cache miss.
+//! Touching a batch first lets the CPU overlap these misses.
 
 use std::{hint::black_box, iter::from_fn, vec::IntoIter};
 
 use super::Entry;
 
-/// So many at once: enough to hide the waiting, few enough to be near still when their turn comes.
+/// Large enough to hide memory latency, small enough to stay in the cache.
 pub const PREFETCH_BATCH: usize = 32;
 
-/// The items of a list, each of which can be looked at a little before its turn.
+/// Iterates over a list, and shows each batch to a callback before yielding it.
 #[derive(Clone, Debug)]
 pub struct Lookahead<T> {
     items: IntoIter<T>,
@@ -22,7 +21,7 @@ impl<T> Lookahead<T> {
         Lookahead { items: items.into_iter(), shown: 0 }
     }
 
-    /// The next item. Every so often `look` is shown it and those that follow.
+    /// The next item. At the start of a batch, `look` is called with the batch.
     pub fn next(&mut self, look: impl FnOnce(&[T])) -> Option<T> {
         if self.shown == 0 {
             let all = self.items.as_slice();
@@ -40,20 +39,20 @@ impl<T> Lookahead<T> {
     }
 }
 
-/// Has the memory of these alerts fetched, without their texts.
+/// Prefetches the entries, without their texts.
 pub fn prefetch<'a>(entries: impl Iterator<Item = &'a Entry>) {
     let touch = |entry: &Entry| entry.fingerprint.0 ^ u64::from(entry.alert.is_locked());
     black_box(entries.fold(0, |sum, entry| sum ^ touch(entry)));
 }
 
-/// Has the labels of these alerts fetched, which should be near themselves.
+/// Prefetches the labels. The entries should have been prefetched.
 pub fn prefetch_labels<'a>(entries: impl Iterator<Item = &'a Entry>) {
     black_box(entries.fold(0, |sum, entry| sum ^ entry.labels.touch()));
 }
 
-/// Has the annotations of these alerts fetched, which should be near themselves.
+/// Prefetches the annotations. The entries should have been prefetched.
 pub fn prefetch_annotations<'a>(entries: impl Iterator<Item = &'a Entry>) {
-    // Taking a lock waits for memory; reading behind many that are held does not. No holder is waited for.
+    // Locking is a memory barrier, so all locks are taken before the reads. Contended entries are skipped.
     let held: Vec<_> = entries.filter_map(|entry| entry.alert.try_lock()).collect();
     black_box(held.iter().fold(0, |sum, alert| sum ^ alert.annotations.touch()));
 }

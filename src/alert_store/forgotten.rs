@@ -1,8 +1,8 @@
-//! The last period of each alert that was forgotten, so that it goes on counting when it comes back, and its end.
+//! Tombstones: the last period and the end of each garbage-collected alert.
 //!
-//! Peers and the notification log remember periods for longer than this node remembers the alert. One that
-//! began again at 1 would look like an old story there: a peer's record of its end would win over it. And a peer that was
-//! away may still tell that the alert fires.
+//! Peers and the notification log remember periods for longer than this node keeps the alert. If numbering restarted at
+//! 1, a peer's record of the old end would win over the new firing. The end is kept because a peer that was away may
+//! still send the alert as firing.
 
 use std::collections::VecDeque;
 
@@ -12,16 +12,16 @@ use crate::{
 };
 
 /// About 12 MB. Beyond it the oldest is dropped: by then peers have cleaned up as well.
-const TOMBS_MAX: usize = 200_000;
+const TOMBSTONES_MAX: usize = 200_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Tombs {
-    periods: FingerprintMap<Tomb>,
-    /// In order of burial, hence of `until`; may name alerts that came back and were buried again later.
+pub(super) struct Tombstones {
+    periods: FingerprintMap<Tombstone>,
+    /// In order of `until`. An alert that was collected twice appears twice.
     order: VecDeque<(Seconds, Fingerprint)>,
 }
 
-/// Since 1970. There are many of them, and a second more or less is nothing here.
+/// Seconds since 1970, in 32 bits to keep tombstones small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Seconds(u32);
 
@@ -36,19 +36,19 @@ fn narrow(number: u64) -> u32 {
 }
 
 #[derive(Debug)]
-struct Tomb {
+struct Tombstone {
     period: u32,
     until: Seconds,
     /// If a sender ended it.
     ended: Option<Time>,
 }
 
-impl Tombs {
-    pub(super) fn bury(&mut self, fingerprint: Fingerprint, period: u64, ended: Option<Time>, until: Time) {
+impl Tombstones {
+    pub(super) fn insert(&mut self, fingerprint: Fingerprint, period: u64, ended: Option<Time>, until: Time) {
         let until = Seconds::of(until);
-        self.periods.insert(fingerprint, Tomb { period: narrow(period), until, ended });
+        self.periods.insert(fingerprint, Tombstone { period: narrow(period), until, ended });
         self.order.push_back((until, fingerprint));
-        while self.order.len() > TOMBS_MAX {
+        while self.order.len() > TOMBSTONES_MAX {
             self.drop_oldest();
         }
     }
@@ -57,17 +57,17 @@ impl Tombs {
     /// post only repeats that it is over.
     pub(super) fn period_for(&mut self, fingerprint: Fingerprint, fires: bool) -> u64 {
         match self.periods.remove(&fingerprint) {
-            Some(tomb) if fires => u64::from(tomb.period) + 1,
-            Some(tomb) => tomb.period.into(),
+            Some(tombstone) if fires => u64::from(tombstone.period) + 1,
+            Some(tombstone) => tombstone.period.into(),
             None => 1,
         }
     }
 
-    /// The known end of a firing that a peer tells of.
+    /// The explicit end of the firing in a peer's record, if it is known.
     pub(super) fn end_of(&self, alert: &Alert) -> Option<Time> {
-        let tomb = self.periods.get(&alert.fingerprint())?;
-        let is_of_it = |end: &Time| alert.period <= u64::from(tomb.period) && alert.newest_start() < *end;
-        tomb.ended.filter(is_of_it).filter(|_| !alert.explicit)
+        let tombstone = self.periods.get(&alert.fingerprint())?;
+        let is_of_it = |end: &Time| alert.period <= u64::from(tombstone.period) && alert.newest_start() < *end;
+        tombstone.ended.filter(is_of_it).filter(|_| !alert.explicit)
     }
 
     pub(super) fn expire(&mut self, now: Time) {
@@ -79,7 +79,7 @@ impl Tombs {
 
     fn drop_oldest(&mut self) {
         let Some((until, fingerprint)) = self.order.pop_front() else { return };
-        if self.periods.get(&fingerprint).is_some_and(|tomb| tomb.until <= until) {
+        if self.periods.get(&fingerprint).is_some_and(|tombstone| tombstone.until <= until) {
             self.periods.remove(&fingerprint);
         }
     }

@@ -25,7 +25,7 @@ pub(super) struct Limiter {
 /// The alerts of one name.
 #[derive(Debug, Default)]
 struct Name {
-    /// By the end that was known when the alert was last looked at; refreshes move it later unseen.
+    /// Sorted by the end at insertion. Refreshes do not update it.
     by_end: BTreeSet<(Time, Fingerprint)>,
     end_of: HashMap<Fingerprint, Time>,
 }

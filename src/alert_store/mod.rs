@@ -1,12 +1,10 @@
-//! The alert store: every alert this node knows, once.
+//! All alerts of this node, in memory.
 //!
-//! Posts of senders, records of peers and of the disk come in; what changed comes out, as pairs of the
-//! alert's [`Entry`] and a [`Change`]. A refresh moves times inside the entry and is only counted:
-//! groups and inhibitor read the entry itself. Who listens, what is told of an alert and what its
-//! labels mean is unknown here. Rules: docs/alertmanager/api.md.
+//! Takes posts of senders and records from peers and disk, and returns what changed as pairs of [`Entry`] and
+//! [`Change`]. A refresh only moves times inside the entry, which groups and the inhibitor read directly. Merge rules:
+//! docs/alertmanager/api.md.
 //!
-//! One lock guards the map. A batch of posts takes it once; the clean-up asks its callers' questions
-//! without it.
+//! One lock guards the map, and a batch of posts takes it once. Callbacks run without it.
 
 mod forgotten;
 mod late_posts;
@@ -19,7 +17,7 @@ use chrono::TimeDelta;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::time::Instant;
 
-use self::{forgotten::Tombs, late_posts::Late, limit::Limiter, pause_detector::Pulse};
+use self::{forgotten::Tombstones, late_posts::Late, limit::Limiter, pause_detector::PauseDetector};
 use crate::{
     alert::{
         Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Lookahead, PREFETCH_BATCH, Posted, absorb, accept,
@@ -28,25 +26,25 @@ use crate::{
     clock::{Clock, Time, delta},
 };
 
-/// For how long, at least and at most, an alert has the benefit of the doubt.
+/// Bounds of the grace period after a restart or a pause.
 const GRACE_MIN: TimeDelta = TimeDelta::seconds(10);
 const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
 
-/// Half of the life that the last post gave the alert, two minutes at most: senders repeat themselves four times within it.
+/// Half of the lifetime that the last post gave the alert, two minutes at most.
 fn half_life(alert: &Alert) -> TimeDelta {
     alert.ends_at.map_or(GRACE_MAX, |end| (end - alert.updated_at) / 2).min(GRACE_MAX)
 }
 
-/// Until when an alert that the disk kept counts as firing although it ran out while this node was down, or would soon
-/// after its `start`; `None`: its end stands as it is. Posts may have been missed. Senders repeat themselves four times
-/// within the life that they give an alert, so silence for half of it means that the alert is over.
+/// The end of the grace period for an alert that expired while this node was down, or expires soon after `start`;
+/// `None` if it needs none. Senders post four times per lifetime, so half a lifetime without a post means that the
+/// alert is over.
 #[must_use]
 pub fn grace_until(alert: &Alert, start: Time) -> Option<Time> {
     let until = start + half_life(alert).max(GRACE_MIN);
     (!alert.explicit && alert.resolved_at(until)).then_some(until)
 }
 
-/// What the store is built from.
+/// Settings of the store.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertsConfig {
     /// `--alerts.per-alertname-limit`; 0: none.
@@ -67,29 +65,29 @@ pub struct PutOutcome {
     pub limited: Vec<Box<str>>,
 }
 
-/// See the module.
+/// The alert store.
 #[derive(Debug)]
 pub struct Alerts {
     inner: RwLock<Inner>,
-    pulse: Pulse,
+    pauses: PauseDetector,
     retention: Duration,
 }
 
 #[derive(Debug)]
 struct Inner {
     entries: FingerprintMap<Arc<Entry>>,
-    /// The last explicit resolution of an alert, to know its repetitions by.
+    /// The last explicit resolution of each alert, to recognize repetitions.
     ended: FingerprintMap<Ended>,
     limiter: Limiter,
-    tombs: Tombs,
+    tombstones: Tombstones,
     texts: Interner,
-    put_off: FingerprintMap<PutOff>,
+    postponed: FingerprintMap<Postponed>,
 }
 
-/// An end that this node puts off, since posts may have waited or been missed while it stood still.
+/// An end that is postponed because posts may have been missed during a pause.
 #[derive(Clone, Copy, Debug)]
-struct PutOff {
-    /// By the last post.
+struct Postponed {
+    /// The end according to the last post.
     ended_at: Time,
     until: Time,
 }
@@ -111,33 +109,32 @@ impl Alerts {
             entries: FingerprintMap::default(),
             ended: FingerprintMap::default(),
             limiter: Limiter::new(config.per_alertname_limit),
-            tombs: Tombs::default(),
+            tombstones: Tombstones::default(),
             texts: Interner::default(),
-            put_off: FingerprintMap::default(),
+            postponed: FingerprintMap::default(),
         };
-        Alerts { inner: RwLock::new(inner), pulse: Pulse::default(), retention: config.retention }
+        Alerts { inner: RwLock::new(inner), pauses: PauseDetector::default(), retention: config.retention }
     }
 
-    /// To be called several times a second where it matters whether this node stood still.
+    /// Heartbeat for pause detection. Must be called more often than once a second.
     pub fn beat(&self, clock: &Clock) {
-        self.pulse.beat(clock);
+        self.pauses.beat(clock);
     }
 
-    /// The earliest moment at which something can have been said that was heard at `heard`: it may have waited while this
-    /// node stood still.
+    /// The earliest time at which a message handled at `received` can have been sent, allowing for a pause.
     #[must_use]
-    pub fn earliest_sent(&self, heard: Instant) -> Instant {
-        self.pulse.earliest_sent(heard)
+    pub fn earliest_sent(&self, received: Instant) -> Instant {
+        self.pauses.earliest_sent(received)
     }
 
-    /// Takes in what one request posted, at `now`.
+    /// Applies the alerts of one request.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         let mut outcome = PutOutcome::default();
-        let moment = self.pulse.moment(now);
+        let moment = self.pauses.moment(now);
         let mut inner = self.write();
-        for few in batch.chunks(PREFETCH_BATCH) {
-            inner.prefetch(few);
-            for posted in few {
+        for chunk in batch.chunks(PREFETCH_BATCH) {
+            inner.prefetch(chunk);
+            for posted in chunk {
                 if moment < now {
                     inner.put_late(posted, moment, now, &mut outcome);
                 } else {
@@ -148,22 +145,22 @@ impl Alerts {
         outcome
     }
 
-    /// Takes in a record of a peer. `None`: it told us nothing new.
+    /// Merges a peer's record. Returns `None` if nothing changed.
     ///
-    /// The limit of alerts per name does not hold it back: another node has accepted it.
+    /// The limit per alert name does not apply, because another node has accepted the alert.
     pub fn insert(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, now)
     }
 
-    /// Takes in what the disk kept, at start; [`grace_until`] says which ends are put off. What fires is in doubt until a
-    /// sender confirms it: it may have ended while this node was down.
+    /// Loads alerts from disk at the start, and postpones ends by [`grace_until`]. Firing alerts are unconfirmed,
+    /// because they may have ended while this node was down.
     pub fn restore(&self, alerts: impl IntoIterator<Item = Alert>, start: Time) {
         let mut inner = self.write();
         for mut alert in alerts {
             let confirmed_by = start + half_life(&alert).max(GRACE_MIN);
             if let Some(until) = grace_until(&alert, start) {
                 alert.ends_at = Some(until);
-                // Nobody gave this end: the first post that does replaces it, also by an earlier one.
+                // Lets the next post replace this end, even by an earlier one.
                 alert.timeout = true;
             }
             if let Some((entry, _)) = inner.insert(&alert, start).filter(|_| !alert.resolved_at(start)) {
@@ -183,10 +180,10 @@ impl Alerts {
             .collect()
     }
 
-    /// Puts the ends of these alerts off from `now` on as [`Alerts::restore`] does, unless a sender was heard since.
+    /// Starts a grace period at `now` for each of these alerts that has not been posted since.
     pub fn postpone_ends(&self, alerts: &[Alert], now: Time) {
         let mut inner = self.write();
-        inner.put_off = FingerprintMap::default();
+        inner.postponed = FingerprintMap::default();
         for alert in alerts {
             let fingerprint = alert.fingerprint();
             let (Some(until), Some(entry)) = (grace_until(alert, now), inner.entries.get(&fingerprint)) else {
@@ -199,7 +196,7 @@ impl Alerts {
             let ended_at = held.ends_at.unwrap_or(now);
             (held.ends_at, held.timeout) = (Some(until), true);
             drop(held);
-            inner.put_off.insert(fingerprint, PutOff { ended_at, until });
+            inner.postponed.insert(fingerprint, Postponed { ended_at, until });
         }
     }
 
@@ -223,9 +220,9 @@ impl Alerts {
     fn collect<T>(&self, item: impl Fn(Fingerprint, &Arc<Entry>) -> T) -> Vec<T> {
         let inner = self.read();
         let entries = inner.entries.iter().map(|(fingerprint, entry)| (*fingerprint, entry)).collect();
-        // Where their counts are.
-        let look = |few: &[(_, &Arc<Entry>)]| {
-            black_box(few.iter().fold(0, |sum, (_, entry)| sum ^ Arc::strong_count(entry)));
+        // Prefetches the reference counts.
+        let look = |chunk: &[(_, &Arc<Entry>)]| {
+            black_box(chunk.iter().fold(0, |sum, (_, entry)| sum ^ Arc::strong_count(entry)));
         };
         Lookahead::new(entries).prefetching(look).map(|(fingerprint, entry)| item(fingerprint, entry)).collect()
     }
@@ -240,14 +237,14 @@ impl Alerts {
         self.len() == 0
     }
 
-    /// Forgets alerts that are resolved at `now` and that `owed` does not claim any more.
+    /// Removes alerts that are resolved at `now`, unless `is_needed` keeps them.
     ///
-    /// `owed` is asked without any lock held. An alert that is posted again later gets a new entry,
-    /// reported as [`Change::New`], with a period above the forgotten one.
-    pub fn gc(&self, now: Time, owed: &dyn Fn(&Entry) -> bool) -> Vec<Fingerprint> {
+    /// `is_needed` runs without any lock held. An alert that is posted again later gets a new entry, reported as
+    /// [`Change::New`], with a higher period.
+    pub fn gc(&self, now: Time, is_needed: &dyn Fn(&Entry) -> bool) -> Vec<Fingerprint> {
         let over: Vec<(Arc<Entry>, Time)> =
             self.snapshot().into_iter().filter_map(|entry| over_since(entry, now)).collect();
-        let free: Vec<_> = over.into_iter().filter(|(entry, _)| !owed(entry)).collect();
+        let free: Vec<_> = over.into_iter().filter(|(entry, _)| !is_needed(entry)).collect();
         let mut gone = Vec::with_capacity(free.len());
         let mut inner = self.write();
         for (entry, updated_at) in free {
@@ -255,9 +252,9 @@ impl Alerts {
                 gone.push(entry.fingerprint());
             }
         }
-        inner.tombs.expire(now);
+        inner.tombstones.expire(now);
         inner.texts.sweep();
-        inner.put_off.retain(|_, put_off| put_off.until > now);
+        inner.postponed.retain(|_, postponed| postponed.until > now);
         shrink(&mut inner.entries);
         shrink(&mut inner.ended);
         gone
@@ -282,7 +279,7 @@ fn over_since(entry: Arc<Entry>, now: Time) -> Option<(Arc<Entry>, Time)> {
 }
 
 impl Inner {
-    /// Has what a refresh of these alerts looks at fetched from memory.
+    /// Prefetches what a refresh of these alerts reads.
     fn prefetch(&self, batch: &[Posted<'_>]) {
         let known = batch.iter().filter_map(|posted| self.entries.get(&posted.fingerprint));
         let entries: Vec<&Entry> = known.map(|entry| &**entry).collect();
@@ -290,17 +287,17 @@ impl Inner {
         prefetch_annotations(entries.into_iter());
     }
 
-    /// Takes in a post that may have waited since `stopped_at`.
+    /// Applies a post that may have waited since `stopped_at`.
     fn put_late(&mut self, posted: &Posted<'_>, stopped_at: Time, now: Time, outcome: &mut PutOutcome) {
         let mut known = self.entries.get(&posted.fingerprint).map(|entry| entry.alert());
-        let put_off = self.put_off.get(&posted.fingerprint).copied();
-        if let (Some(alert), Some(put_off)) = (&mut known, put_off)
-            && alert.ends_at == Some(put_off.until)
+        let postponed = self.postponed.get(&posted.fingerprint).copied();
+        if let (Some(alert), Some(postponed)) = (&mut known, postponed)
+            && alert.ends_at == Some(postponed.until)
         {
-            // The life that posts give the alert is what it was.
-            alert.ends_at = Some(put_off.ended_at);
+            // The grace period is not part of the sender's lifetime.
+            alert.ends_at = Some(postponed.ended_at);
         }
-        match late_posts::judged(posted, known.as_ref(), stopped_at, now) {
+        match late_posts::classify(posted, known.as_ref(), stopped_at, now) {
             Late::Old => outcome.refreshed += 1,
             Late::End(at) => self.put(posted, at, outcome),
             Late::Fires { updated_at } => {
@@ -310,10 +307,12 @@ impl Inner {
                     if !alert.explicit {
                         alert.updated_at = updated_at;
                     }
-                    // It fired while this node stood still; whether it does now its next post will tell.
-                    if let Some(put_off) = put_off.filter(|put_off| !alert.explicit && posted.ends_at < put_off.until) {
-                        (alert.ends_at, alert.timeout) = (Some(put_off.until), true);
-                        self.put_off.insert(posted.fingerprint, PutOff { ended_at: posted.ends_at, ..put_off });
+                    // A post from within the pause must not shorten the grace period.
+                    if let Some(postponed) =
+                        postponed.filter(|postponed| !alert.explicit && posted.ends_at < postponed.until)
+                    {
+                        (alert.ends_at, alert.timeout) = (Some(postponed.until), true);
+                        self.postponed.insert(posted.fingerprint, Postponed { ended_at: posted.ends_at, ..postponed });
                     }
                 }
                 if stopped_at < posted.ends_at && posted.ends_at <= now {
@@ -323,7 +322,7 @@ impl Inner {
         }
     }
 
-    /// What a sender said while this node stood still may have been an end: its next post will tell.
+    /// The late post may have been a resolution; the next post decides.
     fn mark_unconfirmed(&self, fingerprint: Fingerprint, now: Time) {
         if let Some(entry) = self.entries.get(&fingerprint) {
             let confirmed_by = now + half_life(&entry.lock()).max(GRACE_MIN);
@@ -337,7 +336,7 @@ impl Inner {
             return;
         }
         let Some(entry) = self.entries.get(&posted.fingerprint) else {
-            let period = self.tombs.period_for(posted.fingerprint, posted.ends_at > now);
+            let period = self.tombstones.period_for(posted.fingerprint, posted.ends_at > now);
             let alert = accept(posted, period, now, &mut self.texts);
             let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
             self.entries.insert(posted.fingerprint, Arc::clone(&entry));
@@ -356,7 +355,7 @@ impl Inner {
     fn insert(&mut self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         let Some(entry) = self.entries.get(&alert.fingerprint()) else {
             let mut alert = self.shared(alert);
-            if let Some(end) = self.tombs.end_of(&alert) {
+            if let Some(end) = self.tombstones.end_of(&alert) {
                 alert.end_at(end);
             }
             let entry = Arc::new(Entry::new(alert));
@@ -375,7 +374,7 @@ impl Inner {
         Some((Arc::clone(entry), confirmed(entry, change, alert.resolved_at(now))))
     }
 
-    /// A copy whose texts have one home with those of other alerts.
+    /// A copy with interned texts.
     fn shared(&mut self, alert: &Alert) -> Alert {
         Alert {
             labels: self.texts.share_names(&alert.labels),
@@ -385,7 +384,7 @@ impl Inner {
         }
     }
 
-    /// Unless it was updated since `updated_at`.
+    /// Removes the alert, unless it was updated since `updated_at`.
     fn forget(&mut self, entry: &Arc<Entry>, updated_at: Time, remember_until: Time) -> bool {
         let fingerprint = entry.fingerprint();
         let ours = self.entries.get(&fingerprint).is_some_and(|held| Arc::ptr_eq(held, entry));
@@ -397,12 +396,12 @@ impl Inner {
         self.entries.remove(&fingerprint);
         self.ended.remove(&fingerprint);
         self.limiter.forget(entry);
-        self.tombs.bury(fingerprint, period, ended, remember_until);
+        self.tombstones.insert(fingerprint, period, ended, remember_until);
         true
     }
 }
 
-/// Takes a post of a known alert in.
+/// Applies a post to a known alert.
 fn refresh(
     entry: &Entry,
     ends: &mut FingerprintMap<Ended>,
@@ -416,7 +415,7 @@ fn refresh(
         let Some(ran_out) = alert.ends_at.filter(|end| !alert.explicit && *end <= now) else {
             return Change::Refreshed;
         };
-        // The other sender has fallen silent: this one was right.
+        // The other sender has stopped posting, so the repeated resolution counts.
         alert.end_at(ran_out);
         return Change::Resolved;
     }
@@ -425,7 +424,7 @@ fn refresh(
         let period = alert.period;
         (absorb(&mut alert, posted, now, texts), alert.period != period, alert.explicit)
     };
-    // One that came too late has ended nothing.
+    // A resolution that was ignored as outdated is not remembered.
     if let Some(ended) = Ended::of(posted, now).filter(|_| is_ended) {
         ends.insert(posted.fingerprint, ended);
     } else if period_began && let Some(ended) = ends.get_mut(&posted.fingerprint) {
@@ -434,7 +433,7 @@ fn refresh(
     confirmed(entry, change, posted.ends_at <= now)
 }
 
-/// The change, if somebody who says that the alert fires (or is over) is the first one since the start.
+/// Turns the change into [`Change::Confirmed`] if it is the first firing report of an unconfirmed alert.
 fn confirmed(entry: &Entry, change: Change, is_over: bool) -> Change {
     let is_first = !is_over && entry.confirm();
     match change {
@@ -443,7 +442,7 @@ fn confirmed(entry: &Entry, change: Change, is_over: bool) -> Change {
     }
 }
 
-/// Gives back the memory of many that are gone.
+/// Frees memory after many removals.
 fn shrink<T>(map: &mut FingerprintMap<T>) {
     if map.capacity() > 4 * map.len().max(64) {
         map.shrink_to(2 * map.len());

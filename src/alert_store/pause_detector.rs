@@ -1,7 +1,7 @@
-//! Whether this node stood still of late. Posts that waited meanwhile in a socket were firing when they were sent: judged
-//! by the time of waking, their ends would look like resolutions that a sender has told.
+//! Detects that the process was paused. Firing posts that waited in a socket may have expired meanwhile, and must not
+//! be taken for resolutions.
 //!
-//! Gaps are measured by the monotonic clock: a wall clock that is set or corrected is no pause.
+//! Uses the monotonic clock, because a step of the wall clock delays no posts.
 
 use std::{
     sync::{
@@ -15,23 +15,23 @@ use tokio::time::Instant;
 
 use crate::clock::{Clock, Time, delta};
 
-/// Beats that are further apart: the node stood still.
+/// A longer gap between heartbeats is a pause.
 const GAP: Duration = Duration::from_secs(1);
-/// What waited is handled in so long after waking.
+/// How long after a pause requests may still come from its backlog.
 const BACKLOG: Duration = Duration::from_secs(5);
 
-/// The last beat, and the last gap, in milliseconds since the first beat. Before that nobody beats.
+/// The last heartbeat and the last pause, in milliseconds since the first heartbeat.
 #[derive(Debug, Default)]
-pub(super) struct Pulse {
+pub(super) struct PauseDetector {
     source: OnceLock<(Clock, Instant)>,
     beat: AtomicU64,
     stopped_at: AtomicU64,
-    /// 0: it never stood still.
+    /// 0 if there was no pause.
     woke_at: AtomicU64,
 }
 
-impl Pulse {
-    /// The node is alive.
+impl PauseDetector {
+    /// Records a heartbeat.
     pub fn beat(&self, clock: &Clock) {
         let source = self.source.get_or_init(|| (clock.clone(), clock.monotonic()));
         let now = elapsed(source);
@@ -42,7 +42,7 @@ impl Pulse {
         }
     }
 
-    /// By which moment something that is handled at `now` is to be judged.
+    /// The time at which to evaluate a post: the start of the pause while its backlog drains, otherwise `now`.
     pub fn moment(&self, now: Time) -> Time {
         let Some(source) = self.source.get() else { return now };
         let at = elapsed(source);
@@ -58,12 +58,12 @@ impl Pulse {
     }
 
     /// See [`super::Alerts::earliest_sent`].
-    pub fn earliest_sent(&self, heard: Instant) -> Instant {
-        let Some((_, began)) = self.source.get() else { return heard };
+    pub fn earliest_sent(&self, received: Instant) -> Instant {
+        let Some((_, began)) = self.source.get() else { return received };
         let (stopped_at, woke_at) = (self.stopped_at.load(Ordering::Relaxed), self.woke_at.load(Ordering::Relaxed));
-        let at = since(*began, heard);
+        let at = since(*began, received);
         let may_have_waited = woke_at != 0 && at > stopped_at && span(woke_at, at) < BACKLOG;
-        if may_have_waited { *began + Duration::from_millis(stopped_at) } else { heard }
+        if may_have_waited { *began + Duration::from_millis(stopped_at) } else { received }
     }
 }
 
@@ -96,49 +96,49 @@ mod tests {
     }
 
     /// The moment by which posts are judged, in seconds.
-    fn moment(pulse: &Pulse, clock: &Clock) -> i64 {
-        (pulse.moment(clock.now()) - Time::UNIX_EPOCH).num_seconds()
+    fn moment(pauses: &PauseDetector, clock: &Clock) -> i64 {
+        (pauses.moment(clock.now()) - Time::UNIX_EPOCH).num_seconds()
     }
 
     #[tokio::test(start_paused = true)]
     async fn after_a_gap_posts_are_judged_by_its_beginning_for_a_while() {
-        let (pulse, (clock, _)) = (Pulse::default(), clock());
+        let (pauses, (clock, _)) = (PauseDetector::default(), clock());
         pass(5).await;
-        assert_eq!(moment(&pulse, &clock), 5, "nobody beats");
-        pulse.beat(&clock);
+        assert_eq!(moment(&pauses, &clock), 5, "nobody beats");
+        pauses.beat(&clock);
         pass(1).await;
-        assert_eq!(moment(&pulse, &clock), 6);
+        assert_eq!(moment(&pauses, &clock), 6);
         pass(29).await;
-        assert_eq!(moment(&pulse, &clock), 5, "before the gap is noticed");
-        pulse.beat(&clock);
+        assert_eq!(moment(&pauses, &clock), 5, "before the gap is noticed");
+        pauses.beat(&clock);
         for _ in 0..5 {
-            assert_eq!(moment(&pulse, &clock), 5);
+            assert_eq!(moment(&pauses, &clock), 5);
             pass(1).await;
-            pulse.beat(&clock);
+            pauses.beat(&clock);
         }
-        assert_eq!(moment(&pulse, &clock), 40);
+        assert_eq!(moment(&pauses, &clock), 40);
     }
 
     #[tokio::test(start_paused = true)]
     async fn what_is_heard_after_a_gap_may_have_been_said_since_its_beginning() {
-        let (pulse, (clock, _)) = (Pulse::default(), clock());
+        let (pauses, (clock, _)) = (PauseDetector::default(), clock());
         let start = clock.monotonic();
         let at = |seconds| start + Duration::from_secs(seconds);
-        assert_eq!(pulse.earliest_sent(at(3)), at(3));
-        pulse.beat(&clock);
+        assert_eq!(pauses.earliest_sent(at(3)), at(3));
+        pauses.beat(&clock);
         pass(30).await;
-        pulse.beat(&clock);
-        assert_eq!([0, 10, 34, 35].map(|heard| pulse.earliest_sent(at(heard))), [at(0), at(0), at(0), at(35)]);
+        pauses.beat(&clock);
+        assert_eq!([0, 10, 34, 35].map(|received| pauses.earliest_sent(at(received))), [at(0), at(0), at(0), at(35)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_clock_that_is_corrected_did_not_stand_still() {
-        let (pulse, (clock, correction)) = (Pulse::default(), clock());
-        pulse.beat(&clock);
+        let (pauses, (clock, correction)) = (PauseDetector::default(), clock());
+        pauses.beat(&clock);
         correction.set(TimeDelta::seconds(100));
-        assert_eq!(moment(&pulse, &clock), 100);
+        assert_eq!(moment(&pauses, &clock), 100);
         pass(1).await;
-        pulse.beat(&clock);
-        assert_eq!(moment(&pulse, &clock), 101);
+        pauses.beat(&clock);
+        assert_eq!(moment(&pauses, &clock), 101);
     }
 }

@@ -85,7 +85,7 @@ fn an_end_that_lies_an_instant_ahead_is_an_end() {
     assert_eq!(change(&alerts, &ahead(30), 30), Some(Change::Resolved));
     let alert = alerts.get(ahead(30).fingerprint).unwrap().alert();
     assert_eq!((alert.explicit, alert.period, alert.resolved_at(at(31))), (true, 1, true));
-    // Who gives no end lets it live, for however short a time.
+    // A post without an end fires, however short `resolve_timeout` is.
     let lives = Posted { timeout: true, ..ahead(40) };
     assert_eq!(change(&alerts, &lives, 40), Some(Change::Refired));
 }
@@ -155,10 +155,10 @@ fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
 fn clean_up_takes_what_is_over_and_owed_to_nobody() {
     let alerts = store(0);
     alerts.put(&[post("a", 1, 5, 20), post("a", 2, 5, 20), post("a", 3, 5, 200)], at(10));
-    let owed = post("a", 2, 0, 0).fingerprint;
-    assert_eq!(alerts.gc(at(30), &|entry| entry.fingerprint() == owed), [post("a", 1, 0, 0).fingerprint]);
+    let is_needed = post("a", 2, 0, 0).fingerprint;
+    assert_eq!(alerts.gc(at(30), &|entry| entry.fingerprint() == is_needed), [post("a", 1, 0, 0).fingerprint]);
     assert_eq!(alerts.len(), 2);
-    assert_eq!(alerts.gc(at(30), &|_| false), [owed]);
+    assert_eq!(alerts.gc(at(30), &|_| false), [is_needed]);
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn a_full_name_takes_no_new_alert_until_one_has_ended() {
 /// Each connection that waited has a task of its own, and they are taken up in any order.
 #[tokio::test(start_paused = true)]
 async fn of_posts_that_waited_no_order_makes_an_end_of_a_firing() {
-    // Each 5 s, with a life of 20 s; the node stands still from 10 to 40.
+    // Posted every 5 s with a lifetime of 20 s. The process is paused from 10 to 40.
     let firing = |sent: i64| post("a", 0, 0, sent + 20);
     for order in
         [[12, 17, 22, 27, 32, 37], [37, 32, 27, 22, 17, 12], [37, 12, 32, 17, 27, 22], [27, 37, 12, 17, 32, 22]]
@@ -268,7 +268,7 @@ async fn of_posts_that_waited_no_order_makes_an_end_of_a_firing() {
         }
         let alert = alerts.get(firing(0).fingerprint).unwrap().alert();
         assert_eq!((alert.ends_at, alert.updated_at, alert.period), (Some(at(57)), at(37), 1));
-        // What was said to have ended before fires since.
+        // A resolution older than the last firing post is ignored.
         assert!(alerts.put(&[post("a", 0, 0, 14)], at(40)).changes.is_empty());
     }
 }
@@ -286,7 +286,7 @@ async fn a_firing_from_before_the_end_that_is_taken_up_last_changes_nothing() {
     assert_eq!((alert.starts_at, alert.period, alert.explicit), (at(25), 2, false));
 }
 
-/// Its life is not known when the node stands still again.
+/// The alert's lifetime is still unknown at the second pause.
 #[tokio::test(start_paused = true)]
 async fn an_alert_that_was_first_heard_of_late_is_not_ended_by_the_next_stop() {
     let (alerts, clock) = (store(0), Clock::simulated(at(0)));
@@ -318,7 +318,7 @@ async fn an_end_that_waited_while_the_node_stood_still_is_an_end_and_a_firing_is
     let found: Vec<_> = changes.iter().map(|(entry, change)| (entry.fingerprint(), *change)).collect();
     assert_eq!(found, [(waited[0].fingerprint, Change::Resolved)]);
     assert_eq!(alerts.get(waited[0].fingerprint).unwrap().alert().updated_at, at(175));
-    // Whether the other two fire their next posts tell.
+    // The other two stay unconfirmed until their next posts.
     let is_doubtful = |posted: &Posted<'_>| alerts.get(posted.fingerprint).unwrap().unconfirmed_until().is_some();
     assert_eq!(waited.each_ref().map(is_doubtful), [false, true, true]);
     alerts.put(&[post("a", 1, 0, 540)], at(301));

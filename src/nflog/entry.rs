@@ -1,9 +1,8 @@
-//! What a receiver has been told, as pure values: no clock, no disk, no lock.
+//! Log entries as pure values: no clock, no disk, no lock.
 //!
-//! One [`LogEntry`] stands for one group, receiver and integration. It keeps, for each alert, the newest
-//! "firing" and the newest "resolved" that left for the receiver, each with who said it, when, and what
-//! the speaker knew of the other word then. Merging two copies is a join: commutative, associative and
-//! idempotent, so the order in which nodes hear of each other does not matter (docs/notifying.md).
+//! A [`LogEntry`] belongs to one group, receiver and integration. For each alert it keeps the newest "firing" and the
+//! newest "resolved" notification: which node sent it, when, and whether that node knew of the other one. Merging is
+//! commutative, associative and idempotent, so the order in which entries arrive does not matter (docs/notifying.md).
 
 use std::{collections::HashSet, fmt, sync::Arc, time::Duration};
 
@@ -15,10 +14,10 @@ use crate::{
     clock::{Time, delta},
 };
 
-/// Words of different writers closer than this are in no certain order (docs/notifying.md).
+/// Notifications of different nodes that are closer than this have no certain order.
 const ORDER_UNCERTAINTY_MS: i64 = 1_000;
 
-/// The period of a word that was written by a program without periods.
+/// The period assumed for entries of Alertmanager, which has no periods.
 pub const LOWEST_PERIOD: u64 = 1;
 
 /// The identity of an entry: one integration of one receiver, for one group.
@@ -46,7 +45,7 @@ pub struct AlertHash(pub u64);
 impl AlertHash {
     #[must_use]
     pub fn of(labels: &Labels) -> Self {
-        // At one go: the algorithm takes 32 bytes at a time, and most texts are shorter.
+        // One buffer is faster than streaming: xxHash takes 32 bytes at a time, and most texts are shorter.
         let mut text = Vec::with_capacity(256);
         for (name, value) in labels.iter() {
             text.extend_from_slice(name.as_bytes());
@@ -58,50 +57,49 @@ impl AlertHash {
     }
 }
 
-/// Which node said a word; 0 is a program that does not say (Alertmanager).
+/// The node that sent a notification; 0 for Alertmanager, which does not record it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Writer(pub u64);
 
 impl Writer {
     pub const UNKNOWN: Writer = Writer(0);
 
-    /// The writer that a node of this name is.
+    /// The id of the node with this name.
     #[must_use]
     pub fn named(node: &str) -> Self {
-        // 0 is taken.
+        // 0 is `UNKNOWN`.
         Writer(xxh64(node.as_bytes(), 0).max(1))
     }
 }
 
-/// What was said last of an alert as "firing".
+/// The latest notification of an alert as firing.
 ///
-/// Of several requests each part is that of the newest: what was said is that of the request that began last. A node
-/// that stood still while its request was under way hears the answer after others have said something newer.
-/// What was merged from another is never less than it.
+/// `done` and `sent` are merged separately and may come from different requests: a node that is paused during its
+/// request sees the answer after other nodes have sent newer ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fired {
-    /// When the receiver had answered the last request …
+    /// When the last answer arrived.
     pub done: Time,
-    /// … and whose that was.
+    /// The node that got this answer.
     pub writer: Writer,
-    /// When the request began that began last …
+    /// When the last request began.
     pub sent: Time,
-    /// … and the firing of which it spoke.
+    /// The alert's period in this request.
     pub period: u64,
     /// `done` of the newest "resolved" that a writer knew when it began.
     pub saw: Option<Time>,
 }
 
-/// What was said last of an alert as "resolved"; merged like [`Fired`].
+/// The latest notification of an alert as resolved. Merged like [`Fired`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resolved {
     pub done: Time,
     pub writer: Writer,
     pub sent: Time,
     pub period: u64,
-    /// A sender said so; otherwise it was concluded from the silence of the senders.
+    /// A sender resolved the alert; otherwise it expired.
     pub explicit: bool,
-    /// The end that was told.
+    /// The end in the notification.
     pub ends_at: Time,
     /// `done` of the newest "firing" that a writer knew when it began.
     pub saw: Option<Time>,
@@ -116,8 +114,8 @@ impl Resolved {
     }
 }
 
-/// An end that some node knew, told or not: it keeps older copies from burning again.
-/// Higher period wins, then an explicit end, then the later one.
+/// The latest known end, notified or not. Stops stale copies from firing again. The higher period wins, then an
+/// explicit end, then the later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Known {
     pub period: u64,
@@ -125,31 +123,29 @@ pub struct Known {
     pub ends_at: Time,
 }
 
-/// What the receiver heard of one alert.
+/// The notification history of one alert at one integration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Told {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
     pub known: Option<Known>,
-    /// When a notification that it fires was due last and could not be delivered: the receiver is to hear of this firing
-    /// even if it has ended by then.
+    /// When a firing notification last failed to be delivered. It stays due even after the alert has ended.
     pub missed: Option<Time>,
 }
 
-/// What the receiver heard last of one alert.
+/// The status of an alert in the last notification that the receiver got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Word<'a> {
-    /// Nothing.
+    /// Never notified.
     None,
     Fired(&'a Fired),
     Resolved(&'a Resolved),
-    /// Both words left at nearly the same time from writers that did not know of each other:
-    /// say the truth once more.
+    /// Two nodes sent "firing" and "resolved" concurrently. The current status has to be sent again.
     Unsure,
 }
 
 impl Told {
-    /// The word that the receiver heard last.
+    /// The status that the receiver got last.
     #[must_use]
     pub fn last_word(&self) -> Word<'_> {
         match (&self.fired, &self.resolved) {
@@ -160,7 +156,7 @@ impl Told {
         }
     }
 
-    /// The highest period of the alert that anything here speaks of; an alert record below it is stale.
+    /// The highest period in this history. An alert record below it is stale.
     #[must_use]
     pub fn highest_period(&self) -> u64 {
         let fired = self.fired.map_or(0, |f| f.period);
@@ -169,18 +165,18 @@ impl Told {
         fired.max(resolved).max(known)
     }
 
-    /// When anything was last said of the alert; `None` when only an end is known.
+    /// When the alert was last notified, if ever.
     #[must_use]
     pub fn last_said(&self) -> Option<Time> {
         self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
     }
 
-    /// When anything was last noted of it, be it only that the receiver could not be told.
+    /// When the alert was last notified or missed.
     fn last_noted(&self) -> Option<Time> {
         self.last_said().max(self.missed)
     }
 
-    /// When the last request began that spoke of the alert.
+    /// When the last request with this alert began.
     fn last_begun(&self) -> Option<Time> {
         self.fired.map(|f| f.sent).max(self.resolved.as_ref().map(|r| r.sent))
     }
@@ -243,27 +239,27 @@ pub enum MemoryValue {
     Double(f64),
 }
 
-/// The log's knowledge of one key.
+/// The notification history of one key.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogEntry {
-    /// Number of tells; a tell of one's own is the highest one seen plus one.
+    /// Counts notifications. A node writes the highest count that it has seen, plus one.
     pub tells: u64,
-    /// When the newest tell was done.
+    /// When the newest notification was answered.
     pub told_at: Time,
-    /// The newest tick at which anything of it was due: the anchor of the group's rhythm on all nodes, and of the
-    /// repeat interval. A slow receiver does not move it.
+    /// The flush time of the newest notification. Later flushes and `repeat_interval` count from it on all nodes, so a
+    /// slow receiver does not shift them.
     pub due_at: Time,
-    /// Garbage from then on, if nothing in it is still owed (see `Nflog::maintain`).
+    /// When the entry may be removed, unless a resolution is outstanding (see `Nflog::maintain`).
     pub expires_at: Time,
     /// What the integration keeps about the group (thread ids and the like).
     pub memory: Memory,
-    /// `told_at` of the tell that set `memory`.
+    /// `notified_at` of the notification that set `memory`.
     pub memory_at: Time,
     told: ToldList,
 }
 
 impl LogEntry {
-    /// From parts that were read; `told` may be in any order, repeated hashes are joined.
+    /// Builds an entry from decoded parts. Histories may be in any order; those of one alert are merged.
     #[must_use]
     pub fn new(
         tells: u64,
@@ -279,13 +275,13 @@ impl LogEntry {
         LogEntry { tells, told_at, due_at: told_at, expires_at, memory, memory_at, told }
     }
 
-    /// What the receiver heard of this alert, if anything.
+    /// The history of this alert, if it has one.
     #[must_use]
     pub fn told(&self, hash: AlertHash) -> Option<&Told> {
         self.told.get(hash)
     }
 
-    /// The last word on this alert.
+    /// The status of this alert that the receiver got last.
     #[must_use]
     pub fn word(&self, hash: AlertHash) -> Word<'_> {
         self.told(hash).map_or(Word::None, Told::last_word)
@@ -300,21 +296,21 @@ impl LogEntry {
         if told.known.is_some_and(|known| known.ends_at > word.sent) {
             return None;
         }
-        // The end of a firing before the one that was told, which this node may not have heard of.
+        // The end belongs to a firing before the notified one.
         if word.period > end.period && end.ends_at <= word.sent {
             return None;
         }
-        // The firing was told after its end, where the receiver was slow.
+        // With a slow receiver the firing may have been sent after its end.
         let ends_at = end.ends_at.max(word.sent + chrono::TimeDelta::nanoseconds(1));
         Some((end.alert, Note::Ended(Known { period: end.period, explicit: end.explicit, ends_at })))
     }
 
-    /// Every alert that was spoken of, in order of hashes.
+    /// The histories of all alerts, in order of hashes.
     pub fn all_told(&self) -> impl ExactSizeIterator<Item = (AlertHash, &Told)> + Clone {
         self.told.iter()
     }
 
-    /// Whether it holds something that `writer` told since then.
+    /// Whether a notification of `writer` was answered at or after `since`.
     #[must_use]
     pub fn has_words_of(&self, writer: Writer, since: Time) -> bool {
         let fired = |told: &Told| told.fired.map(|word| (word.writer, word.done));
@@ -323,13 +319,13 @@ impl LogEntry {
         words.any(|(by, done)| by == writer && done >= since)
     }
 
-    /// Whether the receiver may believe that something fires: some last word is "firing", or unsure.
+    /// Whether the receiver may believe that some alert fires.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.told.iter().any(|(_, told)| matches!(told.last_word(), Word::Fired(_) | Word::Unsure))
     }
 
-    /// What both know together.
+    /// Merges another copy into this one.
     pub fn join(&mut self, other: &LogEntry) {
         self.tells = self.tells.max(other.tells);
         self.told_at = self.told_at.max(other.told_at);
@@ -348,7 +344,7 @@ impl LogEntry {
         self.memory_at < other.memory_at || (self.memory_at == other.memory_at && by_content())
     }
 
-    /// The entry after a tell: `current` joined with what the tell adds.
+    /// `current` with one more delivered notification.
     #[must_use]
     pub fn after(current: Option<&LogEntry>, tell: &Tell, writer: Writer, retention: Duration) -> LogEntry {
         let told: ToldList = tell.words(writer).collect();
@@ -364,7 +360,7 @@ impl LogEntry {
         entry
     }
 
-    /// The entry with notes beside what was told: they count as no notification, and move no rhythm.
+    /// `current` with these notes. Notes do not count as notifications and do not move flush times.
     #[must_use]
     pub fn noted(current: Option<&LogEntry>, notes: &[(AlertHash, Note)], now: Time, retention: Duration) -> LogEntry {
         let told = notes.iter().map(|(alert, note)| (*alert, note.told())).collect();
@@ -377,15 +373,14 @@ impl LogEntry {
         entry
     }
 
-    /// Told resolutions are needed as long as the retention; without any, twice the repeat interval is enough.
+    /// Resolutions are kept for the retention. Without any, twice the repeat interval is enough.
     fn end_of_life(&self, done: Time, repeat_interval: Duration, retention: Duration) -> Time {
         let holds_ends = self.told.iter().any(|(_, told)| told.resolved.is_some());
         let life = if holds_ends { retention } else { retention.min(repeat_interval.saturating_mul(2)) };
         done.checked_add_signed(delta(life)).unwrap_or(Time::MAX_UTC)
     }
 
-    /// Drops the records that nobody needs any more: resolutions told longer than `retention` ago, and
-    /// words on alerts that are gone (`alive` says no) and as old. Returns whether any was dropped.
+    /// Drops histories older than `retention` whose alert is resolved or not `alive`. Returns whether any was dropped.
     pub fn trim(&mut self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> bool {
         let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return false };
         self.told.retain(|hash, told| {
@@ -394,14 +389,14 @@ impl LogEntry {
         })
     }
 
-    /// Drops the words of a peer's entry that are older than `retention` and that `mine` does not hold (any more).
+    /// Drops histories from a peer's entry that are older than `retention` and not in `mine`.
     pub fn trim_to(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
         let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return };
         let is_mine = |hash| mine.is_some_and(|mine| mine.told(hash).is_some());
         self.told.retain(|hash, told| told.last_noted().is_none_or(|noted| noted > horizon) || is_mine(hash));
     }
 
-    /// One number for all that is held: different content has different numbers, but for chance.
+    /// A hash of the content, for comparing with peers.
     #[must_use]
     pub fn content_hash(&self) -> u64 {
         let mut hash = Xxh64::new(0);
@@ -431,15 +426,15 @@ impl LogEntry {
         hash.digest()
     }
 
-    /// Whether some alert that still exists may be believed to fire: its end is still to be told.
+    /// Whether an existing alert was notified as firing, so that its resolution is outstanding.
     #[must_use]
     pub fn is_owed(&self, alive: &dyn Fn(AlertHash) -> bool) -> bool {
         self.told.iter().any(|(hash, told)| matches!(told.last_word(), Word::Fired(_) | Word::Unsure) && alive(hash))
     }
 
-    /// An entry of Alertmanager, which lists only its last batch and knows no periods: what is listed was said
-    /// at `timestamp`, of the period that `before` (our own entry, if we have one) lets us conclude. A batch holds
-    /// all that fires in its group: what we told as firing and a newer batch does not list has ended since.
+    /// Converts an entry of Alertmanager, which lists only its last batch and has no periods. Periods are inferred from
+    /// `before`, our own entry. A batch has all firing alerts of its group, so an alert missing from a newer batch has
+    /// ended.
     #[must_use]
     pub fn from_alertmanager(batch: &ListedBatch, before: Option<&LogEntry>) -> LogEntry {
         let at = clamp(batch.timestamp);
@@ -465,8 +460,7 @@ impl LogEntry {
         LogEntry::new(0, at, batch.expires_at, (batch.memory.clone(), at), told)
     }
 
-    /// The hashes whose last word is "firing" (or unsure), and those whose last word is "resolved": the
-    /// two lists that Alertmanager reads.
+    /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.
     #[must_use]
     pub fn listed(&self) -> (Vec<u64>, Vec<u64>) {
         let (mut firing, mut resolved) = (Vec::with_capacity(self.told.len()), Vec::new());
@@ -506,7 +500,7 @@ fn memory_rank(memory: &Memory) -> Vec<u8> {
     rank
 }
 
-/// The part of an Alertmanager entry that says what was told.
+/// The last notification, as an entry of Alertmanager records it.
 #[derive(Clone, Debug)]
 pub struct ListedBatch {
     pub timestamp: Time,
@@ -516,12 +510,12 @@ pub struct ListedBatch {
     pub memory: Memory,
 }
 
-/// What is written down of an alert without a notification.
+/// A fact about an alert that is logged without a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A notification that it fires was due, and could not be delivered.
     Missed(Time),
-    /// A flush has seen this end, of which the receiver does not want to hear.
+    /// A flush has seen this end without notifying it.
     Ended(Known),
 }
 
@@ -534,7 +528,7 @@ impl Note {
     }
 }
 
-/// An end of one alert, as told or as known.
+/// The end of one alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     pub alert: AlertHash,
@@ -543,12 +537,12 @@ pub struct End {
     pub ends_at: Time,
 }
 
-/// One notification that the receiver has taken, to be written down.
+/// A delivered notification, to be logged.
 #[derive(Clone, Debug)]
 pub struct Tell {
-    /// The entry as it was when the request began: what the speaker knew of earlier words.
+    /// The entry as it was when the request began.
     pub seen: Option<Arc<LogEntry>>,
-    /// The tick of the group that it belongs to.
+    /// The flush time that it belongs to.
     pub due: Time,
     /// When the request began, by the corrected clock.
     pub sent: Time,
@@ -556,10 +550,9 @@ pub struct Tell {
     pub done: Time,
     /// Every firing alert of the notification with its period.
     pub firing: Vec<(AlertHash, u64)>,
-    /// Every resolved alert of the notification (also with `send_resolved: false`, where it is left out of the
-    /// message but counts as told).
+    /// Every resolved alert. With `send_resolved: false` they are logged but not in the message.
     pub resolved: Vec<End>,
-    /// Ends the speaker knew of beside those it told.
+    /// Known ends that were not part of the notification.
     pub known: Vec<End>,
     /// Replaces the memory when given.
     pub memory: Option<Memory>,
@@ -583,8 +576,8 @@ impl Tell {
         firing.chain(resolved).chain(known)
     }
 
-    /// `done`, `sent` and `saw` of a word on this alert. A word said in knowledge of another is later than
-    /// it, whatever the clocks say: otherwise a node behind in time could not write down its own tell.
+    /// `done`, `sent` and `saw` for this alert. They are moved past the times in `seen`, so that a node with a slow
+    /// clock does not lose its own write in the merge.
     fn times(&self, alert: AlertHash, other: impl Fn(&Told) -> Option<Time>) -> (Time, Time, Option<Time>) {
         let seen = self.seen.as_ref().and_then(|entry| entry.told(alert));
         let after = |seen: Option<Time>, at: Time| {
@@ -600,8 +593,7 @@ fn known(end: &End) -> Known {
     Known { period: end.period, explicit: end.explicit, ends_at: end.ends_at }
 }
 
-/// Words are kept in nanoseconds since 1970 in 64 bits on disk and wire; what lies outside (years 1677 to
-/// 2262) is no time of a notification and is moved to the edge, so that every copy is equal.
+/// Clamps to the years 1677 to 2262, which 64-bit nanoseconds can hold on disk and wire, so that all copies are equal.
 #[must_use]
 pub fn clamp(at: Time) -> Time {
     match at.timestamp_nanos_opt() {

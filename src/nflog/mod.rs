@@ -1,8 +1,7 @@
-//! The notification log: what every receiver has been told, kept in memory, on disk and on every node.
+//! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
-//! What an entry is and how two of them merge is in `entry`; how it looks in protobuf in `wire`. This
-//! file holds the entries, writes each change through the store and forgets what nobody needs. It knows
-//! nothing of groups, receivers or alerts: the pipeline asks for an entry and hands in what it has told.
+//! `entry` defines entries and their merge, `wire` their protobuf form. This file holds the entries, passes each change
+//! to storage and peers, and removes expired ones.
 
 mod entry;
 mod notified;
@@ -36,13 +35,13 @@ const SNAPSHOT: &str = "nflog";
 /// Settings of the log.
 #[derive(Clone, Copy, Debug)]
 pub struct NflogConfig {
-    /// `--data.retention`: upper bound of an entry's life, and how long told resolutions are kept.
+    /// `--data.retention`: upper bound of an entry's life, and how long resolutions are kept.
     pub retention: Duration,
     /// This node.
     pub writer: Writer,
 }
 
-/// Why the log cannot be loaded. Fatal, like in the reference: starting empty would tell everything again.
+/// Why the log cannot be loaded. Fatal, as in Alertmanager: starting empty would repeat every notification.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     #[error(transparent)]
@@ -124,12 +123,12 @@ impl Nflog {
         Ok(())
     }
 
-    /// Says what is held from now on, for comparing with peers. Under the lock, so that the last word is the last.
+    /// Updates the digest. Called under the lock, so that updates keep their order.
     fn hold(&self, key: &LogKey, entry: &LogEntry) {
         self.outbox.hold(Kind::Log, || (wire::store_key(key), entry.content_hash()), entry.expires_at);
     }
 
-    /// What is known of this key; counted as a query (a miss counts as an error there, as in the reference).
+    /// The entry of this key. Counted as a query, and a miss as a query error, as in Alertmanager.
     #[must_use]
     pub fn entry(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
         let began = self.clock.monotonic();
@@ -142,20 +141,20 @@ impl Nflog {
         found
     }
 
-    /// As [`Nflog::entry`], for bookkeeping and second looks within one flush: not counted.
+    /// Like [`Nflog::entry`], but not counted in metrics.
     #[must_use]
     pub fn peek(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
         self.entries.near(key).get(key).cloned()
     }
 
-    /// Writes down a tell: visible at once, durable when the future resolves.
+    /// Logs a notification. It is visible at once, and durable when the future resolves.
     pub fn record(&self, key: &LogKey, tell: &Tell) -> (Arc<LogEntry>, Durable) {
         let mut entries = self.entries.near(key);
         let entry = LogEntry::after(entries.get(key).map(Arc::as_ref), tell, self.config.writer, self.config.retention);
         self.put(&mut entries, key, entry)
     }
 
-    /// Writes down what was seen without a notification. Nothing waits for the disk.
+    /// Logs notes without waiting for the disk.
     pub fn note(&self, key: &LogKey, notes: &[(AlertHash, Note)]) {
         let mut entries = self.entries.near(key);
         let before = entries.get(key).map(Arc::as_ref);
@@ -165,7 +164,7 @@ impl Nflog {
         }
     }
 
-    /// Puts a changed entry in force here, on disk and at the peers.
+    /// Stores a changed entry, and queues it for disk and peers.
     fn put(&self, entries: &mut Part, key: &LogKey, entry: LogEntry) -> (Arc<LogEntry>, Durable) {
         let entry = Arc::new(entry);
         let (store_key, value) = change(key, &entry);
@@ -179,17 +178,17 @@ impl Nflog {
         (entry, durable)
     }
 
-    /// Joins a peer's entry with ours. Returns its key if that told us anything new.
+    /// Merges a peer's entry. Returns its key if anything changed.
     ///
     /// # Errors
-    /// When the bytes are no entry.
+    /// When the bytes are not an entry.
     pub fn merge(&self, bytes: &[u8]) -> Result<Option<LogKey>, SnapshotError> {
         let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
         let (key, read) = wire::read(message)?;
         let mut entries = self.entries.near(&key);
         let before = entries.get(&key);
         let mut joined = understand(read, before.map(Arc::as_ref));
-        // Others forget at another time than we did: what we have forgotten must not come back.
+        // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
         if before.is_none() && joined.expires_at <= now {
@@ -240,7 +239,7 @@ impl Nflog {
         self.len() == 0
     }
 
-    /// The newest end that some receiver has heard as its last word, by alert.
+    /// The newest resolution of each alert that some receiver last got as resolved.
     #[must_use]
     pub fn told_ends(&self) -> HashMap<AlertHash, Resolved> {
         let mut ends: HashMap<AlertHash, Resolved> = HashMap::new();
@@ -257,10 +256,10 @@ impl Nflog {
         ends
     }
 
-    /// Forgets what nobody needs and writes the snapshot file. Blocks on the disk.
+    /// Removes expired entries and writes the snapshot file. Blocks on the disk.
     ///
-    /// An entry goes when its time is up, unless it holds an alert that still exists (`alive`) and was told
-    /// as firing: its end is still to be told.
+    /// An expired entry stays while an `alive` alert in it was notified as firing, because its resolution is
+    /// outstanding.
     ///
     /// # Errors
     /// When the snapshot cannot be written; the old one stays.
@@ -284,7 +283,7 @@ impl Nflog {
                 continue;
             }
             let mut entries = self.entries.near(&key);
-            // Told again meanwhile: it has time until the next run.
+            // Changed meanwhile; the next run checks it again.
             if !entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &before)) {
                 continue;
             }
@@ -299,7 +298,7 @@ impl Nflog {
                     entries.remove(&key);
                 }
             }
-            // Queued under the lock: a tell that comes after must be written after.
+            // Queued under the lock, so that a later notification is written later.
             self.store.write_unwatched(Table::Log, std::mem::take(&mut changes));
         }
     }
@@ -321,20 +320,20 @@ impl Nflog {
     }
 }
 
-/// The entries in several maps, each under a lock of its own: thousands of groups are told at once.
+/// The entries, sharded because thousands of groups may be notified at once.
 #[derive(Default)]
 struct Entries([Mutex<Part>; 32]);
 
 type Part = HashMap<LogKey, Arc<LogEntry>>;
 
 impl Entries {
-    /// The map that has the entry of this key, if there is one.
+    /// Locks the shard of this key.
     fn near(&self, key: &LogKey) -> MutexGuard<'_, Part> {
         let place = xxh64(key.group_key.as_bytes(), 0) as usize % self.0.len();
         Self::lock(&self.0[place])
     }
 
-    /// One after the other.
+    /// Locks each shard in turn.
     fn parts(&self) -> impl Iterator<Item = MutexGuard<'_, Part>> {
         self.0.iter().map(Self::lock)
     }
@@ -344,7 +343,7 @@ impl Entries {
     }
 }
 
-/// The entry without what nobody needs; `None` if that is all of it.
+/// The entry without expired histories; `None` if the whole entry has expired.
 fn kept(entry: &LogEntry, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
     if entry.expires_at <= now && !entry.is_owed(alive) {
         return None;

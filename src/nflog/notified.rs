@@ -1,14 +1,13 @@
-//! What a receiver heard, alert by alert. Alerts of a group are mostly told together, so that nearly all of them have
-//! the same words: those are kept once.
+//! The histories of a group's alerts. Alerts are mostly notified together, so equal histories share one allocation.
 
 use std::sync::Arc;
 
 use super::entry::{AlertHash, Told};
 
-/// So many different words are compared with before new ones get a copy of their own.
+/// How many recent histories are searched for an equal one.
 const RECENT: usize = 4;
 
-/// By hash, each once.
+/// Sorted by hash, without duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ToldList(Vec<(AlertHash, Arc<Told>)>);
 
@@ -34,7 +33,7 @@ impl ToldList {
         self.0.len() < before
     }
 
-    /// What both lists say.
+    /// Merges another list into this one.
     pub fn join(&mut self, other: &ToldList) {
         let mut joiner = Joiner::default();
         let same_alerts = self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(|(m, t)| m.0 == t.0);
@@ -49,7 +48,7 @@ impl ToldList {
     }
 }
 
-/// In any order; what is said of an alert twice is joined.
+/// Takes any order, and merges histories of the same alert.
 impl FromIterator<(AlertHash, Told)> for ToldList {
     fn from_iter<I: IntoIterator<Item = (AlertHash, Told)>>(all: I) -> Self {
         let mut joiner = Joiner::default();
@@ -58,16 +57,16 @@ impl FromIterator<(AlertHash, Told)> for ToldList {
     }
 }
 
-/// Joins the words of one alert after the other, with few copies.
+/// Merges histories, sharing equal results.
 #[derive(Default)]
 struct Joiner {
     recent: Vec<Arc<Told>>,
-    /// Two that were joined, and what came of it.
+    /// The two inputs and the result of the last merge.
     last: Option<[Arc<Told>; 3]>,
 }
 
 impl Joiner {
-    /// One of the recent copies, if it says the same.
+    /// Reuses a recent allocation if its content is equal.
     fn share(&mut self, told: Told) -> Arc<Told> {
         if let Some(same) = self.recent.iter().find(|recent| ***recent == told) {
             return Arc::clone(same);

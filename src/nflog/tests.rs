@@ -92,7 +92,7 @@ proptest! {
         mine in proptest::collection::vec(0..4usize, 12),
         theirs in proptest::collection::vec(0..4usize, 12),
     ) {
-        // Most alerts share their words with others; some were not spoken of.
+        // Most alerts share their history with others; some have none.
         let entry = |words: &[usize]| {
             let told = words.iter().zip(0..).filter_map(|(word, hash)| Some((AlertHash(hash), said.get(*word)?.clone())));
             LogEntry::new(1, at(0), at(0), (Memory::new(), at(0)), told)
@@ -206,7 +206,7 @@ fn an_answer_that_a_node_hears_late_does_not_hide_what_others_have_said_since() 
             vec![(AlertHash(1), Told { fired, resolved, known: None, missed: None })],
         )
     };
-    // Node 1 stood still from 11 to 60; node 2 told the end, and the next firing.
+    // Node 1 was paused from 11 to 60. Node 2 notified the end and the next firing.
     let late = says(Some(fired(10, 60, 1, None)), None);
     let again = Fired { period: 2, ..fired(40, 41, 2, Some(21)) };
     let meanwhile = joined(&says(None, Some(resolved(20, 21, 2, None))), &says(Some(again), None));

@@ -1,9 +1,8 @@
 //! Log entries in protobuf: Alertmanager's fields under their numbers, ours from 1001 on
-//! (docs/alertmanager/cluster.md, docs/notifying.md). The same bytes are in the store, in the snapshot
-//! file and between nodes.
+//! (docs/alertmanager/cluster.md). The same bytes are in the store, in the snapshot file and between nodes.
 //!
-//! Alertmanager reads fields 1 to 8, which are derived from ours. When it writes an entry itself ours are
-//! missing; that is how one is told from the other.
+//! Alertmanager reads fields 1 to 8, which are derived from ours. An entry without our fields was written by
+//! Alertmanager.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -80,7 +79,7 @@ enum DataValue {
     Double(f64),
 }
 
-/// Times of words are nanoseconds since 1970: thousands of them are in a large group's entry.
+/// Times are plain nanoseconds since 1970, because a large group's entry has thousands of them.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct FiredMessage {
     #[prost(uint64, tag = "1")]
@@ -234,7 +233,7 @@ fn memory_value(data: DataMessage) -> Option<MemoryValue> {
     Some(match data.value? {
         DataValue::Text(text) => MemoryValue::Text(text),
         DataValue::Int(int) => MemoryValue::Int(int),
-        // A value that is not equal to itself would be news for ever.
+        // NaN is not equal to itself, so every merge would report a change.
         DataValue::Double(double) if double.is_nan() => return None,
         DataValue::Double(double) => MemoryValue::Double(double),
     })

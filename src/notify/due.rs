@@ -1,11 +1,10 @@
-//! Whether a flush has to notify an integration, and why. One sentence decides: a notification is due when what the
-//! receiver was told last is not what is true at this flush.
+//! Decides whether a flush has to notify an integration, and why. A notification is due when the status that the
+//! receiver got last differs from the status at this flush (docs/notifying.md).
 //!
-//! Two things follow from it less directly. What was due at a flush while it fired, and could not be delivered, stays
-//! due after it has ended: nobody knows of it yet. And an end that a flush has seen counts as known, also where the
-//! receiver does not want to hear of ends: what fires after it is another firing.
+//! An undelivered firing notification stays due after the alert has ended. An end that a flush has seen counts even
+//! with `send_resolved: false`, so the next firing is notified.
 //!
-//! Pure: facts and a log entry in, a verdict out.
+//! Pure: facts and a log entry in, a reason out.
 
 use std::time::Duration;
 
@@ -16,10 +15,10 @@ use crate::{
     nflog::{AlertHash, Fired, Known, LogEntry, Resolved, Told, Word},
 };
 
-/// A notification that leaves so late after its flush, for questions and turns of nodes, is on time.
+/// A notification sent within this time after its flush is on time. Covers questions and the wait for the position.
 const ON_TIME: Duration = Duration::from_secs(5);
 
-/// What matters of one alert of a group at one flush.
+/// The state of one alert at one flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fact {
     pub hash: AlertHash,
@@ -29,23 +28,23 @@ pub struct Fact {
     pub newest_start: Time,
     pub ends_at: Option<Time>,
     pub explicit: bool,
-    /// Over, judged once for the whole flush.
+    /// Evaluated once for the whole flush.
     pub resolved: bool,
-    /// It ran out, and counts as firing for a while yet, since somebody who may know better did not answer.
+    /// It has expired but counts as firing for now, because a peer that may have newer posts did not answer.
     pub held: bool,
     /// Inhibited, silenced, or its route is muted by a time interval now.
     pub muted: bool,
     /// It was read from disk at the start, and no sender has said since that it still fires.
     pub unconfirmed: bool,
-    /// It is over, but fired when a notification was due that has not been delivered yet: the receiver is to hear of it.
+    /// It is resolved, but fired when a still undelivered notification became due.
     pub was_due: bool,
-    /// It fires, but was over when a notification was due that has not been delivered, as far as is known: this is another
-    /// firing, and the receiver may believe that it is over.
+    /// It fires, but was resolved when an unconfirmed notification became due. The receiver may believe that it is
+    /// resolved.
     pub was_over: bool,
 }
 
 impl Fact {
-    /// The end as the log is to know it: not before the start of any firing that it ended.
+    /// The end to log, which is never before the start of a firing that it ended.
     #[must_use]
     pub fn end_for_log(&self) -> Option<Time> {
         self.ends_at.map(|end| end.max(self.newest_start))
@@ -78,28 +77,27 @@ pub struct Terms {
     pub repeat_interval: Duration,
 }
 
-/// The flush at which it is asked what is due.
+/// The flush being evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flush {
-    /// The moment of the group's grid that it stands for.
+    /// Its scheduled time.
     pub tick: Time,
-    /// Notifications of flushes before this moment hold nothing up, however short ago they were: the group began anew, with
-    /// a reload for example.
+    /// When the group was restarted, for example by a reload. Earlier notifications do not delay this flush.
     pub anew: Option<Time>,
 }
 
-/// How one alert stands with one receiver.
+/// The role of one alert in the next notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// The receiver has to hear of it.
+    /// It makes a notification due.
     Owed,
-    /// Nothing new; it belongs into a notification that goes out for another reason.
+    /// It is included if a notification is sent for another reason.
     Current,
-    /// Over and told, or a copy older than what was told: it is left out.
+    /// It is left out: its resolution was notified, or this copy is stale.
     LeftOut,
 }
 
-/// How this alert stands, given what the receiver heard of it.
+/// Compares an alert with its notification history.
 #[must_use]
 pub fn standing(fact: &Fact, told: Option<&Told>) -> Standing {
     let nothing = Told::default();
@@ -121,14 +119,13 @@ pub fn standing(fact: &Fact, told: Option<&Told>) -> Standing {
     }
 }
 
-/// It has ended, and the receiver does not believe that it fires. That is right, unless the receiver had to hear of this
-/// firing and could not.
+/// For a resolved alert that the receiver does not know as firing: due only if its firing was due and not delivered.
 fn if_missed(fact: &Fact, told: &Told, otherwise: Standing) -> Standing {
     let missed = fact.was_due || told.missed.is_some_and(|missed| told.last_said().is_none_or(|said| said < missed));
     if missed && !fact.muted { Standing::Owed } else { otherwise }
 }
 
-/// The receiver believes that it fires, and it does. Only if a flush has seen an end between it is another firing.
+/// For a firing alert that was notified as firing: due only if a flush has seen an end in between.
 fn after_fired(fact: &Fact, word: &Fired, known: Option<&Known>) -> Standing {
     let began_since = |end: &Known| word.sent < end.ends_at && end.ends_at < fact.newest_start.max(fact.accepted_at);
     let is_another = fact.was_over || known.is_some_and(began_since);
@@ -136,22 +133,20 @@ fn after_fired(fact: &Fact, word: &Fired, known: Option<&Known>) -> Standing {
 }
 
 fn after_resolved(fact: &Fact, word: &Resolved) -> Standing {
-    // An end that was only concluded from silence is taken back by a later sign of life. A later end that has passed as
-    // well is none, whatever else may be unknown.
+    // An expiry is undone by a later end, unless that end has passed too.
     let revived = !word.explicit && !fact.held && fact.ends_at.is_none_or(|end| end > word.ends_at);
     if is_newer(fact, word) || revived { Standing::Owed } else { Standing::LeftOut }
 }
 
-/// Whether this is another firing than the one whose end was told. Beside the number of the period its
-/// acceptance counts: a node that had forgotten the alert starts to number it anew; and its start: a node that had
-/// not heard of the end took it for the same firing.
+/// Whether this is a later firing than the one notified as resolved. The period alone is not enough: a node that had
+/// forgotten the alert restarts the numbering, and one that missed the end keeps the old number.
 fn is_newer(fact: &Fact, word: &Resolved) -> bool {
     let began_since = fact.period == word.period && fact.newest_start > word.ends_at;
     fact.period > word.period || fact.accepted_at > word.done || began_since
 }
 
-/// A copy from before a later firing that was told or is known to have ended. A later number alone says nothing: a node
-/// that had forgotten the alert numbers its firings anew, and takes them in after what was told of those before.
+/// Whether the log has a later firing than this copy. A lower period that was accepted later is not stale, because a
+/// node that had forgotten the alert restarts the numbering.
 fn is_stale(fact: &Fact, told: &Told) -> bool {
     let fired = told.fired.map(|word| (word.period, word.done));
     let resolved = told.resolved.as_ref().map(|word| (word.period, word.done));
@@ -160,8 +155,7 @@ fn is_stale(fact: &Fact, told: &Told) -> bool {
     later.map(|(_, said)| said).any(|said| fact.accepted_at <= said)
 }
 
-/// The fact as it is after an end that is known to the log: an explicit end of the same firing wins for ever over
-/// later copies that fire.
+/// Applies the logged explicit end of the same firing, which wins over any firing copy.
 #[must_use]
 pub fn with_known_end(entry: Option<&LogEntry>, fact: &Fact) -> Fact {
     after_known_end(entry.and_then(|entry| entry.told(fact.hash)), fact)
@@ -177,22 +171,22 @@ fn after_known_end(told: Option<&Told>, fact: &Fact) -> Fact {
 }
 
 fn is_ended_by(known: &Known, fact: &Fact) -> bool {
-    // Nodes number firings that each heard of in part differently: what is known of their times counts.
+    // Nodes may number the same firing differently, so the times decide.
     let began_before = fact.accepted_at <= known.ends_at && fact.newest_start <= known.ends_at;
     known.explicit && known.period <= fact.period && began_before
 }
 
-/// How this alert stands with the receiver of `entry`.
+/// [`standing`], with the history and the known end from `entry`.
 #[must_use]
 pub fn standing_in(entry: Option<&LogEntry>, fact: &Fact) -> Standing {
     let told = entry.and_then(|entry| entry.told(fact.hash));
     standing(&after_known_end(told, fact), told)
 }
 
-/// Why the integration must be notified of these alerts now, if it must. Muted ones are passed over.
+/// Why the integration must be notified now; `None` if nothing is due. Muted alerts are skipped.
 ///
-/// `lifted(place, since)` tells whether a silence that kept the alert at this place quiet since then has ended: what
-/// still fires is notified again. `None`: no silence has ended lately.
+/// `lifted(index, since)` returns whether a silence that muted this alert since then has ended, which makes a repeat
+/// due. It is `None` if no silence has ended recently.
 #[must_use]
 pub fn due(
     entry: Option<&LogEntry>,
@@ -206,7 +200,7 @@ pub fn due(
     }
     let mut sum = Sum::default();
     for fact in facts.iter().filter(|fact| !fact.muted) {
-        // Looked up once: groups come round again and again with nothing to say.
+        // One look-up per alert: this is the hot path of idle groups.
         let told = entry.and_then(|entry| entry.told(fact.hash));
         let fact = &after_known_end(told, fact);
         sum.add(fact, standing(fact, told), entry);
@@ -225,9 +219,8 @@ pub fn due(
     }
 }
 
-/// Whether an open group was told something at this tick already, perhaps by a node whose ticks lie between ours: what
-/// is due beside it has to wait until an interval has passed since. A tick that lies far ahead is that of a clock which was
-/// wrong, and holds nothing up.
+/// Whether any node has notified this open group less than `group_interval` before this flush. A flush time far in the
+/// future comes from a wrong clock and is ignored.
 fn is_told_at(entry: &LogEntry, flush: Flush, group_interval: Duration) -> bool {
     let is_within = flush.tick < plus(entry.due_at, group_interval) && entry.due_at <= plus(flush.tick, group_interval);
     is_within && flush.anew.is_none_or(|anew| entry.due_at >= anew) && says_firing(entry)
@@ -249,8 +242,8 @@ fn is_repeat_due(
     is_repeat_over(entry, tick, terms) || lifted.is_some_and(any_back)
 }
 
-/// Whether the repeat interval is over at `tick`: counted from the tick of the newest notification, so that a receiver's
-/// slowness shifts nothing. One that left long after its tick, since the receiver was out, counts from when it left.
+/// Whether `repeat_interval` has elapsed at `tick`. It counts from the flush time of the newest notification, so that a
+/// slow receiver does not shift it, or from the request if that was late.
 fn is_repeat_over(entry: &LogEntry, tick: Time, terms: Terms) -> bool {
     let is_over = plus(entry.due_at, terms.repeat_interval) <= tick;
     let tolerance = ON_TIME.min(terms.group_interval / 2);
@@ -262,16 +255,16 @@ fn plus(at: Time, interval: Duration) -> Time {
     at.checked_add_signed(delta(interval)).unwrap_or(Time::MAX_UTC)
 }
 
-/// What is among the alerts.
+/// Summary of a group's alerts.
 #[derive(Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent questions")]
 struct Sum {
     firing: bool,
-    /// Some sender says so.
+    /// A firing alert is confirmed.
     repeatable: bool,
     firing_owed: bool,
     resolved_owed: bool,
-    /// Told as firing and over now.
+    /// An alert was notified as firing and is resolved now.
     ended: bool,
 }
 
@@ -295,8 +288,7 @@ pub fn says_firing(entry: &LogEntry) -> bool {
     told_firing(entry).next().is_some()
 }
 
-/// The firing alerts of the newest notification. One that was told as firing earlier and has left the group since (muted,
-/// or resolved without a word) does not count.
+/// The firing alerts of the newest notification. Alerts that were only in earlier notifications do not count.
 pub fn told_firing(entry: &LogEntry) -> impl Iterator<Item = AlertHash> {
     let newest = newest_sending(entry).map(|(_, sent)| sent);
     let fires = move |told: &Told| match (told.last_word(), newest) {
@@ -312,21 +304,20 @@ fn newest_sending(entry: &LogEntry) -> Option<(Time, Time)> {
     entry.all_told().filter_map(|(_, told)| last_sending(told)).max()
 }
 
-/// `done` and `sent` of the newest word on an alert.
+/// `done` and `sent` of an alert's newest notification.
 fn last_sending(told: &Told) -> Option<(Time, Time)> {
     sendings(told).max()
 }
 
-/// `done` and `sent` of the words on an alert.
+/// `done` and `sent` of an alert's last firing and last resolved notification.
 fn sendings(told: &Told) -> impl Iterator<Item = (Time, Time)> {
     let fired = told.fired.map(|word| (word.done, word.sent));
     let resolved = told.resolved.as_ref().map(|word| (word.done, word.sent));
     fired.into_iter().chain(resolved)
 }
 
-/// Whether a resolved alert has to stay in its group for the sake of this integration: its end is to be told,
-/// now or when nothing mutes it any more. Without `send_resolved` an end is only noted, together with that of the
-/// last alert of the group.
+/// Whether a resolved alert has to stay in its group because its resolution is due, now or after a mute. Without
+/// `send_resolved`, resolutions are logged when the last alert of the group ends.
 #[must_use]
 pub fn keeps(entry: Option<&LogEntry>, fact: &Fact, terms: Terms, any_firing: bool) -> bool {
     if standing_in(entry, fact) != Standing::Owed {
@@ -368,7 +359,7 @@ mod tests {
         }
     }
 
-    /// The log after telling these facts at these seconds, one notification each.
+    /// The log after one notification for each pair of second and facts.
     fn told(tells: &[(i64, &[Fact])]) -> LogEntry {
         let mut entry: Option<LogEntry> = None;
         for (seconds, facts) in tells {

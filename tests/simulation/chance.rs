@@ -1,5 +1,5 @@
-//! Where all chance of a run comes from: one number. [`Rng`] makes the faults and the senders' lives; the tables of the
-//! standard library, which are seeded by the system, get the same seed in every process.
+//! All randomness of a run comes from its seed. [`Rng`] draws faults and alerts. Hash tables of the standard library
+//! get a fixed seed.
 
 /// A stream of random numbers (SplitMix64). Streams of one seed are independent.
 #[derive(Clone, Debug)]

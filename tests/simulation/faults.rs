@@ -1,4 +1,4 @@
-//! When what goes wrong: a plan made from the seed before the run.
+//! The schedule of faults, drawn from the seed before the run.
 
 use crate::{
     chance::Rng,
@@ -34,14 +34,14 @@ pub enum Act {
     Recover(Mood),
     /// All troubles are over.
     Calm,
-    /// Senders say what they have to say.
+    /// Senders post their alerts.
     Post,
     Deliver {
         node: usize,
         said: Vec<Said>,
         again: bool,
     },
-    /// Looks whether a node that was told to stop has stopped, to start it this long after.
+    /// Polls whether a stopping node has exited, and starts it after this delay.
     Left(usize, Ms),
 }
 
@@ -52,7 +52,7 @@ pub struct Plan<'a> {
     cuts: usize,
 }
 
-/// Everything that will happen by itself, in no order.
+/// All scheduled events, unsorted.
 pub fn plan(scenario: &Scenario) -> Vec<(Ms, Act)> {
     let mut plan = Plan { scenario, rng: Rng::new(scenario.seed, 4), acts: Vec::new(), cuts: 0 };
     for trouble in scenario.class.troubles {
@@ -64,7 +64,7 @@ pub fn plan(scenario: &Scenario) -> Vec<(Ms, Act)> {
 
 impl Plan<'_> {
     fn add(&mut self, trouble: Trouble) {
-        // Of many troubles each is rarer.
+        // With many kinds of faults, each is rarer.
         let pace = 40 * SECOND * (1 + self.scenario.class.troubles.len() as u64 / 3);
         let mut at = 15 * SECOND + self.rng.between(0, pace);
         while at + 5 * SECOND < self.scenario.calm_from {
@@ -137,7 +137,7 @@ impl Plan<'_> {
                     Trouble::BadGateway => Mood::BadGateway(node),
                     _ => Mood::Swallowed(node),
                 };
-                // Until somebody has noticed.
+                // Lasts until an operator would fix it.
                 pair(Act::Fall(mood), Act::Recover(mood), rng.between(60 * SECOND, 240 * SECOND))
             }
         };

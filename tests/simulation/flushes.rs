@@ -1,5 +1,5 @@
-//! When a group can have looked at what it owes, as far as this can be told from outside: in the rhythm of its
-//! notifications, `group_wait` after something began, before each request, and when a node that stood still goes on.
+//! Infers from outside when a group may have flushed: every `group_interval` after a notification, `group_wait` after
+//! an alert began, before each request, and when a node resumes.
 
 use crate::{
     receiver::Heard,
@@ -7,7 +7,7 @@ use crate::{
     senders::Facts,
 };
 
-/// A look and its request are so far apart at most, for questions and turns.
+/// The longest delay from a flush to its request, for questions and positions.
 const TURNS: Ms = 3 * SECOND;
 
 #[derive(Clone, Copy)]
@@ -24,18 +24,18 @@ impl Flushes<'_> {
         self.heard.iter().filter(is_of)
     }
 
-    /// Whether an open group can have looked within this span.
+    /// Whether an open group may have flushed within this span.
     pub fn may_fall(&self, group: usize, from: Ms, to: Ms) -> bool {
-        // Retries and requests that take long have no rhythm that could be told from outside.
+        // With retries and slow requests, flush times cannot be inferred.
         if !self.scenario.class.is_receiver_well() {
             return true;
         }
         let (from, to) = (from.saturating_sub(TURNS), to.saturating_add(TURNS));
-        // One that had to wait for a dead node's request leaves off the rhythm, which goes on.
+        // Any earlier request counts: one that waited for a dead node's request is off schedule.
         let mut before = self.requests(group).filter(|heard| heard.sent < from);
         before.any(|heard| next_tick(heard.sent, from, self.scenario.group_interval) <= to)
             || self.requests(group).any(|heard| (from..=to).contains(&heard.sent))
-            // A node that stood still or was down beyond its tick looks when it goes on or starts.
+            // A node that missed a flush time flushes when it resumes or starts.
             || self.facts.paths.wakes().any(|at| (from..=to).contains(&at))
     }
 

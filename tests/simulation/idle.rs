@@ -13,7 +13,7 @@ use std::{
 
 use tokio::time::{Instant, sleep_until};
 
-/// Whoever waits until a runtime has nothing more to do before a moment; `None`: it has nothing.
+/// The task that waits for the runtime to be idle up to a given time.
 #[derive(Default)]
 pub struct Idle(Mutex<Option<(Instant, Waker)>>);
 

@@ -1,6 +1,5 @@
-//! The checkers: what was heard, held against what was true and due. A notification is due when what the receiver was
-//! told last is not what is true when its group looks. Who is to blame for one that is needless or wrong, if anybody,
-//! is decided by [`Knowledge`].
+//! Checks the requests that the receiver got against the true state of the alerts. [`Knowledge`] decides whether a node
+//! could have avoided a needless or wrong notification.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,9 +22,9 @@ pub struct Verdict {
     pub silenced: u64,
     /// Messages that were needless or wrong, and no node could know it in time.
     pub unknown: u64,
-    /// Of these, "resolved" of what burned.
+    /// Of these, "resolved" for a firing alert.
     pub untrue: u64,
-    /// Never told, or the receiver is left with the wrong last word.
+    /// Never notified, or the receiver ends up with the wrong status.
     pub lost: u64,
     pub coalesced: u64,
     /// Repeats and first notifications that came too late although nothing, or little, was wrong.
@@ -49,15 +48,15 @@ struct Belief<'a> {
     by: usize,
 }
 
-/// What a word of a message is to the receiver.
+/// What an alert's status in a message means to the receiver.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Standing {
     News,
-    /// This message has said so, or as much.
+    /// This earlier message had the same status.
     Told(usize),
-    /// This message has said something newer.
+    /// This earlier message had a newer status.
     Stale(usize),
-    /// The end of something that the receiver never heard of and need not have.
+    /// The end of a firing that was never notified and never due.
     Unheard,
 }
 
@@ -68,9 +67,9 @@ struct Judge<'a> {
     knowledge: Knowledge<'a>,
     flushes: Flushes<'a>,
     beliefs: BTreeMap<(usize, usize), Belief<'a>>,
-    /// For each integration and group: when the messages left that it has taken.
+    /// Send times of the accepted messages, by integration and group.
     told: BTreeMap<(usize, usize), Vec<Ms>>,
-    /// Pairs of requests whose order nobody knows, and after which the truth was told once more.
+    /// Pairs of concurrent requests after which the status was already sent once more.
     settled: BTreeSet<(usize, usize)>,
     verdict: Verdict,
 }
@@ -125,7 +124,7 @@ impl Judge<'_> {
             self.verdict.unknown += 1;
         }
         for word in &message.words {
-            // The receiver believes the last word, whatever it should.
+            // The receiver believes the last message, even a wrong one.
             self.beliefs.insert((message.integration, word.alert), Belief { word, by: id });
         }
         self.told.entry(group).or_default().push(message.sent);
@@ -155,7 +154,7 @@ impl Judge<'_> {
         let life = &self.facts.alerts[word.alert];
         let Some(period) = life.periods.get(word.period as usize) else { return false };
         let accepted = period.accepted.first().map_or(period.starts, |post| post.at);
-        // To the nodes it goes on until one of them is told.
+        // For the nodes it fires until one of them receives the end.
         let ended = period.ended.first().map_or(period.ends, |post| post.at.max(period.ends));
         self.flushes.may_begin(life.group, accepted, ended)
     }
@@ -178,18 +177,18 @@ impl Judge<'_> {
         silences.chain(planned).any(|(from, until)| ended(from, until))
     }
 
-    /// When its group is to be told again what it was told, if anything in it fires.
+    /// When a repeat of the message's group is due, if anything in it fires.
     fn repeat_due(&self, message: &Heard, group: (usize, usize)) -> Option<Ms> {
         let told = self.told.get(&group).filter(|_| message.words.iter().any(|word| word.firing))?;
-        // Of one that was taken long after it left the sender could not know.
+        // Messages that were sent later but accepted earlier do not count.
         let last = told.iter().filter(|told| **told <= message.sent).max()?;
         Some(last + self.scenario.repeat_interval)
     }
 
     fn lateness(&mut self, id: usize, due: Ms) {
         let (message, on_time) = (&self.heard[id], on_time(self.scenario));
-        // The one before left at its tick, unless that had found its node standing still, or ends that had to wait.
-        // Nobody else knows what came of it: its sender died meanwhile, or just after the answer.
+        // The previous notification was on time, unless its node was paused or ends waited for an orphaned request: one
+        // whose sender died before it could publish the result.
         let is_left_behind = |heard: &Heard| {
             let runs = self.facts.paths.runs(heard.process());
             runs.last().is_some_and(|(_, died)| *died <= heard.until().saturating_add(MARGIN))
@@ -208,8 +207,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Whether the notification that left at `told` came from a node that went by a rhythm of its own: it had been started,
-    /// or had stood still, since the one before. Its turn may come long after its tick, and the repeat counts from then.
+    /// Whether the notification sent at `notified` came from a node that had started or resumed since the previous one.
+    /// Such a node has its own flush times and may send late.
     fn had_own_rhythm(&self, message: &Heard, told: Ms) -> bool {
         let group = |heard: &Heard| heard.words.first().map(|word| self.facts.alerts[word.alert].group);
         let of_group = |heard: &&Heard| heard.integration == message.integration && group(heard) == group(message);
@@ -220,7 +219,7 @@ impl Judge<'_> {
         runs.into_iter().any(|(from, _)| from > before && from <= last.sent)
     }
 
-    /// "Resolved" of what burns. Returns whether that could be known; `None`: there is nothing of the kind.
+    /// Checks for "resolved" of a firing alert. Returns whether the node could know; `None` if there is none.
     fn falsehood(&mut self, id: usize) -> Option<bool> {
         let message = &self.heard[id];
         let burns = |word: &&Word| !word.firing && self.facts.burning(word.alert, message.sent).is_some();
@@ -251,7 +250,7 @@ impl Judge<'_> {
         (!silences.is_empty()).then_some(is_known)
     }
 
-    /// Words that are older than what the receiver had heard. Returns as [`Judge::falsehood`].
+    /// Checks for a status older than one that the receiver has. Returns as [`Judge::falsehood`].
     fn staleness(&mut self, id: usize, standings: &[(&Word, Standing)]) -> Option<bool> {
         let message = &self.heard[id];
         let stale: Vec<(&Word, usize)> = standings
@@ -290,9 +289,8 @@ impl Judge<'_> {
         Some(is_known)
     }
 
-    /// Whether it tells the truth once more after two requests that said different things, and of whose order nobody can
-    /// know: they overlapped, as far as clocks agree, and the later sender could not know of the earlier one, or
-    /// could not wait for it.
+    /// Whether the message repeats the status after two conflicting requests of unknown order: they overlapped within
+    /// the clocks' error, and the later sender could not know of the earlier one or could not wait for it.
     fn settles(&mut self, id: usize, earlier: &[usize]) -> bool {
         let alerts: BTreeSet<usize> = self.heard[id].words.iter().map(|word| word.alert).collect();
         let is_such = |by: usize, other: usize| {
@@ -313,8 +311,8 @@ impl Judge<'_> {
         unsettled.is_some_and(|pair| self.settled.insert(pair))
     }
 
-    /// Whether a request says of some alert that it fires, which none has said before, while an earlier one has not been
-    /// answered for a flush interval: what fires waits no longer.
+    /// Whether a request has a new firing while an earlier one is unanswered for `group_interval`. New firings wait no
+    /// longer.
     fn overtakes(&self, id: usize, earlier: usize) -> bool {
         if self.heard[id].sent + on_time(self.scenario) < self.heard[earlier].sent + self.scenario.group_interval {
             return false;
@@ -326,10 +324,10 @@ impl Judge<'_> {
     }
 }
 
-/// Ends wait so long for a request whose sender has died.
+/// How long resolutions wait for a request whose sender has died.
 const ENDS_WAIT: Ms = 60 * SECOND;
 
-/// A repeat may be off by so much: the one before may have left later after its tick, for questions and turns.
+/// Tolerance for repeats: the previous notification may have been delayed by questions and positions.
 fn on_time(scenario: &Scenario) -> Ms {
     (scenario.group_interval / 2).min(5 * SECOND) + SECOND
 }

@@ -11,7 +11,7 @@ use crate::{
     senders::{Accepted, Facts, Silenced},
 };
 
-/// What waited while a node stood still comes in so long after it goes on; what is new meanwhile looks the same.
+/// For this long after a pause, a node cannot distinguish new posts from its backlog.
 const BACKLOG: Ms = 5_000;
 
 #[derive(Clone, Copy)]
@@ -28,7 +28,7 @@ impl Knowledge<'_> {
         if one.sent <= other.sent { self.of_request(other, one) } else { self.of_request(one, other) }
     }
 
-    /// When the sender of a request learned what came of it: not while it stood still.
+    /// When the sender saw the result of a request. A pause delays that.
     pub fn learned(&self, request: &Heard) -> Ms {
         let runs = self.facts.paths.runs(request.process());
         let next = runs.into_iter().find(|(_, until)| request.until() < *until);
@@ -55,8 +55,8 @@ impl Knowledge<'_> {
         self.of_posts(decider, posts.filter(|post| decider.sent < post.ends_at))
     }
 
-    /// Whether it could know that this word is out of date: that the receiver has heard a newer one, or that a sender
-    /// has said so. To a node whose clock is behind an end that lies ahead says that the alert fires until then.
+    /// Whether the node could know that this status is outdated, from a newer notification or a post. A node with a
+    /// slow clock takes an end in its future for a firing.
     pub fn of_newer_word(&self, decider: &Heard, word: &Word) -> bool {
         let is_newer = |other: &Word| other.alert == word.alert && other.rank() > word.rank();
         let told = |other: &&Heard| {
@@ -73,9 +73,8 @@ impl Knowledge<'_> {
         self.of_posts(decider, own_end.chain(later))
     }
 
-    /// Whether this end waited for a node that stood still, as far as the node can tell, and says the same as a firing that
-    /// was sent since then and ran out while it waited. Senders evaluate an alert four times within the life that they give it, and send what they
-    /// found before the next time.
+    /// Whether this end was in the backlog of a pause and looks like a firing post that expired there. Senders post
+    /// four times per lifetime.
     fn is_blurred(&self, end: &Accepted) -> bool {
         let runs = self.facts.paths.runs(end.process());
         let woke = runs.iter().position(|(from, _)| (*from..*from + BACKLOG).contains(&end.at));
@@ -92,7 +91,7 @@ impl Knowledge<'_> {
         slowest.unwrap_or_default().min(0).unsigned_abs()
     }
 
-    /// How far the clocks disagree by which two requests were written down: the order of what is closer nobody knows.
+    /// The difference between the clocks that timed two requests. Closer requests have no known order.
     pub fn disagreement(&self, one: &Heard, two: &Heard) -> Ms {
         self.error(one).abs_diff(self.error(two))
     }

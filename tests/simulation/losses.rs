@@ -1,4 +1,4 @@
-//! What the receiver was not told, or too late, or is left to believe at the end.
+//! Checks for lost and late notifications, and for a wrong final status.
 
 use crate::{
     flushes::next_tick,
@@ -10,9 +10,9 @@ use crate::{
     senders::{AlertLife, Facts, Period},
 };
 
-/// A node that has started or stood still has found the others by then.
+/// How long a node needs to find its peers after a start or a pause.
 const SETTLED: Ms = 10 * SECOND;
-/// A request leaves so long after its tick, for questions: the tick itself cannot be told from outside.
+/// The delay from a flush to its request, for questions.
 const QUESTIONS: Ms = 250;
 /// Turns, and the time until nodes believe that one is dead.
 const TURNS: Ms = 10 * SECOND;
@@ -29,14 +29,14 @@ pub fn find(scenario: &Scenario, facts: &Facts, heard: &[Heard], verdict: &mut V
     }
 }
 
-/// Everything that the receiver heard of an alert, and when.
+/// Every status of an alert that the receiver accepted, with its time.
 fn told(heard: &[Heard], integration: usize, alert: usize) -> Vec<(Ms, &Word)> {
     let of_alert = |heard: &'_ Heard| heard.words.iter().position(|word| word.alert == alert);
     let taken = judge::taken(heard).into_iter().map(|id| &heard[id]).filter(|heard| heard.integration == integration);
     taken.filter_map(|heard| Some((heard.taken?, &heard.words[of_alert(heard)?]))).collect()
 }
 
-/// One alert as one integration heard of it.
+/// The notifications of one alert at one integration.
 struct Course<'a> {
     scenario: &'a Scenario,
     facts: &'a Facts,
@@ -49,7 +49,7 @@ struct Course<'a> {
 }
 
 impl Course<'_> {
-    /// Owed before this, it has to be told before the end.
+    /// What is due before this time must be notified before the run ends.
     fn deadline(&self) -> Ms {
         self.scenario.end.saturating_sub(self.scenario.patience())
     }
@@ -109,7 +109,7 @@ impl Course<'_> {
         if believes { longest } else { longest.max(to.saturating_sub(since)) }
     }
 
-    /// What the receiver is left to believe.
+    /// Checks the final status at the receiver.
     fn end(&mut self) {
         let (Some(last), Some((_, word))) = (self.life.periods.last(), self.told.last()) else { return };
         let Some(accepted) = last.accepted.first() else { return };
@@ -126,8 +126,8 @@ impl Course<'_> {
         }
     }
 
-    /// Whether the last word was said by a request that nobody had an answer of, and that the receiver took only after a
-    /// later one which said the opposite.
+    /// Whether the final status came from an unanswered request that the receiver accepted after a later, conflicting
+    /// one.
     fn was_overtaken(&self) -> bool {
         let word = |heard: &Heard| heard.words.iter().find(|word| word.alert == self.alert).map(|word| word.firing);
         let taken = judge::taken(self.heard).into_iter().map(|id| &self.heard[id]);
@@ -155,7 +155,7 @@ impl Course<'_> {
         }
     }
 
-    /// When the first request left that had to tell what this one told.
+    /// When the first attempt of this notification was sent.
     fn first_try(&self, request: &Heard) -> Ms {
         let group = |heard: &Heard| heard.words.first().map(|word| self.facts.alerts[word.alert].group);
         let is_alike = |heard: &&Heard| heard.integration == request.integration && group(heard) == group(request);
@@ -169,8 +169,8 @@ impl Course<'_> {
             .unwrap_or(request.sent)
     }
 
-    /// When the group looks first after this: in the rhythm of its notifications while it is open, else `group_wait`
-    /// after the first alert.
+    /// The group's first flush after `accepted`: on its schedule if it is open, else `group_wait` after the first
+    /// alert.
     fn due(&self, accepted: Ms) -> Ms {
         let alerts = || self.facts.alerts.iter().enumerate().filter(|(_, alert)| alert.group == self.life.group);
         let believes = |alert: usize| {

@@ -45,7 +45,7 @@ use without::Without;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Without any wishes: the classes with most troubles in an unoptimized build, each class once in a fast one.
+/// Default seeds: the classes with most faults in a debug build, each class once in a release build.
 const SEEDS: std::ops::Range<u64> =
     if cfg!(debug_assertions) { CLASSES.len() as u64 - 4..CLASSES.len() as u64 } else { 0..CLASSES.len() as u64 };
 const MINUTES: u64 = 10;
@@ -53,7 +53,7 @@ const MINUTES_MIN: u64 = 5;
 /// A run that takes longer hangs.
 const REAL_TIME_MAX: Duration = Duration::from_secs(240);
 const ONE: &str = "CARILLON_SIMULATE_ONE";
-/// A child's way to say what came of its run.
+/// Prefix of the line with a child's result.
 const RESULT: &str = "RESULT ";
 
 fn number(name: &str) -> Option<u64> {
@@ -81,7 +81,7 @@ fn one_seed() {
     let (seed, together) = wanted.split_once(' ').expect("seed and kind");
     let scenario = scenario(seed.parse().expect("a number"), Together::named(together).expect("a kind"));
     if let Ok(filter) = std::env::var("CARILLON_LOG") {
-        // Each map that a thread makes changes the order in its next ones, and so the run: the log makes its own elsewhere.
+        // Creating a hash map changes the thread's later hash seeds, and so the run. The logger uses another thread.
         let start = move || {
             tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stdout).without_time().init();
         };
@@ -125,7 +125,7 @@ fn one_seed() {
     println!("{RESULT}{}", line.write());
 }
 
-/// What this process has used so far, as Linux tells it; elsewhere nothing.
+/// CPU time of this process; zero outside Linux.
 fn processor_time() -> Duration {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
@@ -161,7 +161,7 @@ fn simulate_class(seed: u64, together: Together, class: Option<&str>, minutes: u
     let read = |pipe: Option<Box<dyn std::io::Read + Send>>| {
         std::thread::spawn(move || {
             let mut bytes = Vec::new();
-            // What cannot be read is not there.
+            // A read error only shortens the output.
             let _ = pipe.map(|mut pipe| pipe.read_to_end(&mut bytes));
             String::from_utf8_lossy(&bytes).into_owned()
         })

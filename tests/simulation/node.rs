@@ -1,5 +1,5 @@
-//! A node: disk and name outlast its lives; each life is a whole program in a tokio runtime of its own, whose virtual
-//! time is moved from outside. A runtime that is dropped is a `kill -9`, one that is not moved is a SIGSTOP.
+//! A simulated node. Disk and name survive restarts. Each process is a tokio runtime whose virtual time is advanced
+//! from outside: dropping it is `kill -9`, not advancing it is SIGSTOP.
 
 use std::{
     cell::Cell,
@@ -51,7 +51,7 @@ pub const PEER_TIMEOUT: Duration = Duration::from_secs(15);
 const OUTBOX_MAX: usize = 10_000;
 const PORT: u16 = 9094;
 const DECISIONS: DecisionsConfig = DecisionsConfig { bytes_max: 4 << 20, age_max: RETENTION };
-/// An idle node's clock runs ahead by less: it is set to the moment of its next timer.
+/// How far an idle node's clock may run ahead, because it jumps to the next timer.
 pub const AHEAD_MAX: Ms = 50;
 /// The true wall clock at the start of a run, in seconds.
 const START: i64 = 1_800_000_000;
@@ -98,7 +98,7 @@ pub struct Life {
     idle: Arc<Idle>,
     base: Instant,
     born: Ms,
-    /// When it has something to do by itself.
+    /// The next timer.
     next: Cell<Instant>,
     pub stopped: bool,
     program: Arc<Mutex<Option<Program>>>,
@@ -232,7 +232,7 @@ impl Life {
         });
     }
 
-    /// Does something as the program would.
+    /// Runs `work` inside the node's runtime.
     pub fn inside<T>(&self, work: impl FnOnce() -> T) -> T {
         let _inside = self.runtime.enter();
         work()

@@ -1,13 +1,12 @@
-//! What could have reached whom, and when: the course of the network, and how news travels through it. A node is
-//! blamed only for what could have reached it.
+//! The history of the network, and the earliest time at which information could reach each node.
 
 use std::collections::BTreeMap;
 
 use crate::scenario::Ms;
 
-/// So long after two nodes came into each other's sight they need not have found each other yet, if datagrams pass.
+/// How long two nodes may need to find each other once datagrams pass.
 pub const MARGIN: Ms = 1_000;
-/// What a node has known for so long is on its disk.
+/// How long a change needs to reach the disk.
 const WRITTEN: Ms = 150;
 
 pub type Nodes = u32;
@@ -125,7 +124,7 @@ impl Paths {
         arrived
     }
 
-    /// Whom a process tells what it has known since `since`, and when they know.
+    /// The processes that `from` can inform directly, each with the time of arrival.
     fn next(&self, from: Process, since: Ms) -> Vec<(Process, Ms)> {
         let lives = |(_, _, network): (Ms, Ms, &Network)| network.lives.clone().into_iter().enumerate();
         let mut others: Vec<Process> =
@@ -143,7 +142,7 @@ impl Paths {
         (to.1 > from.1 && since + WRITTEN <= died).then_some(born)
     }
 
-    /// Another node hears of it over the first path between the two that stands for long enough.
+    /// Arrival at another node, over the first path that stays open long enough.
     fn hears(&self, from: Process, since: Ms, to: Process) -> Option<Ms> {
         // Since when the path stands, and when and for how long a packet has been on its way.
         let (mut stands, mut leaves) = (None, None);

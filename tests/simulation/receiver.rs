@@ -1,5 +1,4 @@
-//! The receiver: takes requests as its state lets it, and writes down what it hears. It lives outside the nodes: a
-//! node that is stopped does not stop it.
+//! The simulated receiver, which records every request. It runs outside the nodes, so a paused node does not pause it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +20,7 @@ use crate::{
     scenario::{Ms, SECOND},
 };
 
-/// What a message says of one alert.
+/// The status of one alert in a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Word {
     pub alert: usize,
@@ -31,7 +30,7 @@ pub struct Word {
 }
 
 impl Word {
-    /// Later words of an alert are greater.
+    /// Orders the statuses of one alert in time.
     pub fn rank(&self) -> u64 {
         2 * u64::from(self.period) + u64::from(!self.firing)
     }
@@ -324,7 +323,7 @@ impl Notifier for Hook {
         Box::pin(async move {
             let age = self.clock.monotonic().saturating_duration_since(self.base);
             let by_its_clock = self.born + u64::try_from(age.as_millis()).unwrap_or(0);
-            // That may be ahead.
+            // The node's clock may be ahead.
             let sent = by_its_clock.min(self.receiver.ear().now);
             let heard = self.heard(n, sent);
             let (id, answer) = self.receiver.ear().begin(heard);

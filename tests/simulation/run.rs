@@ -24,16 +24,16 @@ use crate::{
     senders::{self, Accepted, Facts, Said, Silenced, Truth},
 };
 
-/// Nodes are moved so far at a time; below the latency of the network.
+/// The time step; shorter than the network's latency.
 const STEP: Ms = 10;
 const LATENCY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(20));
 const LAG: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(150));
-/// Where no datagram passes, nodes that were apart call each other so often.
+/// The interval of reconnection when UDP is blocked.
 const RECONNECT: Ms = 10 * SECOND;
 /// What a lost segment of a stream costs, and how many of one message are lost at most, as good as always.
 const RETRANSMIT: Ms = 200;
 const LOSSES_MAX: Ms = 5;
-/// A sender waits so long for an answer.
+/// A sender's request timeout.
 const SENDER_TIMEOUT: Ms = 10 * SECOND;
 /// Kills of a node that is sending, in one run.
 const SENDER_KILLS_MAX: usize = 3;
@@ -65,7 +65,7 @@ pub struct Run {
 pub struct Outcome {
     pub verdict: Verdict,
     pub trace: Vec<(Ms, String)>,
-    /// The same for the same course of events.
+    /// A hash of the run's events.
     pub mark: u64,
 }
 
@@ -329,7 +329,7 @@ impl Run {
             self.go_on(node);
             self.start(node);
         }
-        // What was planned for later and does not mend must not happen any more.
+        // Cancels pending faults, but not their repairs.
         let is_over = |act: &Act| matches!(act, Act::Post | Act::Deliver { .. } | Act::Left(..) | Act::Start(_));
         self.acts.retain(|_, act| is_over(act));
         self.network_changed();

@@ -80,7 +80,7 @@ impl Class {
         !self.troubles.iter().any(|trouble| ill.contains(trouble) || trouble.is_one_bad_way())
     }
 
-    /// Nothing is wrong but one node's way to the receiver: another node has to tell in time.
+    /// Only one node's path to the receiver is broken, so another node has to notify in time.
     pub fn is_told_in_time(&self) -> bool {
         matches!(self.troubles, [trouble] if trouble.is_one_bad_way())
     }
@@ -175,7 +175,7 @@ pub const CLASSES: &[Class] = &[
     balanced(skewed(class("mixed+lb+skew", &[T::Kill, T::Pause, T::Split, T::Loss, T::Slow, T::Silence, T::Reload]))),
 ];
 
-/// How nodes hear of each other.
+/// How nodes coordinate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Together {
     /// Not at all: shows that the checkers see duplicates.
@@ -265,7 +265,7 @@ impl Scenario {
         4 * self.post_interval
     }
 
-    /// Long enough, in the calm, for everything that is owed to be told.
+    /// Time without faults in which everything due must be notified.
     pub fn patience(&self) -> Ms {
         2 * self.group_interval + self.group_wait + 100 * SECOND
     }

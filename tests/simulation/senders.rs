@@ -1,4 +1,4 @@
-//! What is true: when each alert fires, which node was told so, and who silenced what. Judges and senders read it.
+//! The ground truth: when each alert fires, which nodes received its posts, and which silences exist.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -32,7 +32,7 @@ pub struct Period {
     /// The sender says so; otherwise it falls silent.
     pub is_explicit: bool,
     pub accepted: Vec<Accepted>,
-    /// Nodes that were told of its end.
+    /// The accepted posts of its end.
     pub ended: Vec<Accepted>,
 }
 
@@ -100,7 +100,7 @@ fn periods(scenario: &Scenario, rng: &mut Rng) -> Vec<Period> {
 }
 
 impl Facts {
-    /// The firing that burns at `at`.
+    /// The period that is firing at `at`.
     pub fn burning(&self, alert: usize, at: Ms) -> Option<(usize, &Period)> {
         self.alerts[alert].periods.iter().enumerate().find(|(_, p)| p.starts <= at && at < p.ends)
     }
@@ -119,7 +119,7 @@ pub struct Said {
 /// How long an end is repeated.
 const REPEATED: Ms = 90 * SECOND;
 
-/// Everything that is to be said at `now`.
+/// The alerts to post at `now`.
 pub fn post(facts: &Facts, scenario: &Scenario, now: Ms) -> Vec<Said> {
     let mut all = Vec::new();
     for (alert, life) in facts.alerts.iter().enumerate() {
@@ -135,7 +135,7 @@ pub fn post(facts: &Facts, scenario: &Scenario, now: Ms) -> Vec<Said> {
     all
 }
 
-/// Moments at which there is something new to say.
+/// The times at which an alert starts or ends.
 pub fn changes(facts: &Facts) -> Vec<Ms> {
     let of = |p: &Period| [Some(p.starts), Some(p.ends).filter(|end| p.is_explicit && *end < Ms::MAX)];
     let mut all: Vec<Ms> = facts.alerts.iter().flat_map(|a| a.periods.iter().flat_map(of).flatten()).collect();

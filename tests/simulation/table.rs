@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{judge::Verdict, scenario::Scenario};
 
-/// What a run's process tells the one that began it.
+/// The result that a run's process reports to its parent.
 #[derive(Clone, Debug, Default)]
 pub struct Line {
     pub class: String,

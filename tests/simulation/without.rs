@@ -1,4 +1,4 @@
-//! Nodes with one of the rules of speaking taken away: shows that the rule is needed, and that the checkers see it.
+//! Nodes with one rule of docs/notifying.md removed, to show that the rule is needed and that the checks notice.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -25,7 +25,7 @@ pub enum Without {
     Claims,
     /// Nobody stands back while another node retries.
     Failures,
-    /// What ran out is over, whoever has not answered.
+    /// Expired alerts are resolved even if peers have not answered.
     Doubt,
     /// Deadlines are judged by the own clock.
     Correction,
@@ -48,7 +48,7 @@ impl Without {
     }
 }
 
-/// The coordinator as a pipeline sees it that lacks a rule.
+/// A `Peer` that lacks one rule.
 pub struct Lacking {
     coordinator: Coordinator,
     whole: Arc<dyn Neighbours>,
