@@ -106,6 +106,10 @@ pub fn standing(fact: &Fact, told: Option<&Told>) -> Standing {
         return Standing::LeftOut;
     }
     match (told.last_word(), fact.resolved) {
+        // The receiver may have "resolved" already, and a guess must not undo that. The end is due after the hold.
+        (Word::Unsure, false) if fact.held && told.resolved.is_some_and(|end| !is_newer(fact, &end)) => {
+            Standing::LeftOut
+        }
         (Word::Unsure, _) | (Word::Fired(_), true) => Standing::Owed,
         (Word::None | Word::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
         (Word::None, false) => Standing::Owed,
@@ -542,6 +546,20 @@ mod tests {
         assert_eq!(standing_in(Some(&closed), &held), Standing::LeftOut);
         let open = told(&[(30, &[fact(1, None)])]);
         assert_eq!(standing_in(Some(&open), &held), Standing::Current, "and nothing is concluded from it");
+    }
+
+    #[test]
+    fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_a_peer_is_missing() {
+        let expired = Fact { explicit: false, ..fact(1, Some(50)) };
+        let mut concurrent = told(&[(60, &[expired])]).told(expired.hash).unwrap().clone();
+        let writer = Writer::named("other");
+        concurrent.fired = Some(Fired { done: at(60), writer, sent: at(60), period: 1, saw: None });
+        assert_eq!(concurrent.last_word(), Word::Unsure);
+        let held = Fact { resolved: false, held: true, ..expired };
+        assert_eq!(standing(&held, Some(&concurrent)), Standing::LeftOut);
+        for certain in [expired, fact(1, None), Fact { period: 2, ..held }] {
+            assert_eq!(standing(&certain, Some(&concurrent)), Standing::Owed, "{certain:?}");
+        }
     }
 
     #[test]
