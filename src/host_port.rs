@@ -1,4 +1,4 @@
-//! `host:port`, split as Go does: any host may be in brackets, even an IPv4 address.
+//! `host:port`, split as Go does: any host may be in brackets, even an IPv4 address. Also this machine's host name.
 
 use std::{fmt, net::IpAddr, str::FromStr};
 
@@ -56,6 +56,13 @@ impl fmt::Display for HostPort {
             write!(f, "{}:{}", self.host, self.port)
         }
     }
+}
+
+/// This machine's host name; `None` if the system does not provide one.
+#[must_use]
+pub fn hostname() -> Option<String> {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@ pub mod coordination;
 pub mod decision_log;
 pub mod dispatch;
 pub mod event_recorder;
+pub mod go_json;
+pub mod go_url;
 pub mod host_port;
 pub mod http_client;
 pub mod inhibit;

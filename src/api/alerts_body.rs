@@ -13,7 +13,6 @@ use super::{
     answer::Fault,
     gotime,
     json_reader::{Kind, Reader, SyntaxError},
-    uri::is_request_uri,
 };
 use crate::{
     alert::{
@@ -23,6 +22,7 @@ use crate::{
         text::{is_go_zero, parse_time, quote},
     },
     clock::{Time, delta},
+    go_url::is_request_uri,
 };
 
 pub(super) type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;

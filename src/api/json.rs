@@ -5,87 +5,8 @@
 
 use chrono::{Datelike as _, Timelike as _};
 
+pub(super) use crate::go_json::{push_text as push_html_safe, push_text_keeping_html as push_string};
 use crate::{alert::Labels, clock::Time};
-
-/// Classes of bytes. Plain ones are copied.
-const PLAIN: u8 = 0;
-const ESCAPED: u8 = 1;
-const HTML: u8 = 2;
-/// The first byte of U+2000 to U+2FFF, which include the two line separators.
-const SEPARATOR: u8 = 3;
-
-const CLASS: [u8; 256] = {
-    let mut class = [PLAIN; 256];
-    let mut byte = 0;
-    while byte < 0x20 {
-        class[byte] = ESCAPED;
-        byte += 1;
-    }
-    class[b'"' as usize] = ESCAPED;
-    class[b'\\' as usize] = ESCAPED;
-    class[b'<' as usize] = HTML;
-    class[b'>' as usize] = HTML;
-    class[b'&' as usize] = HTML;
-    class[0xE2] = SEPARATOR;
-    class
-};
-
-/// A string with `<`, `>` and `&` as they are.
-pub(super) fn push_string(out: &mut Vec<u8>, text: &str) {
-    push(out, text, false);
-}
-
-/// A string with `<`, `>` and `&` as `\u003c` and so on.
-pub(super) fn push_html_safe(out: &mut Vec<u8>, text: &str) {
-    push(out, text, true);
-}
-
-fn push(out: &mut Vec<u8>, text: &str, html: bool) {
-    let bytes = text.as_bytes();
-    out.reserve(bytes.len() + 2);
-    out.push(b'"');
-    let mut copied = 0;
-    for (at, byte) in bytes.iter().enumerate() {
-        let length = match CLASS[usize::from(*byte)] {
-            PLAIN => continue,
-            HTML if !html => continue,
-            SEPARATOR => match bytes.get(at..at + 3) {
-                Some([0xE2, 0x80, 0xA8 | 0xA9]) => 3,
-                _ => continue,
-            },
-            _ => 1,
-        };
-        out.extend_from_slice(&bytes[copied..at]);
-        copied = at + length;
-        push_escape(out, bytes[copied - 1], length == 3);
-    }
-    out.extend_from_slice(&bytes[copied..]);
-    out.push(b'"');
-}
-
-/// Writes the escape for a byte, or for the line separator that ends with it.
-fn push_escape(out: &mut Vec<u8>, byte: u8, separator: bool) {
-    let short = match byte {
-        _ if separator => {
-            out.extend_from_slice(if byte == 0xA8 { b"\\u2028" } else { b"\\u2029" });
-            return;
-        }
-        b'"' | b'\\' => byte,
-        b'\n' => b'n',
-        b'\r' => b'r',
-        b'\t' => b't',
-        0x08 => b'b',
-        0x0C => b'f',
-        _ => {
-            const HEX: &[u8; 16] = b"0123456789abcdef";
-            out.extend_from_slice(b"\\u00");
-            out.push(HEX[usize::from(byte >> 4)]);
-            out.push(HEX[usize::from(byte & 15)]);
-            return;
-        }
-    };
-    out.extend_from_slice(&[b'\\', short]);
-}
 
 /// Writes a label set as an object; `push` writes the strings.
 pub(super) fn push_labels(out: &mut Vec<u8>, labels: &Labels, push: fn(&mut Vec<u8>, &str)) {
@@ -163,29 +84,6 @@ mod tests {
 
     use super::*;
 
-    fn written(text: &str, push: fn(&mut Vec<u8>, &str)) -> String {
-        let mut out = Vec::new();
-        push(&mut out, text);
-        String::from_utf8(out).unwrap()
-    }
-
-    #[test]
-    fn html_is_escaped_only_by_push_html_safe() {
-        assert_eq!(
-            written("a<b>&\u{2028}\u{2029}é\u{20ac}", push_html_safe),
-            "\"a\\u003cb\\u003e\\u0026\\u2028\\u2029é\u{20ac}\""
-        );
-        assert_eq!(written("a<b>&\u{2028}", push_string), "\"a<b>&\\u2028\"");
-    }
-
-    #[test]
-    fn control_characters_are_escaped_as_go_does() {
-        assert_eq!(
-            written("\"\\\n\r\t\u{8}\u{c}\u{1}\u{1f}\u{7f}", push_string),
-            "\"\\\"\\\\\\n\\r\\t\\b\\f\\u0001\\u001f\u{7f}\""
-        );
-    }
-
     #[test]
     fn a_time_is_cut_off_to_milliseconds() {
         let mut out = Vec::new();
@@ -194,13 +92,6 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn strings_are_read_back_unchanged(text in any::<String>()) {
-            for push in [push_string as fn(&mut Vec<u8>, &str), push_html_safe] {
-                prop_assert_eq!(&serde_json::from_str::<String>(&written(&text, push)).unwrap(), &text);
-            }
-        }
-
         #[test]
         fn times_agree_with_the_text_module(seconds in -62_135_596_800i64..253_402_300_799, nanos in 0u32..1_000_000_000) {
             let time = DateTime::from_timestamp(seconds, nanos).unwrap();

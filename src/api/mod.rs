@@ -29,7 +29,6 @@ mod receivers;
 mod silence_body;
 mod silences;
 mod status;
-mod uri;
 
 #[cfg(test)]
 pub(crate) mod testing;
@@ -46,7 +45,6 @@ use percent_encoding::percent_decode_str;
 
 pub use answer::{Answer, Body};
 pub use body::{BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_TIME};
-pub(crate) use query::valid_escapes;
 pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
 pub use receiver_test::{
     Authenticated, ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport,

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use percent_encoding::percent_decode;
+use crate::go_url::query_unescape;
 
 /// The pairs of a query string in their order. Pairs that Go rejects (with a `;` or an invalid escape) are left out.
 pub(super) struct Query<'a>(Vec<(Cow<'a, str>, Cow<'a, str>)>);
@@ -14,7 +14,7 @@ impl<'a> Query<'a> {
             pairs
                 .filter_map(|pair| {
                     let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-                    Some((unescape(name)?, unescape(value)?))
+                    Some((query_unescape(name).ok()?, query_unescape(value).ok()?))
                 })
                 .collect(),
         )
@@ -36,24 +36,6 @@ impl<'a> Query<'a> {
         const TRUE: [&str; 10] = ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
         self.last(name).map_or(default, |value| TRUE.iter().any(|word| value.eq_ignore_ascii_case(word)))
     }
-}
-
-/// Decodes `+` as a blank and `%41` as an A. `None` for an invalid escape.
-fn unescape(text: &str) -> Option<Cow<'_, str>> {
-    if !text.contains(['%', '+']) {
-        return Some(Cow::Borrowed(text));
-    }
-    valid_escapes(text).then_some(())?;
-    let blank = text.replace('+', " ");
-    Some(Cow::Owned(percent_decode(blank.as_bytes()).decode_utf8_lossy().into_owned()))
-}
-
-/// Whether each `%` is followed by two hexadecimal digits.
-pub(crate) fn valid_escapes(text: &str) -> bool {
-    text.split('%').skip(1).all(|rest| {
-        let hex = rest.as_bytes().get(..2);
-        hex.is_some_and(|hex| hex.iter().all(u8::is_ascii_hexdigit))
-    })
 }
 
 #[cfg(test)]

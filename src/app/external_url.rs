@@ -1,7 +1,7 @@
 //! `--web.external-url` and the route prefix that follows from it.
 
 use super::hostname;
-use crate::config;
+use crate::go_url;
 
 /// The URL under which people reach this server.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +34,7 @@ pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl
     }
     let (base, _) = given.split_once(['?', '#']).unwrap_or((given, ""));
     // Written into links as it is: what has no place in a URL is encoded, and a variable that nobody replaced is refused.
-    let written = config::url::Url::parse_http(base)
+    let written = go_url::Url::parse_http(base)
         .map_err(|error| ExternalUrlError::Invalid { url: given.to_owned(), reason: error.to_string() })?;
     Ok(ExternalUrl { text: written.to_string().trim_end_matches('/').to_owned(), path: prefix(parsed.path()) })
 }

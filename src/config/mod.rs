@@ -23,7 +23,7 @@ mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
-pub mod url;
+use crate::go_url as url;
 mod values;
 pub mod yaml;
 

@@ -1,11 +1,12 @@
 //! A URL taken apart for sending. Unlike the `url` crate it changes nothing that could stand in a request line:
 //! webhook URLs are templates, and what was rendered is what goes out (docs/alertmanager/receivers.md).
 
-use std::{fmt, fmt::Write as _};
+use std::fmt;
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use super::error::{ErrorKind, Failure};
+use crate::go_url::{self, Parts, UrlError};
 
 /// Where a request goes.
 #[derive(Clone, PartialEq, Eq)]
@@ -38,11 +39,10 @@ impl Target {
     /// # Errors
     /// Not an absolute http or https URL. The text does not repeat the URL.
     pub(super) fn parse(url: &str) -> Result<Target, Failure> {
-        if url.bytes().any(|b| b < 0x20 || b == 0x7f) {
-            return Err(bad("net/url: invalid control character in URL"));
+        if go_url::has_control_character(url) {
+            return Err(bad(&UrlError::ControlCharacter.to_string()));
         }
-        let url = url.split('#').next().unwrap_or(url);
-        let Some((scheme, rest)) = url.split_once("://") else {
+        let Parts { scheme, user, host: Some(host), path, query, .. } = Parts::split(url) else {
             return Err(bad("unsupported protocol scheme \"\""));
         };
         let https = match scheme {
@@ -50,13 +50,7 @@ impl Target {
             s if s.eq_ignore_ascii_case("https") => true,
             s => return Err(bad(&format!("unsupported protocol scheme {s:?}"))),
         };
-        let path_start = rest.find(['/', '?']).unwrap_or(rest.len());
-        let (authority, path_and_query) = rest.split_at(path_start);
-        let (user_info, host_port) = match authority.rsplit_once('@') {
-            Some((user_info, host)) => (Some(split_user_info(user_info)), host),
-            None => (None, authority),
-        };
-        let (host, port) = split_host_port(host_port)?;
+        let (host, port) = split_host_port(host)?;
         if host.is_empty() {
             return Err(bad("no Host in request URL"));
         }
@@ -67,8 +61,8 @@ impl Target {
             port: port.unwrap_or(if https { 443 } else { 80 }),
             authority: port.map_or_else(|| bracketed.clone(), |port| format!("{bracketed}:{port}")),
             host: ascii_host,
-            path_and_query: escape_path_and_query(path_and_query),
-            user_info,
+            path_and_query: escape_path_and_query(path, query),
+            user_info: user.map(|(user, password)| (decode(user), decode(password.unwrap_or_default()))),
         })
     }
 }
@@ -82,58 +76,42 @@ fn bad(text: &str) -> Failure {
     Failure::new(ErrorKind::Url, text)
 }
 
-fn split_user_info(text: &str) -> (String, String) {
-    let decode = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
-    match text.split_once(':') {
-        Some((user, password)) => (decode(user), decode(password)),
-        None => (decode(text), String::new()),
-    }
+fn decode(text: &str) -> String {
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 /// Host without brackets, and the port if one is written.
 fn split_host_port(text: &str) -> Result<(&str, Option<u16>), Failure> {
-    let (host, after) = if let Some(inner) = text.strip_prefix('[') {
-        inner.split_once(']').ok_or_else(|| bad("missing ']' in host"))?
-    } else {
-        text.split_at(text.rfind(':').unwrap_or(text.len()))
-    };
-    let port = match after.strip_prefix(':') {
-        None if after.is_empty() => None,
-        Some("") => None,
-        Some(digits) if digits.bytes().all(|b| b.is_ascii_digit()) => {
-            Some(digits.parse().map_err(|_| bad("invalid port after host"))?)
-        }
-        _ => return Err(bad("invalid port after host")),
-    };
-    Ok((host, port))
+    // The message leaves the port out: in a malformed URL it may be part of a password.
+    let invalid_port = || bad("invalid port after host");
+    match go_url::split_port(text) {
+        Ok((host, "")) => Ok((host, None)),
+        Ok((host, port)) => Ok((host, Some(port.parse().map_err(|_| invalid_port())?))),
+        Err(UrlError::Port(_)) => Err(invalid_port()),
+        Err(error) => Err(bad(&error.to_string())),
+    }
 }
 
 fn ascii_host(host: &str) -> Result<String, Failure> {
-    let plain = |b: u8| b.is_ascii_alphanumeric() || b"-._~:!$&'()*+,;=%".contains(&b);
-    if host.bytes().all(plain) {
-        return Ok(host.to_ascii_lowercase());
+    // The configuration holds international names percent-encoded.
+    if !percent_decode_str(host).all(|b| b.is_ascii()) {
+        return url::Host::parse(host).map(|host| host.to_string()).map_err(|_| bad("invalid URL host"));
     }
-    if host.is_ascii() {
+    if !host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._~:!$&'()*+,;=%".contains(&b)) {
         return Err(bad("invalid character in host name"));
     }
-    url::Host::parse(host).map(|host| host.to_string()).map_err(|_| bad("invalid URL host"))
+    Ok(host.to_ascii_lowercase())
 }
 
 /// Escapes what a request line cannot carry; everything else, dots and doubled slashes included, stays.
-fn escape_path_and_query(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 1);
-    if !text.starts_with('/') {
-        out.push('/');
+fn escape_path_and_query(path: &str, query: Option<&str>) -> String {
+    const ESCAPED: &AsciiSet =
+        &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');
+    let path = utf8_percent_encode(if path.is_empty() { "/" } else { path }, ESCAPED);
+    match query {
+        Some(query) => format!("{path}?{}", utf8_percent_encode(query, ESCAPED)),
+        None => path.collect(),
     }
-    for byte in text.bytes() {
-        if byte.is_ascii_graphic() && !b"\"<>\\^`{|}".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            // Writing to a String cannot fail.
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
-    out
 }
 
 #[cfg(test)]
@@ -176,6 +154,8 @@ mod tests {
     #[test]
     fn a_name_outside_ascii_becomes_punycode() {
         assert_eq!(parse("http://bücher.example/").authority, "xn--bcher-kva.example");
+        let configured = go_url::Url::parse_http("http://bücher.example/").unwrap().to_string();
+        assert_eq!(parse(&configured).authority, "xn--bcher-kva.example");
     }
 
     #[test]

@@ -311,7 +311,7 @@ impl Values<'_> {
             let default = if matches!(flag.kind, Kind::Bool(_)) { "false" } else { flag.default };
             let is_default = value == default;
             // This is the only flag that can contain a password.
-            let masked = || crate::config::url::Url::parse(&value).map_or_else(|_| value.clone(), |url| url.masked());
+            let masked = || crate::go_url::Url::parse(&value).map_or_else(|_| value.clone(), |url| url.masked());
             let value = if flag.name == "web.external-url" && value.contains('@') { masked() } else { value };
             ShownFlag { name: flag.name, is_default, value }
         };

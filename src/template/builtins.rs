@@ -9,6 +9,7 @@ use super::{
     params::{Param, Signature},
     value::{IntType, List, Value},
 };
+use crate::go_url::query_escape;
 
 const ALL: [&str; 19] = [
     "and", "call", "eq", "ge", "gt", "html", "index", "js", "le", "len", "lt", "ne", "not", "or", "print", "printf",
@@ -53,7 +54,7 @@ pub fn call(name: &str, args: &[Value]) -> Result<Value, String> {
         }
         ("html", args) => text(joined_arguments(args).map(|text| html_escaped(&text))),
         ("js", args) => text(joined_arguments(args).map(|text| js_escaped(&text))),
-        ("urlquery", args) => text(joined_arguments(args).map(|text| query_escaped(&text))),
+        ("urlquery", args) => text(joined_arguments(args).map(|text| query_escape(&text))),
         _ => Err(format!("function {name} cannot be called so")),
     }
 }
@@ -195,19 +196,6 @@ fn js_escaped(text: &str) -> String {
             '<' | '>' | '&' | '=' | '\0'..='\u{1f}' => drop(write!(out, "\\u{:04X}", u32::from(c))),
             c if c.is_ascii() || crate::alert::text::is_printable(c) => out.push(c),
             c => drop(write!(out, "\\u{:04X}", u32::from(c))),
-        }
-    }
-    out
-}
-
-/// `url.QueryEscape`.
-pub fn query_escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 8);
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => out.push(char::from(byte)),
-            b' ' => out.push('+'),
-            byte => drop(write!(out, "%{byte:02X}")),
         }
     }
     out

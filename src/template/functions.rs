@@ -17,6 +17,7 @@ use super::{
     params::{Param, Signature},
     value::{IntType, List, ListKind, Map, Mark, Value},
 };
+use crate::go_url;
 
 /// Whether a template of the full set may call `name`.
 pub fn is_known(name: &str) -> bool {
@@ -168,27 +169,8 @@ fn group_name(text: &str) -> Option<(&str, &str)> {
     Some((name, if braced.is_some() { after.strip_prefix('}')? } else { after }))
 }
 
-/// `url.QueryUnescape`.
 fn query_unescaped(text: &str) -> Result<String, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        rest = after;
-        match first {
-            b'+' => bytes.push(b' '),
-            b'%' => {
-                let digit = |at: usize| after.get(at).and_then(|b| char::from(*b).to_digit(16));
-                let (Some(high), Some(low)) = (digit(0), digit(1)) else {
-                    let shown = String::from_utf8_lossy(after.get(..2.min(after.len())).unwrap_or(&[])).into_owned();
-                    return Err(format!("invalid URL escape {}", super::ast::quoted(&format!("%{shown}"))));
-                };
-                bytes.push(u8::try_from(high * 16 + low).unwrap_or(0));
-                rest = after.get(2..).unwrap_or(&[]);
-            }
-            byte => bytes.push(*byte),
-        }
-    }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    go_url::query_unescape(text).map(String::from).map_err(|error| error.to_string())
 }
 
 fn base64_decoded(text: &str) -> Result<String, String> {

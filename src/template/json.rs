@@ -1,9 +1,10 @@
 //! Values as JSON, as Go's encoder writes it: compact, sorted keys, safe inside HTML.
 
-use std::fmt::Write as _;
-
-use super::{floats, format::Out, value::Value};
-use crate::alert::Labels;
+use super::{format::Out, value::Value};
+use crate::{
+    alert::Labels,
+    go_json::{self, push_text},
+};
 
 /// `toJson`.
 pub fn to_json(value: &Value, max: usize) -> Result<String, String> {
@@ -23,7 +24,11 @@ fn write(out: &mut Out, value: &Value) -> Result<(), String> {
         Value::Nil | Value::NilAny => out.push_str("null"),
         Value::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
         Value::Int(value, _) => out.push_str(&value.to_string()),
-        Value::Float(value) => out.push_str(&number(*value)?),
+        Value::Float(value) => {
+            let mut number = String::new();
+            go_json::push_float(&mut number, *value)?;
+            out.push_str(&number);
+        }
         Value::Complex(..) => return Err("json: unsupported type: complex128".to_owned()),
         Value::Text(text) | Value::Marked(_, text) => push_text(out, text),
         Value::Time(moment) => push_text(out, &moment.json_text()?),
@@ -98,45 +103,8 @@ fn push_labels(out: &mut Out, labels: &Labels) {
     out.push('}');
 }
 
-fn number(value: f64) -> Result<String, String> {
-    if !value.is_finite() {
-        let shown = if value.is_nan() {
-            "NaN"
-        } else if value > 0.0 {
-            "+Inf"
-        } else {
-            "-Inf"
-        };
-        return Err(format!("json: unsupported value: {shown}"));
+impl go_json::Buffer for Out {
+    fn put(&mut self, text: &str) {
+        self.push_str(text);
     }
-    let magnitude = value.abs();
-    let sign = if value.is_sign_negative() { "-" } else { "" };
-    if magnitude != 0.0 && !(1e-6..1e21).contains(&magnitude) {
-        // e-09 is written e-9.
-        let text = floats::unsigned(magnitude, 'e', None);
-        return Ok(format!("{sign}{}", text.replace("e-0", "e-")));
-    }
-    Ok(format!("{sign}{}", floats::unsigned(magnitude, 'f', None)))
-}
-
-fn push_text(out: &mut Out, text: &str) {
-    let mut quoted = String::with_capacity(text.len() + 2);
-    quoted.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => quoted.push_str("\\\""),
-            '\\' => quoted.push_str("\\\\"),
-            '\n' => quoted.push_str("\\n"),
-            '\r' => quoted.push_str("\\r"),
-            '\t' => quoted.push_str("\\t"),
-            '\u{8}' => quoted.push_str("\\b"),
-            '\u{c}' => quoted.push_str("\\f"),
-            '<' | '>' | '&' | '\u{2028}' | '\u{2029}' | '\0'..='\u{1f}' => {
-                let _ = write!(quoted, "\\u{:04x}", u32::from(c));
-            }
-            c => quoted.push(c),
-        }
-    }
-    quoted.push('"');
-    out.push_str(&quoted);
 }

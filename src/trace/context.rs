@@ -38,15 +38,15 @@ impl Context {
 
     fn parse(text: &[u8]) -> Option<Self> {
         let (fixed, rest) = text.split_at_checked(HEADER_LEN)?;
-        let [version] = hex::<1>(fixed.get(..2)?)?;
+        let [version] = from_hex::<1>(fixed.get(..2)?)?;
         // Later versions may add fields at the end.
         let is_whole = if version == 0 { rest.is_empty() } else { rest.is_empty() || rest.starts_with(b"-") };
         let has_dashes = [2, 35, 52].into_iter().all(|place| fixed.get(place) == Some(&b'-'));
         if version == 0xff || !is_whole || !has_dashes {
             return None;
         }
-        let (trace, span) = (hex::<16>(fixed.get(3..35)?)?, hex::<8>(fixed.get(36..52)?)?);
-        let [flags] = hex::<1>(fixed.get(53..)?)?;
+        let (trace, span) = (from_hex::<16>(fixed.get(3..35)?)?, from_hex::<8>(fixed.get(36..52)?)?);
+        let [flags] = from_hex::<1>(fixed.get(53..)?)?;
         let is_valid = trace != [0; 16] && span != [0; 8];
         is_valid.then_some(Context { trace, span, sampled: flags & SAMPLED != 0, state: None })
     }
@@ -56,12 +56,7 @@ impl Context {
         if headers.contains_key(TRACEPARENT) {
             return;
         }
-        let mut text = String::with_capacity(HEADER_LEN);
-        text.push_str("00-");
-        push_hex(&mut text, &self.trace);
-        text.push('-');
-        push_hex(&mut text, &self.span);
-        text.push_str(if self.sampled { "-01" } else { "-00" });
+        let text = format!("00-{}-{}-0{}", hex::encode(self.trace), hex::encode(self.span), u8::from(self.sampled));
         if let Ok(value) = HeaderValue::try_from(text) {
             headers.insert(TRACEPARENT, value);
         }
@@ -95,31 +90,11 @@ impl Share {
     }
 }
 
-/// Lower-case digits only, as the specification has it.
-fn hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
-    let digit = |byte: u8| match byte {
-        b'0'..=b'9' => Some(byte - b'0'),
-        b'a'..=b'f' => Some(byte - b'a' + 10),
-        _ => None,
-    };
+/// The specification allows lower-case digits only.
+fn from_hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
     let mut bytes = [0; N];
-    if text.len() != 2 * N {
-        return None;
-    }
-    for (byte, pair) in bytes.iter_mut().zip(text.chunks_exact(2)) {
-        let [high, low] = pair else { return None };
-        *byte = digit(*high)? << 4 | digit(*low)?;
-    }
-    Some(bytes)
-}
-
-fn push_hex(text: &mut String, bytes: &[u8]) {
-    const DIGITS: [char; 16] = ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'];
-    for byte in bytes {
-        for half in [byte >> 4, byte & 15] {
-            text.extend(DIGITS.get(usize::from(half)));
-        }
-    }
+    hex::decode_to_slice(text, &mut bytes).ok()?;
+    (!text.iter().any(u8::is_ascii_uppercase)).then_some(bytes)
 }
 
 #[cfg(test)]

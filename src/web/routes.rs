@@ -8,10 +8,7 @@ use std::borrow::Cow;
 use http::Method;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use crate::{
-    api::{self, valid_escapes},
-    ui::Place,
-};
+use crate::{api, go_url, ui::Place};
 
 /// A page outside the API and the web interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +79,7 @@ impl Routes {
 
     /// The handler for `path`, which is as in the request line, still escaped.
     pub fn target<'p>(&self, method: &Method, path: &'p str) -> Target<'p> {
-        if !path.starts_with('/') || !valid_escapes(path) {
+        if !path.starts_with('/') || go_url::validate_escapes(path).is_err() {
             return Target::Malformed;
         }
         if let Some(rest) = path.strip_prefix(self.prefix.as_str()).and_then(|rest| rest.strip_prefix("/api/v2")) {
