@@ -1,9 +1,7 @@
-//! Telling the service manager how things stand: systemd's notification protocol.
+//! Reports the server's state to the service manager, by systemd's notification protocol.
 //!
-//! A datagram of `KEY=value` lines goes to the socket that `NOTIFY_SOCKET` names, a path or an abstract name with a
-//! leading `@`. The manager learns that the server serves, that it reloads and that it ends, and with
-//! `WATCHDOG_USEC` also that it still lives. Without the variable nothing is sent. Nothing here can fail the server:
-//! who does not listen is not told.
+//! A datagram of `KEY=value` lines goes to the socket in `NOTIFY_SOCKET`: a path, or an abstract name with a leading
+//! `@`. It reports readiness, reloads and shutdown, and with `WATCHDOG_USEC` a heartbeat. Failures are only logged.
 
 use std::{
     ffi::OsStr,
@@ -15,22 +13,22 @@ use std::{
 
 use tokio::task::JoinHandle;
 
-/// The line to the service manager, if there is one.
+/// The connection to the service manager, if there is one.
 #[derive(Debug)]
 pub(super) struct Supervisor {
     socket: Option<Arc<UnixDatagram>>,
-    /// Tells that the runtime still runs; ends with this.
+    /// Feeds the watchdog until this value is dropped.
     heartbeat: Option<JoinHandle<()>>,
 }
 
 impl Supervisor {
-    /// The one that the environment names.
+    /// Connects to `NOTIFY_SOCKET` if it is set.
     pub fn from_environment() -> Self {
         let Some(name) = std::env::var_os("NOTIFY_SOCKET").filter(|name| !name.is_empty()) else { return Self::none() };
         let socket = match connect(&name) {
             Ok(socket) => Arc::new(socket),
             Err(error) => {
-                tracing::warn!(socket = %name.display(), err = %error, "The service manager cannot be told how things stand");
+                tracing::warn!(socket = %name.display(), err = %error, "Cannot connect to the service manager");
                 return Self::none();
             }
         };
@@ -40,7 +38,7 @@ impl Supervisor {
             variable("WATCHDOG_PID").as_deref(),
             std::process::id(),
         );
-        let heartbeat = interval.map(|interval| tokio::spawn(beat(Arc::clone(&socket), interval)));
+        let heartbeat = interval.map(|interval| tokio::spawn(feed_watchdog(Arc::clone(&socket), interval)));
         Supervisor { socket: Some(socket), heartbeat }
     }
 
@@ -48,23 +46,23 @@ impl Supervisor {
         Supervisor { socket: None, heartbeat: None }
     }
 
-    /// It serves, at first or again after a reload.
+    /// Reports readiness, after the start or a reload.
     pub fn ready(&self, status: &str) {
-        self.tell(&format!("READY=1\nSTATUS={status}"));
+        self.report(&format!("READY=1\nSTATUS={status}"));
     }
 
     pub fn reloading(&self) {
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
         let microseconds = now.tv_sec * 1_000_000 + now.tv_nsec / 1000;
         // Units with `Type=notify-reload` wait for a reload that began after they asked.
-        self.tell(&format!("RELOADING=1\nMONOTONIC_USEC={microseconds}\nSTATUS=Reloading the configuration"));
+        self.report(&format!("RELOADING=1\nMONOTONIC_USEC={microseconds}\nSTATUS=Reloading the configuration"));
     }
 
     pub fn stopping(&self) {
-        self.tell("STOPPING=1\nSTATUS=Finishing what is being sent");
+        self.report("STOPPING=1\nSTATUS=Finishing what is being sent");
     }
 
-    fn tell(&self, message: &str) {
+    fn report(&self, message: &str) {
         if let Some(socket) = &self.socket {
             send(socket, message);
         }
@@ -79,14 +77,14 @@ impl Drop for Supervisor {
     }
 }
 
-/// A manager that does not read must not hold up the server: the socket never waits.
+/// The socket is non-blocking, so that a manager that does not read cannot stall the server.
 fn send(socket: &UnixDatagram, message: &str) {
     if let Err(error) = socket.send(message.as_bytes()) {
-        tracing::debug!(err = %error, "The service manager did not take a message");
+        tracing::debug!(err = %error, "Cannot send to the service manager");
     }
 }
 
-async fn beat(socket: Arc<UnixDatagram>, interval: Duration) {
+async fn feed_watchdog(socket: Arc<UnixDatagram>, interval: Duration) {
     let mut ticks = tokio::time::interval(interval);
     loop {
         ticks.tick().await;
@@ -120,7 +118,7 @@ fn abstract_address(_: &[u8]) -> io::Result<SocketAddr> {
     Err(io::Error::new(io::ErrorKind::Unsupported, "abstract socket names exist on Linux only"))
 }
 
-/// Half of the time that the manager waits, if it watches this very process.
+/// Half of the watchdog's timeout, if it watches this process.
 fn heartbeat_interval(microseconds: Option<&str>, watched: Option<&str>, own: u32) -> Option<Duration> {
     if watched.is_some_and(|watched| watched.parse() != Ok(own)) {
         return None;
@@ -163,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_there_is_no_failure() {
+    fn a_missing_manager_is_not_fatal() {
         assert!(connect(OsStr::new("/nonexistent/notify")).is_err());
         Supervisor::none().ready("Serving");
     }

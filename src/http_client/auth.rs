@@ -1,5 +1,4 @@
-//! What proves who we are: the `Authorization` header and the headers of `http_headers`, made for each request,
-//! since the files behind them may change at any time.
+//! The `Authorization` header and `http_headers`. They are built for each request, since their files may change.
 
 use std::{fmt, path::PathBuf};
 
@@ -100,7 +99,7 @@ impl Auth {
         }
     }
 
-    /// The server did not accept what [`Auth::header`] gave: a cached token is not used again. Whether a new one may do.
+    /// Drops a cached token after a 401. Returns whether a retry would use new credentials.
     pub(super) async fn rejected(&self) -> bool {
         if let Auth::OAuth2(tokens) = self {
             tokens.forget().await;
@@ -152,7 +151,7 @@ impl CustomHeaders {
         self.0.iter().map(|(name, _)| name.clone())
     }
 
-    /// Adds them; `trusted`: the request still goes to the host it was meant for.
+    /// Adds the headers; credentials and cookies only if the host is `trusted`.
     pub(super) async fn add_to(&self, headers: &mut HeaderMap, trusted: bool) -> Result<(), Failure> {
         for (name, sources) in &self.0 {
             if !trusted && is_sensitive(name) {

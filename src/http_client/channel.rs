@@ -1,5 +1,5 @@
-//! A connection to one server that speaks HTTP/2, for protocols that stand on it and need its trailers. It is opened
-//! when it is used and kept; with TLS the server has to agree to HTTP/2, without it nothing is negotiated.
+//! One HTTP/2 connection with access to trailers, for gRPC. With TLS the server must select HTTP/2 by ALPN; without TLS
+//! it is assumed to support it.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 
 use super::{
     ClientOptions,
-    client::broken,
+    client::connection_failure,
     connect::{Connector, Dials},
     dial::Dialer,
     error::{ErrorKind, Failure, HttpConfigError, HttpError},
@@ -22,17 +22,17 @@ use super::{
 };
 use crate::config::model::{ProxyConfig, TlsConfig};
 
-/// See the module's head.
+/// An HTTP/2 connection that is opened on first use and reopened when necessary.
 pub struct Channel {
     target: Target,
     proxies: Proxies,
     connector: Connector,
-    kept: Mutex<Option<Kept>>,
+    open: Mutex<Option<OpenConnection>>,
 }
 
-struct Kept {
+struct OpenConnection {
     sender: Sender,
-    /// Of the TLS configuration; 0 without TLS.
+    /// Generation of the TLS configuration; 0 without TLS.
     tls_generation: u64,
 }
 
@@ -67,18 +67,18 @@ impl Channel {
                 tunnel_headers: Vec::new(),
                 tls: TlsSetup::new(tls, true)?,
             },
-            kept: Mutex::default(),
+            open: Mutex::default(),
         })
     }
 
-    /// Sends a request and returns when the head of its answer is there.
+    /// Sends a request and waits for the response head.
     ///
     /// # Errors
-    /// There is no answer. See [`ErrorKind`].
+    /// No response arrived. See [`ErrorKind`].
     pub async fn post(&self, path: &str, headers: HeaderMap, body: Bytes) -> Result<Response<Incoming>, HttpError> {
         let mut sent = false;
-        let answer = self.exchange(path, headers, body, &mut sent).await;
-        answer.map_err(|failure| HttpError::new(&Method::POST, failure, sent))
+        let response = self.exchange(path, headers, body, &mut sent).await;
+        response.map_err(|failure| HttpError::new(&Method::POST, failure, sent))
     }
 
     async fn exchange(
@@ -97,27 +97,27 @@ impl Channel {
         *request.version_mut() = Version::HTTP_2;
         *request.headers_mut() = headers;
 
-        let mut kept = self.kept.lock().await;
-        let connection = self.connected(&mut kept).await?;
+        let mut open = self.open.lock().await;
+        let connection = self.connected(&mut open).await?;
         *sent = true;
-        let answer = connection.sender.try_send(request).await;
-        answer.map_err(|error| {
-            *kept = None;
-            broken(&error.into_error())
+        let response = connection.sender.try_send(request).await;
+        response.map_err(|error| {
+            *open = None;
+            connection_failure(&error.into_error())
         })
     }
 
-    /// The kept connection if it is alive and of the present certificates, else a new one.
-    async fn connected<'k>(&self, kept: &'k mut Option<Kept>) -> Result<&'k mut Kept, Failure> {
+    /// The open connection if it is alive and uses the current certificates, else a new one.
+    async fn connected<'k>(&self, open: &'k mut Option<OpenConnection>) -> Result<&'k mut OpenConnection, Failure> {
         let tls = if self.target.https { Some(self.connector.tls.current().await?) } else { None };
         let tls_generation = tls.as_ref().map_or(0, |now| now.generation);
-        let usable = match kept.as_mut() {
+        let usable = match open.as_mut() {
             Some(old) if old.tls_generation == tls_generation => old.sender.ready().await.is_ok(),
             _ => false,
         };
         if !usable {
-            *kept = None;
-            // A proxy that takes plain requests as they are takes none over HTTP/2.
+            *open = None;
+            // HTTP proxies do not forward cleartext HTTP/2.
             let via = self.proxies.route(&self.target)?;
             let via = via.filter(|proxy| self.target.https || proxy.kind == ProxyKind::Socks5);
             let mut connection = self.connector.connect(&self.target, via.map(AsRef::as_ref), tls.as_ref()).await?;
@@ -125,8 +125,8 @@ impl Channel {
                 return Err(Failure::new(ErrorKind::Tls, "the server does not speak HTTP/2"));
             }
             connection.http2 = true;
-            *kept = Some(Kept { sender: Sender::open(connection).await?, tls_generation });
+            *open = Some(OpenConnection { sender: Sender::open(connection).await?, tls_generation });
         }
-        kept.as_mut().ok_or_else(|| Failure::new(ErrorKind::Connect, "the connection is closed"))
+        open.as_mut().ok_or_else(|| Failure::new(ErrorKind::Connect, "the connection is closed"))
     }
 }

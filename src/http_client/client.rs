@@ -1,4 +1,4 @@
-//! The client: one request out, redirects followed, one answer back.
+//! Sends a request, follows its redirects and reads the response.
 
 use std::{
     borrow::Cow,
@@ -33,26 +33,27 @@ use super::{
     dial::{CONNECT_MAX, Dialer},
     dry_run::{self, Rehearsal},
     error::{ErrorKind, Failure, HttpConfigError, HttpError, io_text},
-    pool::{Key, Lease, Pool, Sender, Unanswered},
+    pool::{InFlight, Key, Lease, Pool, Sender},
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
     target::Target,
-    tls::{TlsNow, TlsSetup},
+    tls::{CurrentTls, TlsSetup},
     verify::{alert, is_handshake_refusal},
 };
 use crate::{clock::Clock, config::model::HttpConfig, trace};
 
-/// Requests of one client under way at once; more wait for their turn.
+/// Concurrent requests of one client; further ones wait.
 const IN_FLIGHT_MAX: usize = 64;
-/// Requests made for one, the first included, as in Go.
+/// Length of a redirect chain including the first request, as in Go.
 pub(super) const REQUESTS_MAX: usize = 10;
-/// Kept of an answer's body.
+/// Default limit of a response body.
 const BODY_BYTES_MAX: usize = 64 << 10;
-/// Read of a body that nobody wants, so that its connection can be used again.
+/// An unwanted body up to this size is read, so that its connection can be reused.
 const DRAIN_BYTES_MAX: usize = 1 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
-/// A kept connection whose last request the server has not read to its end is free soon or never.
+/// How long to wait for a pooled connection. It never gets ready if the server does not read the rest of the last
+/// request.
 const READY_TIME_MAX: Duration = Duration::from_millis(50);
-/// For a body after its status: the status alone decides most things, so a stalled body must not hold it back.
+/// Time limit of a response body. The status usually decides the outcome, so a stalled body must not delay it for long.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A client for one `http_config`. Cloning shares its connections.
@@ -81,37 +82,37 @@ impl fmt::Debug for Client {
     }
 }
 
-/// One hop of an exchange, and what is carried to the next.
+/// One request of a redirect chain.
 struct Hop {
     target: Target,
     method: Method,
     headers: HeaderMap,
     body: Bytes,
-    /// Still at the first host or below it: credentials may be sent.
+    /// Every hop so far went to the original host or a subdomain, so credentials may be sent.
     trusted: bool,
 }
 
 /// How a target is reached.
-struct Way<'a> {
+struct Transport<'a> {
     via: Option<&'a Arc<ProxyServer>>,
-    tls: Option<TlsNow>,
+    tls: Option<CurrentTls>,
     key: Key,
 }
 
-/// An answer whose body is still to be read.
-struct Answer {
+/// A response whose body has not been read yet.
+struct UnreadResponse {
     response: http::Response<Incoming>,
     sent_secrets: Vec<HeaderValue>,
     lease: Lease,
     permit: OwnedSemaphorePermit,
-    /// The body did not come this far.
-    lost: Option<Lost>,
+    /// Set if a redirect dropped the request body.
+    lost: Option<DroppedBody>,
 }
 
 /// Where a request without its body ended up.
-struct Lost {
+struct DroppedBody {
     host: String,
-    /// Somewhere else than the server that got the body.
+    /// Not the server that received the body.
     is_elsewhere: bool,
 }
 
@@ -145,7 +146,7 @@ impl Client {
         })))
     }
 
-    /// Sends a request. Any status is an answer; an error means there is none.
+    /// Sends a request. A response of any status is `Ok`.
     ///
     /// Dropping the future abandons the exchange; whether the request was written is then unknown.
     ///
@@ -155,7 +156,7 @@ impl Client {
         self.send_within(request, BODY_BYTES_MAX, BODY_TIME_MAX).await
     }
 
-    /// As [`Client::send`], for answers that may be large: up to `body_bytes_max` of the body are kept, and it may take
+    /// As [`Client::send`], for large responses: up to `body_bytes_max` of the body are kept, and it may take
     /// as long as the request.
     ///
     /// # Errors
@@ -172,7 +173,7 @@ impl Client {
         body_time_max: Duration,
     ) -> Result<Response, HttpError> {
         if let Some(rehearsal) = &self.0.rehearsal {
-            return Err(self.0.rehearse(&request, rehearsal));
+            return Err(self.0.describe(&request, rehearsal));
         }
         let Request { method, url, mut headers, body, timeout: limit, body_wanted } = request;
         let span = trace::outgoing(&method, &url, &mut headers);
@@ -184,11 +185,11 @@ impl Client {
             None => exchange.await,
         };
         match outcome {
-            Ok(answer) => {
-                span.answered(answer.response.status());
+            Ok(unread) => {
+                span.answered(unread.response.status());
                 let latest = self.0.clock.monotonic() + body_time_max;
                 let until = deadline.map_or(latest, |deadline| deadline.min(latest));
-                Ok(self.0.finish(answer, body_wanted, body_bytes_max, until).await)
+                Ok(self.0.finish(unread, body_wanted, body_bytes_max, until).await)
             }
             Err(failure) => {
                 span.fail(&failure.text);
@@ -217,17 +218,17 @@ fn tunnel_headers(
 }
 
 impl Inner {
-    /// What would be sent, as an error.
-    fn rehearse(&self, request: &Request, rehearsal: &Rehearsal) -> HttpError {
+    /// Describes the request in an error instead of sending it.
+    fn describe(&self, request: &Request, rehearsal: &Rehearsal) -> HttpError {
         rehearsal.note();
         let authorization = Some(AUTHORIZATION).filter(|name| {
             !self.auth.is_none() && (self.auth.replaces_existing() || !request.headers.contains_key(name))
         });
         let added: Vec<HeaderName> = authorization.into_iter().chain(self.headers.names()).collect();
-        HttpError { kind: ErrorKind::Rehearsed, message: dry_run::script(request, &added), sent: false }
+        HttpError { kind: ErrorKind::Rehearsed, message: dry_run::describe(request, &added), sent: false }
     }
 
-    /// The whole way to the final answer's status. `sent` is set as soon as anything may have left.
+    /// Follows redirects until the head of the final response. Sets `sent` as soon as anything may have been written.
     async fn exchange(
         &self,
         method: &Method,
@@ -235,30 +236,30 @@ impl Inner {
         headers: HeaderMap,
         body: Bytes,
         sent: &AtomicBool,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<UnreadResponse, Failure> {
         let closed = |_| Failure::new(ErrorKind::Exchange, "the client is closed");
         let mut permit = Arc::clone(&self.slots).acquire_owned().await.map_err(closed)?;
         let target = Target::parse(url)?;
         let mut origin = None;
-        let mut here = Cow::Borrowed(url);
+        let mut current_url = Cow::Borrowed(url);
         let mut hop = Hop { target, method: method.clone(), headers, body, trusted: true };
-        let mut told = None;
+        let mut body_sent_to = None;
         for _ in 0..REQUESTS_MAX {
-            let (response, sent_secrets, lease) = self.one_request(&hop, sent).await?;
-            let lost = told.as_ref().map(|told: &Target| Lost {
+            let (response, sent_secrets, lease) = self.send_hop(&hop, sent).await?;
+            let lost = body_sent_to.as_ref().map(|body_sent_to: &Target| DroppedBody {
                 host: hop.target.host.clone(),
-                is_elsewhere: !told.is_same_server(&hop.target) && !is_answer_page(&hop.target.host),
+                is_elsewhere: !body_sent_to.is_same_server(&hop.target) && !is_script_output(&hop.target.host),
             });
-            let answer = Answer { response, sent_secrets, lease, permit, lost };
-            let location = answer.response.headers().get(LOCATION).filter(|_| self.follow_redirects);
-            let status = answer.response.status().as_u16();
+            let unread = UnreadResponse { response, sent_secrets, lease, permit, lost };
+            let location = unread.response.headers().get(LOCATION).filter(|_| self.follow_redirects);
+            let status = unread.response.status().as_u16();
             if !matches!(status, 301..=303 | 307 | 308) {
-                return Ok(answer);
+                return Ok(unread);
             }
-            let Some(location) = location else { return Ok(answer) };
-            here = resolve(&here, location)?.into();
-            let next = Target::parse(&here)?;
-            // Who moved for good, or only to another name or to https, has not taken the message.
+            let Some(location) = location else { return Ok(unread) };
+            current_url = resolve(&current_url, location)?.into();
+            let next = Target::parse(&current_url)?;
+            // After a permanent redirect, or one that changes only host or scheme, the message is still undelivered.
             let keeps_body = match status {
                 302 => next.path_and_query == hop.target.path_and_query,
                 303 => false,
@@ -266,38 +267,37 @@ impl Inner {
             };
             let origin = origin.get_or_insert_with(|| hop.target.host.clone());
             if !keeps_body && !hop.body.is_empty() {
-                told = Some(hop.target.clone());
+                body_sent_to = Some(hop.target.clone());
             }
             hop = hop.follow(next, keeps_body, origin);
-            self.discard(answer);
+            self.discard(unread);
             permit = Arc::clone(&self.slots).acquire_owned().await.map_err(closed)?;
         }
         Err(Failure::new(ErrorKind::Redirect, format!("stopped after {REQUESTS_MAX} redirects")))
     }
 
-    /// One request to one server, on a kept connection or a new one. Also returned: what it showed the server in
-    /// headers that nobody else may see.
-    async fn one_request(
+    /// Sends one hop on a pooled or new connection. Also returns the sensitive header values that were sent.
+    async fn send_hop(
         &self,
         hop: &Hop,
         sent: &AtomicBool,
     ) -> Result<(http::Response<Incoming>, Vec<HeaderValue>, Lease), Failure> {
-        let way = self.way(&hop.target).await?;
+        let transport = self.transport(&hop.target).await?;
         let mut headers = self.headers_for(hop).await?;
         let mut secrets: Vec<HeaderValue> = headers.values().filter(|value| value.is_sensitive()).cloned().collect();
         let mut is_renewed = false;
         loop {
-            let mut lease = self.lease(&hop.target, &way).await?;
-            let request = hop.request(headers, lease.sender.is_http2(), way.via)?;
+            let mut lease = self.lease(&hop.target, &transport).await?;
+            let request = hop.request(headers, lease.sender.is_http2(), transport.via)?;
             let sent_before = sent.swap(true, Ordering::Relaxed);
-            let mut waiting = Unanswered { pool: &self.pool, key: &lease.key, answered: false };
+            let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
             let outcome = lease.sender.try_send(request).await;
             waiting.answered = true;
             drop(waiting);
             let mut error = match outcome {
                 Ok(response) => {
                     if response.status() == 401 && self.auth.rejected().await && hop.trusted && !is_renewed {
-                        // The message waits for a token that is good, not for the next flush.
+                        // Retry with a new token now rather than at the next flush.
                         is_renewed = true;
                         headers = self.headers_for(hop).await?;
                         secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
@@ -313,38 +313,39 @@ impl Inner {
                 sent.store(sent_before, Ordering::Relaxed);
             }
             match unwritten {
-                // A kept connection had ended meanwhile: nothing was written, so a new one may be tried.
+                // The pooled connection was already closed. Nothing was written, so a retry is safe.
                 Some(request) if lease.reused => headers = request.into_parts().0.headers,
-                _ => return Err(broken(&error)),
+                _ => return Err(connection_failure(&error)),
             }
         }
     }
 
-    async fn way(&self, target: &Target) -> Result<Way<'_>, Failure> {
+    async fn transport(&self, target: &Target) -> Result<Transport<'_>, Failure> {
         let via = self.proxies.route(target)?;
         let needs_tls = target.https || via.is_some_and(|proxy| proxy.kind == ProxyKind::Https);
         let tls = if needs_tls { Some(self.connector.tls.current().await?) } else { None };
         let key = Key::new(target, via, tls.as_ref().map_or(0, |now| now.generation));
-        Ok(Way { via, tls, key })
+        Ok(Transport { via, tls, key })
     }
 
-    /// A connection that is ready for a request: a kept one if any is alive, else a new one.
-    async fn lease(&self, target: &Target, way: &Way<'_>) -> Result<Lease, Failure> {
-        while let Some(mut lease) = self.pool.checkout(&way.key) {
-            // An HTTP/2 connection that is busy has many requests under way.
+    /// A connection that is ready for a request: a pooled one if any is alive, else a new one.
+    async fn lease(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
+        while let Some(mut lease) = self.pool.checkout(&transport.key) {
+            // An HTTP/2 connection may just be busy with other requests.
             let limit = if lease.sender.is_http2() { CONNECT_MAX } else { READY_TIME_MAX };
             if let Ok(Ok(())) = timeout(limit, lease.sender.ready()).await {
                 return Ok(lease);
             }
         }
-        // Apart, since it is seldom needed, and would make every request's future several times larger.
-        let connecting = Box::pin(self.connector.connect(target, way.via.map(AsRef::as_ref), way.tls.as_ref()));
+        // Boxed because it is rarely needed and would make every request's future several times larger.
+        let connecting =
+            Box::pin(self.connector.connect(target, transport.via.map(AsRef::as_ref), transport.tls.as_ref()));
         let connection = connecting.await?;
-        if let Some(tls) = &way.tls {
+        if let Some(tls) = &transport.tls {
             self.pool.forget_before(tls.generation);
         }
-        let mut lease = Lease { key: way.key.clone(), sender: Sender::open(connection).await?, reused: false };
-        lease.sender.ready().await.map_err(|error| broken(&error))?;
+        let mut lease = Lease { key: transport.key.clone(), sender: Sender::open(connection).await?, reused: false };
+        lease.sender.ready().await.map_err(|error| connection_failure(&error))?;
         self.pool.share(&lease);
         Ok(lease)
     }
@@ -370,29 +371,35 @@ impl Inner {
         Ok(headers)
     }
 
-    /// Reads the body as far as it matters. From here on there is an answer, whatever happens to its body.
-    async fn finish(&self, mut answer: Answer, body_wanted: bool, bytes_max: usize, until: Instant) -> Response {
-        let status = answer.response.status();
-        let lost = answer.lost.take();
+    /// Reads the body if it is needed. A failure here only makes the body incomplete.
+    async fn finish(
+        &self,
+        mut unread: UnreadResponse,
+        body_wanted: bool,
+        bytes_max: usize,
+        until: Instant,
+    ) -> Response {
+        let status = unread.response.status();
+        let lost = unread.lost.take();
         if status.is_success() && !body_wanted && lost.as_ref().is_none_or(|lost| lost.is_elsewhere) {
-            let headers = std::mem::take(answer.response.headers_mut());
-            let sent_secrets = std::mem::take(&mut answer.sent_secrets);
-            let body_complete = answer.response.body().is_end_stream();
-            self.discard(answer);
+            let headers = std::mem::take(unread.response.headers_mut());
+            let sent_secrets = std::mem::take(&mut unread.sent_secrets);
+            let body_complete = unread.response.body().is_end_stream();
+            self.discard(unread);
             let lost_at = lost.map(|lost| lost.host);
             let (status, body) = (status.as_u16(), Bytes::new());
             return Response { status, headers, body, body_complete, sent_secrets, lost_at };
         }
-        let Answer { response, sent_secrets, lease, permit, .. } = answer;
+        let UnreadResponse { response, sent_secrets, lease, permit, .. } = unread;
         let (parts, mut incoming) = response.into_parts();
         let mut body = BytesMut::new();
         let whole = timeout_at(until, read_up_to(&mut incoming, bytes_max, &mut body)).await;
         let has_length = [CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|name| parts.headers.contains_key(name));
         let body_complete = match whole {
-            Ok(End::Whole) => true,
-            // The connection's end is the body's, also without a farewell of TLS.
-            Ok(End::Closed) => !has_length && parts.version < Version::HTTP_2,
-            Ok(End::Cut) | Err(_) => false,
+            Ok(BodyEnd::Complete) => true,
+            // Without a length the body ends with the connection, even if TLS `close_notify` is missing.
+            Ok(BodyEnd::Closed) => !has_length && parts.version < Version::HTTP_2,
+            Ok(BodyEnd::Truncated) | Err(_) => false,
         };
         if body_complete {
             self.pool.give_back(lease);
@@ -404,17 +411,17 @@ impl Inner {
         Response { status, headers: parts.headers, body, body_complete, sent_secrets, lost_at }
     }
 
-    /// Makes the connection free again without keeping anybody waiting.
-    fn discard(&self, answer: Answer) {
-        let body = answer.response.into_body();
+    /// Releases the connection without waiting for the body.
+    fn discard(&self, unread: UnreadResponse) {
+        let body = unread.response.into_body();
         if body.is_end_stream() {
-            self.pool.give_back(answer.lease);
+            self.pool.give_back(unread.lease);
         } else {
-            self.drain(body, answer.lease, answer.permit);
+            self.drain(body, unread.lease, unread.permit);
         }
     }
 
-    /// Reads the rest in the background; what is too long or too slow costs its connection.
+    /// Reads the rest of the body in the background. Closes the connection if the body is too long or too slow.
     fn drain(&self, mut body: Incoming, lease: Lease, permit: OwnedSemaphorePermit) {
         let pool = Arc::downgrade(&self.pool);
         tokio::spawn(async move {
@@ -488,19 +495,19 @@ impl Hop {
     }
 }
 
-/// `Location` against where we are.
-fn resolve(here: &str, location: &HeaderValue) -> Result<String, Failure> {
+/// Resolves `Location` against the current URL.
+fn resolve(current_url: &str, location: &HeaderValue) -> Result<String, Failure> {
     let text = std::str::from_utf8(location.as_bytes()).ok();
-    let joined = text.and_then(|text| url::Url::parse(here).and_then(|base| base.join(text)).ok());
+    let joined = text.and_then(|text| url::Url::parse(current_url).and_then(|base| base.join(text)).ok());
     joined.map(String::from).ok_or_else(|| Failure::new(ErrorKind::Redirect, "failed to parse Location header"))
 }
 
-/// Google Apps Script takes the message first, and shows what its program says of it at this host.
-fn is_answer_page(host: &str) -> bool {
+/// Google Apps Script accepts the message, then redirects to this host for the script's output.
+fn is_script_output(host: &str) -> bool {
     is_host_or_below(host, "googleusercontent.com")
 }
 
-/// Whether a page has a field for a password: not what a receiver answers.
+/// Whether the page has a password field, which marks it as a login page.
 fn asks_for_login(page: &[u8]) -> bool {
     let page = page.to_ascii_lowercase();
     let fields: [&[u8]; 3] = [b"type=\"password\"", b"type='password'", b"type=password"];
@@ -512,40 +519,40 @@ fn is_host_or_below(host: &str, origin: &str) -> bool {
 }
 
 /// How the reading of a body ended.
-enum End {
-    Whole,
+enum BodyEnd {
+    Complete,
     /// Too long, or broken.
-    Cut,
+    Truncated,
     /// The connection is closed.
     Closed,
 }
 
 /// Reads up to `limit` bytes into `out`.
-async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> End {
+async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> BodyEnd {
     while let Some(frame) = body.frame().await {
         let frame = match frame {
             Ok(frame) => frame,
             Err(error) => {
                 let is_closed = io_source(&error).is_some_and(|error| error.kind() == io::ErrorKind::UnexpectedEof);
-                return if is_closed { End::Closed } else { End::Cut };
+                return if is_closed { BodyEnd::Closed } else { BodyEnd::Truncated };
             }
         };
         let Some(data) = frame.data_ref() else { continue };
         let room = limit - out.len();
         out.extend_from_slice(data.get(..room).unwrap_or(data));
         if data.len() > room {
-            return End::Cut;
+            return BodyEnd::Truncated;
         }
     }
-    End::Whole
+    BodyEnd::Complete
 }
 
 fn io_source(error: &hyper::Error) -> Option<&io::Error> {
     error.source().and_then(|source| source.downcast_ref::<io::Error>())
 }
 
-/// A connection that failed under a request, in Go's words where there are any.
-pub(super) fn broken(error: &hyper::Error) -> Failure {
+/// Converts a connection error, using Go's message where there is one.
+pub(super) fn connection_failure(error: &hyper::Error) -> Failure {
     let text = if let Some(source) = io_source(error) {
         match alert(source) {
             Some(alert) => format!("remote error: tls: {alert}"),

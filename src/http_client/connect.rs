@@ -1,8 +1,8 @@
-//! Opening a connection: dial, tunnel through a proxy, shake hands.
+//! Opens a connection: TCP, proxy tunnel, TLS handshake.
 //!
-//! What comes out is a byte stream that ends at the server (or at a proxy that takes plain requests), and which
-//! HTTP version was agreed on. Everything here happens before a request is written, so every failure is one
-//! after which the message has certainly not been sent; and all of it has one limit, that of the [`Dialer`].
+//! The result is a byte stream to the server (or to a forwarding proxy) and the negotiated HTTP version. No request has
+//! been written yet, so after a failure here the message is certainly unsent. All steps share the [`Dialer`]'s
+//! deadline.
 
 use std::{
     io,
@@ -28,11 +28,11 @@ use super::{
     proxy::{ProxyKind, ProxyServer},
     socks,
     target::{Target, join_host_port},
-    tls::{TlsNow, TlsSetup},
+    tls::{CurrentTls, TlsSetup},
     verify::tls_text,
 };
 
-/// A proxy's answer to CONNECT has no reason to be longer.
+/// Limit of a proxy's response to CONNECT.
 const PROXY_ANSWER_BYTES_MAX: usize = 16 << 10;
 
 /// A byte stream over TCP, TLS, or TLS within TLS.
@@ -44,7 +44,7 @@ pub(super) struct Connection {
     pub http2: bool,
 }
 
-/// What opens the connections of one client.
+/// Opens the connections of one client.
 #[derive(Debug)]
 pub(super) struct Connector {
     pub dialer: Dialer,
@@ -56,48 +56,49 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    /// `tls` must be there for an https target and for an https proxy.
+    /// `tls` is required for an https target or proxy.
     pub(super) async fn connect(
         &self,
         target: &Target,
         proxy: Option<&ProxyServer>,
-        tls: Option<&TlsNow>,
+        tls: Option<&CurrentTls>,
     ) -> Result<Connection, Failure> {
-        let limit = self.dialer.limit();
+        let deadline = self.dialer.limit();
         let io = match proxy {
-            None => self.dial(&target.host, target.port, limit).await?,
-            Some(proxy) => self.through(proxy, target, tls, limit).await?,
+            None => self.dial(&target.host, target.port, deadline).await?,
+            Some(proxy) => self.connect_via_proxy(proxy, target, tls, deadline).await?,
         };
         if !target.https {
             return Ok(Connection { io, http2: false });
         }
-        let config = Arc::clone(&needed(tls)?.config);
-        handshake(config, self.tls.name_for(&target.host)?, io, limit, || way_text(target, proxy)).await
+        let config = Arc::clone(&required(tls)?.config);
+        handshake(config, self.tls.name_for(&target.host)?, io, deadline, || destination(target, proxy)).await
     }
 
-    async fn through(
+    async fn connect_via_proxy(
         &self,
         proxy: &ProxyServer,
         target: &Target,
-        tls: Option<&TlsNow>,
-        limit: Instant,
+        tls: Option<&CurrentTls>,
+        deadline: Instant,
     ) -> Result<Box<dyn Io>, Failure> {
         let as_proxy_failure =
             |failure: Failure| Failure { text: format!("proxyconnect tcp: {}", failure.text), ..failure };
-        let mut io = self.dial(&proxy.host, proxy.port, limit).await.map_err(as_proxy_failure)?;
+        let mut io = self.dial(&proxy.host, proxy.port, deadline).await.map_err(as_proxy_failure)?;
         if proxy.kind == ProxyKind::Https {
-            let mut config = needed(tls)?.config.as_ref().clone();
+            let mut config = required(tls)?.config.as_ref().clone();
             config.alpn_protocols.clear();
             let name = self.tls.name_for(&proxy.host)?;
-            let shaken = handshake(Arc::new(config), name, io, limit, || join_host_port(&proxy.host, proxy.port)).await;
-            io = shaken.map_err(as_proxy_failure)?.io;
+            let secured =
+                handshake(Arc::new(config), name, io, deadline, || join_host_port(&proxy.host, proxy.port)).await;
+            io = secured.map_err(as_proxy_failure)?.io;
         }
         let opened = match proxy.kind {
             ProxyKind::Socks5 => {
                 let dialogue = socks::connect(&mut io, proxy.user_info.as_ref(), &target.host, target.port);
-                timeout_at(limit, dialogue).await
+                timeout_at(deadline, dialogue).await
             }
-            _ if target.https => timeout_at(limit, self.tunnel(&mut io, proxy, target)).await,
+            _ if target.https => timeout_at(deadline, self.tunnel(&mut io, proxy, target)).await,
             // A plain request goes to the proxy as it is.
             _ => return Ok(io),
         };
@@ -105,15 +106,15 @@ impl Connector {
             Ok(Ok(())) => Ok(io),
             Ok(Err(text)) => Err(Failure::new(ErrorKind::Proxy, text)),
             Err(_) => {
-                let text = not_connected(&way_text(target, Some(proxy)), "no answer from the proxy");
+                let text = not_connected(&destination(target, Some(proxy)), "no answer from the proxy");
                 Err(Failure::new(ErrorKind::Proxy, text))
             }
         }
     }
 
-    async fn dial(&self, host: &str, port: u16, limit: Instant) -> Result<Box<dyn Io>, Failure> {
+    async fn dial(&self, host: &str, port: u16, deadline: Instant) -> Result<Box<dyn Io>, Failure> {
         self.dials.attempted.inc();
-        match self.dialer.dial(host, port, limit).await {
+        match self.dialer.dial(host, port, deadline).await {
             Ok(stream) => {
                 self.dials.established.inc();
                 Ok(Box::new(Counted { stream, closed: self.dials.closed.clone() }))
@@ -128,10 +129,10 @@ impl Connector {
 
     /// Asks the proxy for a tunnel to the target.
     async fn tunnel(&self, io: &mut Box<dyn Io>, proxy: &ProxyServer, target: &Target) -> Result<(), String> {
-        let broken = |error: io::Error| format!("proxyconnect tcp: {}", io_text(&error));
-        io.write_all(&self.tunnel_request(proxy, target)).await.map_err(broken)?;
-        io.flush().await.map_err(broken)?;
-        let answer = read_head(io).await.map_err(broken)?;
+        let connection_failure = |error: io::Error| format!("proxyconnect tcp: {}", io_text(&error));
+        io.write_all(&self.tunnel_request(proxy, target)).await.map_err(connection_failure)?;
+        io.flush().await.map_err(connection_failure)?;
+        let answer = read_head(io).await.map_err(connection_failure)?;
         let line = answer.split(|b| *b == b'\r' || *b == b'\n').next().unwrap_or_default();
         let line = String::from_utf8_lossy(line);
         match line.split_once(' ') {
@@ -139,8 +140,8 @@ impl Connector {
                 if rest.starts_with('2') {
                     return Ok(());
                 }
-                let words = rest.split_once(' ').map_or(rest, |(_, words)| words);
-                Err(if words.is_empty() { format!("proxy answered {rest}") } else { words.to_owned() })
+                let reason = rest.split_once(' ').map_or(rest, |(_, reason)| reason);
+                Err(if reason.is_empty() { format!("proxy answered {rest}") } else { reason.to_owned() })
             }
             _ => Err("proxyconnect tcp: malformed HTTP response".to_owned()),
         }
@@ -169,12 +170,12 @@ impl Connector {
     }
 }
 
-fn needed(tls: Option<&TlsNow>) -> Result<&TlsNow, Failure> {
+fn required(tls: Option<&CurrentTls>) -> Result<&CurrentTls, Failure> {
     tls.ok_or_else(|| Failure::new(ErrorKind::Tls, "tls: not configured"))
 }
 
-/// Where a connection leads, for errors.
-fn way_text(target: &Target, proxy: Option<&ProxyServer>) -> String {
+/// Names the target and the proxy, for errors.
+fn destination(target: &Target, proxy: Option<&ProxyServer>) -> String {
     let to = join_host_port(&target.host, target.port);
     match proxy {
         None => to,
@@ -186,10 +187,10 @@ async fn handshake(
     config: Arc<ClientConfig>,
     name: ServerName<'static>,
     io: Box<dyn Io>,
-    limit: Instant,
+    deadline: Instant,
     to: impl FnOnce() -> String,
 ) -> Result<Connection, Failure> {
-    match timeout_at(limit, TlsConnector::from(config).connect(name, io)).await {
+    match timeout_at(deadline, TlsConnector::from(config).connect(name, io)).await {
         Ok(Ok(stream)) => {
             let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
             Ok(Connection { io: Box::new(stream), http2 })
@@ -206,7 +207,7 @@ fn handshake_text(error: &io::Error) -> String {
     }
 }
 
-/// Up to the empty line. After a tunnel is granted the server waits for us, so nothing can follow it.
+/// Reads up to the empty line and no further, since later bytes belong to the tunnel.
 async fn read_head(io: &mut Box<dyn Io>) -> io::Result<Vec<u8>> {
     let mut head = Vec::with_capacity(256);
     while !head.ends_with(b"\r\n\r\n") && !head.ends_with(b"\n\n") {
@@ -244,7 +245,7 @@ impl Dials {
     }
 }
 
-/// A TCP stream that counts its own end.
+/// A TCP stream that increments `closed` when it is dropped.
 struct Counted {
     stream: TcpStream,
     closed: IntCounter,

@@ -1,4 +1,4 @@
-//! One TCP connection to a name: all its addresses are tried, the next one early when the one before is slow.
+//! Opens a TCP connection to a host, trying its addresses with staggered starts (happy eyeballs).
 
 use std::{collections::HashMap, io, net::SocketAddr, time::Duration};
 
@@ -16,16 +16,16 @@ use tokio::{
 use super::{error::io_text, target::join_host_port};
 use crate::clock::Clock;
 
-/// How long it may take until a connection can be used: look-up, TCP, proxy and TLS together. Nothing of a message is
-/// written by then, so that another node can send it at once.
+/// Time limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
+/// at once.
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(5);
-/// How long the answer to a look-up may be used, from when it was asked for.
-const LOOK_UP_MAX: Duration = Duration::from_mins(1);
-/// How long an address may be silent before the next is tried beside it.
+/// How long after its start a lookup's result may be used.
+const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
+/// Delay before the next address is tried in parallel.
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(300);
 /// Addresses of one name that are tried.
 const ADDRESSES_MAX: usize = 8;
-/// Probes on idle connections, so that a vanished peer is noticed.
+/// Interval of TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_secs(15);
 
 /// Label `reason` of `net_conntrack_dialer_conn_failed_total`.
@@ -59,26 +59,26 @@ impl DialFailure {
     }
 }
 
-/// Connects to names.
+/// Resolves hosts and connects to them.
 #[derive(Debug)]
 pub(crate) struct Dialer {
     clock: Clock,
-    /// By host and port: those under way, and those that took longer than their attempt.
-    look_ups: Mutex<HashMap<(String, u16), LookUp>>,
+    /// Lookups that are running or outlasted their connection attempt, by host and port.
+    lookups: Mutex<HashMap<(String, u16), Lookup>>,
 }
 
 #[derive(Clone, Debug)]
-struct LookUp {
+struct Lookup {
     began: Instant,
     answer: Shared<BoxFuture<'static, Result<Vec<SocketAddr>, String>>>,
 }
 
 impl Dialer {
     pub(crate) fn new(clock: Clock) -> Self {
-        Dialer { clock, look_ups: Mutex::default() }
+        Dialer { clock, lookups: Mutex::default() }
     }
 
-    /// When a connection that is begun now is given up.
+    /// The deadline of a connection attempt that starts now.
     pub(crate) fn limit(&self) -> Instant {
         self.clock.monotonic() + CONNECT_MAX
     }
@@ -101,8 +101,8 @@ impl Dialer {
         Err((DialFailure::of(&error), text))
     }
 
-    /// The answer of `resolving`, or of the same question asked before. Where the first name server is dead, the system
-    /// asks the second after 5 s: too late for the attempt that wanted to know, but the next one has the answer.
+    /// Joins an earlier lookup of the host, or else runs `resolving`. If the first name server is down, the system asks
+    /// the second after 5 s. That is too late for this attempt, but the next one can use the result.
     async fn look_up(
         &self,
         host: &str,
@@ -112,36 +112,36 @@ impl Dialer {
         let key = (host.to_owned(), port);
         let now = self.clock.monotonic();
         let answer = {
-            let mut look_ups = self.look_ups();
-            look_ups.retain(|_, look_up| now.saturating_duration_since(look_up.began) < LOOK_UP_MAX);
-            let new = || LookUp { began: now, answer: resolving.boxed().shared() };
-            look_ups.entry(key.clone()).or_insert_with(new).answer.clone()
+            let mut lookups = self.lookups();
+            lookups.retain(|_, look_up| now.saturating_duration_since(look_up.began) < LOOKUP_AGE_MAX);
+            let new = || Lookup { began: now, answer: resolving.boxed().shared() };
+            lookups.entry(key.clone()).or_insert_with(new).answer.clone()
         };
         let answer = answer.await;
-        self.look_ups().remove(&key);
+        self.lookups().remove(&key);
         answer
     }
 
-    fn look_ups(&self) -> MutexGuard<'_, HashMap<(String, u16), LookUp>> {
-        self.look_ups.lock()
+    fn lookups(&self) -> MutexGuard<'_, HashMap<(String, u16), Lookup>> {
+        self.lookups.lock()
     }
 }
 
-/// Says that no connection to `to` stood in time, and why.
+/// The message for a connect timeout.
 pub(crate) fn not_connected(to: &str, why: &str) -> String {
     format!("not connected to {to} within {} s: {why}", CONNECT_MAX.as_secs())
 }
 
 async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     let addresses: Vec<SocketAddr> = match lookup_host((host.as_str(), port)).await {
-        Ok(found) => by_turns(found.collect()),
+        Ok(found) => interleave_families(found.collect()),
         Err(error) => return Err(format!("dial tcp: lookup {host}: {}", lookup_text(&error))),
     };
     if addresses.is_empty() { Err(format!("dial tcp: lookup {host}: no such host")) } else { Ok(addresses) }
 }
 
-/// Addresses of both versions of IP by turns, as many as are tried: one version may lead nowhere from here.
-fn by_turns(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
+/// Alternates IPv6 and IPv4 addresses, since one family may be unreachable.
+fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let is_first_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (first, other): (Vec<_>, Vec<_>) = found.into_iter().partition(|address| address.is_ipv6() == is_first_v6);
     let (mut first, mut other) = (first.into_iter(), other.into_iter());
@@ -185,7 +185,7 @@ async fn connect(address: SocketAddr, limit: Instant) -> Result<TcpStream, (Sock
     };
     let timed = timeout_at(limit, attempt).await;
     let stream = timed.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| (address, error))?;
-    // Both only tune: without them the connection works.
+    // The connection also works without these options.
     let _ = stream.set_nodelay(true);
     let keepalive = socket2::TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
     let _ = socket2::SockRef::from(&stream).set_tcp_keepalive(&keepalive);
@@ -230,9 +230,9 @@ mod tests {
         let v6 = |n: u16| SocketAddr::from(([0x2001, 0xdb8, 0, 0, 0, 0, 0, n], 25));
         let v4 = |n: u8| SocketAddr::from(([192, 0, 2, n], 25));
         let many: Vec<_> = (1..=9).map(v6).chain([v4(1), v4(2)]).collect();
-        assert_eq!(by_turns(many), [v6(1), v4(1), v6(2), v4(2), v6(3), v6(4), v6(5), v6(6)]);
-        assert_eq!(by_turns(vec![v4(1), v4(2)]), [v4(1), v4(2)]);
-        assert_eq!(by_turns(Vec::new()), []);
+        assert_eq!(interleave_families(many), [v6(1), v4(1), v6(2), v4(2), v6(3), v6(4), v6(5), v6(6)]);
+        assert_eq!(interleave_families(vec![v4(1), v4(2)]), [v4(1), v4(2)]);
+        assert_eq!(interleave_families(Vec::new()), []);
     }
 
     #[tokio::test]
@@ -253,9 +253,9 @@ mod tests {
         };
         timeout(CONNECT_MAX, dialer.look_up("a", 80, slow)).await.unwrap_err();
         assert_eq!(timeout(CONNECT_MAX, dialer.look_up("a", 80, pending())).await.unwrap(), found);
-        // What was answered is not kept, nor is what nobody asked for again.
+        // A result is used once, and an abandoned lookup expires.
         timeout(CONNECT_MAX, dialer.look_up("a", 80, pending())).await.unwrap_err();
-        sleep(LOOK_UP_MAX).await;
+        sleep(LOOKUP_AGE_MAX).await;
         assert_eq!(dialer.look_up("a", 80, async { Err("new".to_owned()) }).await, Err("new".to_owned()));
     }
 }

@@ -1,7 +1,7 @@
-//! A client that rehearses: it says what it would send and sends nothing.
+//! Dry runs: the client describes a request instead of sending it.
 //!
-//! What it says is the text of its error, so that it takes the way of every error through an integration, which
-//! hides the secrets that it knows. Credentials of the client itself are shown by name only.
+//! The description is returned as an error, so that the integration redacts its secrets as in any other error. Of the
+//! client's own credentials only the header names are shown.
 
 use std::sync::{
     Arc,
@@ -13,10 +13,10 @@ use http::{HeaderName, HeaderValue};
 use super::{Request, auth::is_sensitive};
 
 const HIDDEN: &str = "<secret>";
-/// Shown of a body.
+/// Longer bodies are truncated.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
-/// Given to clients that shall rehearse; clones are the same.
+/// Puts clients into dry-run mode. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Rehearsal(Arc<AtomicBool>);
 
@@ -27,14 +27,14 @@ impl Rehearsal {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Something would have been sent now.
+    /// Records that a request would have been sent.
     pub fn note(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
 /// The request as it would go out. `added` are headers whose values come from the client's own settings.
-pub(super) fn script(request: &Request, added: &[HeaderName]) -> String {
+pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
     let mut text = format!("{} {}\n", request.method, request.url);
     for (name, value) in &request.headers {
         let hidden = is_sensitive(name) || value.is_sensitive();
@@ -71,7 +71,6 @@ mod tests {
         };
         let client = Client::new(&config, "test", &options).unwrap();
         assert!(!rehearsal.happened());
-        // Nobody listens there.
         let error = client.send(support::post("http://127.0.0.1:1/x".to_owned())).await.unwrap_err();
         assert_eq!((error.kind, error.sent, rehearsal.happened()), (ErrorKind::Rehearsed, false, true));
         assert_eq!(

@@ -1,4 +1,4 @@
-//! What can go wrong, in words for operators: no URL, no secret, and close to what the reference would say.
+//! Errors of the client. Their texts are close to Alertmanager's and contain no URL or secret.
 
 use std::io;
 
@@ -35,24 +35,24 @@ pub enum ErrorKind {
     Connect,
     Proxy,
     Tls,
-    /// Too many redirects, or one that leads nowhere.
+    /// Too many redirects, or an invalid `Location`.
     Redirect,
     /// The request's own time limit.
     Timeout,
-    /// The connection broke, or the answer was not HTTP.
+    /// The connection broke, or the response was not HTTP.
     Exchange,
-    /// The client only rehearses: the message is what it would have sent.
+    /// A dry run: the message describes the request.
     Rehearsed,
 }
 
-/// A request that got no final answer. The text names the method, never the URL.
+/// A request that got no final response. The text names the method, never the URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct HttpError {
     pub kind: ErrorKind,
     pub message: String,
     /// Whether any part of the request may have reached a server (a redirecting one counts).
-    /// `false` is a promise.
+    /// If `false`, it certainly has not.
     pub sent: bool,
 }
 
@@ -70,7 +70,7 @@ fn verb(method: &Method) -> String {
     format!("{first}{}", rest.to_ascii_lowercase())
 }
 
-/// An error on its way up, before the method is known.
+/// An [`HttpError`] without the method.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub kind: ErrorKind,
@@ -83,7 +83,7 @@ impl Failure {
     }
 }
 
-/// The system's words for an I/O error, without Rust's additions.
+/// The system's message for an I/O error, without Rust's additions.
 pub(super) fn io_text(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
         return "EOF".to_owned();

@@ -1,4 +1,4 @@
-//! The signed assertion of the JWT bearer grant (RFC 7523): what says that we are the `OAuth2` client.
+//! The signed assertion that identifies the client in the JWT bearer grant (RFC 7523).
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::{
@@ -32,7 +32,7 @@ pub(super) fn assertion(
     };
     let signed = format!("{}.{}", encode(&header), encode(&claims(config, jwt, clock.now(), random.uuid_v4())));
     let mut signature = vec![0; key.public().modulus_len()];
-    // Only blinds the computation: the signature is the same whatever it yields.
+    // The signature does not depend on these random numbers.
     let blinding = SystemRandom::new();
     key.sign(padding(&jwt.algorithm), &blinding, signed.as_bytes(), &mut signature)
         .map_err(|_| "the key cannot sign".to_owned())?;

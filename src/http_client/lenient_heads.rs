@@ -1,7 +1,7 @@
-//! Heads of answers that hyper would refuse, made readable.
+//! Repairs response heads that Go accepts and hyper rejects.
 //!
-//! Some gateways write `Content-Length:` without a number. Go reads that as "no length"; for hyper it is no answer, and
-//! the receiver would get the same notification again and again. The name of such a line is written over.
+//! Some gateways send `Content-Length:` without a value. Go ignores the header. hyper fails, so the notification would
+//! be retried although it was delivered. The header is renamed before hyper sees it.
 
 use std::{
     io::{self, IoSlice},
@@ -16,11 +16,10 @@ const LENGTH: &[u8] = b"content-length";
 /// As long as `LENGTH`.
 const UNKNOWN: &[u8] = b"x-empty-length";
 
-/// A connection whose answers' heads are made readable. An answer's head begins what is read, since the next request
-/// is sent after the whole answer.
-pub(super) struct Readable<T>(pub T);
+/// A connection whose response heads are repaired. Requests are not pipelined, so a head always starts a read.
+pub(super) struct LenientHeads<T>(pub T);
 
-impl<T: AsyncRead + Unpin> AsyncRead for Readable<T> {
+impl<T: AsyncRead + Unpin> AsyncRead for LenientHeads<T> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -37,7 +36,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for Readable<T> {
     }
 }
 
-impl<T: AsyncWrite + Unpin> AsyncWrite for Readable<T> {
+impl<T: AsyncWrite + Unpin> AsyncWrite for LenientHeads<T> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.0).poll_write(context, bytes)
     }

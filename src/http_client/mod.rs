@@ -1,15 +1,13 @@
-//! The HTTP client of every integration: one `http_config` block, made ready to send.
+//! The HTTP client of all integrations, built from one `http_config` block.
 //!
-//! In comes a checked [`HttpConfig`]; out goes a [`Client`] that authenticates, follows redirects, goes through
-//! proxies, keeps connections and speaks TLS as the reference does (docs/alertmanager/http-client.md). A request
-//! either gets a [`Response`], whatever its status, or an [`HttpError`] that says whether anything may have
-//! reached the other side and whose text never holds a URL or a secret.
+//! A [`Client`] authenticates, follows redirects, uses proxies, reuses connections and handles TLS as Alertmanager does
+//! (docs/alertmanager/http-client.md). A request ends with a [`Response`] of any status, or with an [`HttpError`],
+//! which says whether the server may have received it. Error texts never contain a URL or a secret.
 //!
-//! This room knows nothing of alerts or notifications.
+//! This module knows nothing of alerts or notifications.
 //!
-//! How a request travels: [`Client::send`] walks the redirects; for each hop [`auth`] and the custom headers are
-//! added, [`proxy`] says which way to go, [`tls`] gives the current certificates, and [`pool`] hands out an open
-//! connection or has [`connect`] make one.
+//! [`Client::send`] follows the redirects. For each hop `auth` adds headers, `proxy` selects the proxy, `tls` provides
+//! the current certificates, and `pool` provides an open connection or `connect` opens one.
 
 mod auth;
 mod channel;
@@ -53,14 +51,14 @@ use crate::{clock::Clock, random::Random};
 /// What all clients of a process share.
 #[derive(Clone, Debug)]
 pub struct ClientOptions {
-    /// Sent with every request that brings none of its own, e.g. `Alertmanager/0.33.1`.
+    /// The default `User-Agent`, e.g. `Alertmanager/0.33.1`.
     pub user_agent: String,
     pub clock: Clock,
     pub random: Random,
     pub dials: DialMetrics,
     /// For `proxy_from_environment`.
     pub proxy_environment: ProxyEnvironment,
-    /// Given: clients send nothing and say what they would send.
+    /// If set, clients describe each request instead of sending it.
     pub rehearsal: Option<Rehearsal>,
 }
 
@@ -68,20 +66,19 @@ pub struct ClientOptions {
 #[derive(Clone, Debug)]
 pub struct Request {
     pub method: Method,
-    /// Absolute, `http` or `https`; used as it is, only what cannot stand in a request line is escaped.
+    /// An absolute `http` or `https` URL. Only characters that are invalid in a request line are escaped.
     pub url: String,
     /// `User-Agent` and `Authorization` given here win over the client's own.
     pub headers: HeaderMap,
     pub body: Bytes,
-    /// For the whole exchange, the answer's body included.
+    /// Covers redirects and the response body.
     pub timeout: Option<Duration>,
-    /// Whether the answer's body matters on success. If not, [`Client::send`] returns as soon as a 2xx status
-    /// is there; bodies of other statuses are always read, for the error text.
+    /// Whether to read the body of a 2xx response. Other bodies are always read, for the error text.
     pub body_wanted: bool,
 }
 
 impl Request {
-    /// `POST` of a JSON body whose answer matters by its status only.
+    /// A `POST` of JSON. The body of a successful response is ignored.
     #[must_use]
     pub fn post_json(url: String, body: impl Into<Bytes>) -> Self {
         let mut headers = HeaderMap::with_capacity(4);
@@ -89,7 +86,7 @@ impl Request {
         Request { method: Method::POST, url, headers, body: body.into(), timeout: None, body_wanted: false }
     }
 
-    /// `GET` whose answer's body is read.
+    /// A `GET` whose response body is read.
     #[must_use]
     pub fn get(url: String) -> Self {
         Request {
@@ -103,18 +100,19 @@ impl Request {
     }
 }
 
-/// The final answer of an exchange, after redirects.
+/// The final response, after redirects.
 #[derive(Clone, Debug)]
 pub struct Response {
     pub status: u16,
     pub headers: HeaderMap,
-    /// At most 64 KiB of it, or what [`Client::fetch`] was told; empty if the body was not wanted.
+    /// At most 64 KiB, or the limit given to [`Client::fetch`]; empty if the body was not wanted.
     pub body: Bytes,
     /// `false`: the body was longer, broke off, or was not waited for.
     pub body_complete: bool,
-    /// What the request showed the server in headers that nobody else may see; an answer may repeat it.
+    /// The sensitive header values of the request, for redacting a response that repeats them.
     pub sent_secrets: Vec<HeaderValue>,
-    /// A redirect turned the request into a GET, and what answered that is not who would have taken the body: the host.
+    /// The host that responded, if a redirect dropped the request body and led to another server or a login page. The
+    /// message then counts as not delivered.
     pub lost_at: Option<String>,
 }
 
@@ -128,7 +126,7 @@ pub struct DialMetrics {
 }
 
 impl DialMetrics {
-    /// Counters that no registry knows, for tools and tests.
+    /// Unregistered counters, for tools and tests.
     ///
     /// # Errors
     /// None in practice: the names are constant and valid.

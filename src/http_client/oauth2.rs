@@ -24,9 +24,9 @@ use super::{
 };
 use crate::config::model::{HttpConfig, OAuth2, OAuth2Jwt};
 
-/// A token this close to its end is not used any more.
+/// A token is replaced this long before it expires.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
-/// Of a token server's error text.
+/// Limit of a token server's error text.
 const ERROR_BYTES_MAX: usize = 300;
 
 pub(crate) struct TokenSource {
@@ -45,9 +45,9 @@ struct State {
 
 struct Token {
     header: HeaderValue,
-    /// The secret it was fetched with: another one needs another token.
+    /// The token is discarded when the secret changes.
     secret: String,
-    good_until: Option<Instant>,
+    valid_until: Option<Instant>,
 }
 
 impl fmt::Debug for TokenSource {
@@ -80,7 +80,7 @@ impl TokenSource {
     /// The token alone, for protocols that are not HTTP.
     ///
     /// # Errors
-    /// What the token server said, without secrets.
+    /// The token request failed. The text contains no secret.
     pub(crate) async fn token(&self) -> Result<String, String> {
         let header = self.header().await.map_err(|failure| failure.text)?;
         let text = header.to_str().unwrap_or_default();
@@ -94,7 +94,7 @@ impl TokenSource {
         let now = self.options.clock.monotonic();
         if let Some(token) = &state.token
             && token.secret == secret
-            && token.good_until.is_none_or(|end| now < end)
+            && token.valid_until.is_none_or(|end| now < end)
         {
             return Ok(token.header.clone());
         }
@@ -108,7 +108,7 @@ impl TokenSource {
         Ok(header)
     }
 
-    /// The last token was refused.
+    /// Discards the cached token.
     pub(crate) async fn forget(&self) {
         self.state.lock().await.token = None;
     }
@@ -173,7 +173,7 @@ impl TokenSource {
             .finish())
     }
 
-    /// One token request; the body of a 2xx answer.
+    /// Requests a token and returns the body of a 2xx response.
     async fn fetch(&self, form: String, secret: &str, secret_in_header: bool) -> Result<Bytes, Failure> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
@@ -188,7 +188,7 @@ impl TokenSource {
             timeout: None,
             body_wanted: true,
         };
-        // The client's future contains this one: boxed, its size is finite.
+        // Boxed because the call is recursive.
         let sent = Box::pin(self.client.send(request)).await;
         let response =
             sent.map_err(|error| Failure::new(error.kind, format!("oauth2: cannot fetch token: {error}")))?;
@@ -210,7 +210,7 @@ fn token_failure(text: impl Into<String>) -> Failure {
     Failure::new(ErrorKind::Token, text)
 }
 
-/// What the token server said, without the secret should it repeat it.
+/// The token server's error, with the secret redacted.
 fn refusal_text(response: &Response, secret: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
     let parsed: Option<serde_json::Value> = serde_json::from_str(&body).ok();
@@ -226,7 +226,7 @@ fn refusal_text(response: &Response, secret: &str) -> String {
     if secret.is_empty() { text } else { text.replace(secret, "<redacted>") }
 }
 
-/// JSON, or a form as some old servers answer.
+/// Accepts JSON, or the form encoding of some old servers.
 fn parse_token(body: &[u8], secret: &str, now: Instant) -> Result<Token, Failure> {
     let (access_token, token_type, expires_in) = match serde_json::from_slice::<serde_json::Value>(body) {
         Ok(answer) => {
@@ -252,11 +252,11 @@ fn parse_token(body: &[u8], secret: &str, now: Instant) -> Result<Token, Failure
         "basic" => "Basic",
         _ => token_type.as_str(),
     };
-    let life = expires_in.filter(|s| *s > 0.0).and_then(|s| Duration::try_from_secs_f64(s).ok());
+    let lifetime = expires_in.filter(|s| *s > 0.0).and_then(|s| Duration::try_from_secs_f64(s).ok());
     Ok(Token {
         header: sensitive(&format!("{scheme} {access_token}"))?,
         secret: secret.to_owned(),
-        // A life beyond the clock's range is as good as none.
-        good_until: life.and_then(|life| now.checked_add(life.saturating_sub(EXPIRY_MARGIN))),
+        // A lifetime that overflows the clock never expires.
+        valid_until: lifetime.and_then(|lifetime| now.checked_add(lifetime.saturating_sub(EXPIRY_MARGIN))),
     })
 }

@@ -1,9 +1,8 @@
-//! Open connections of one client, kept for the next request.
+//! The connection pool of one client.
 //!
-//! An HTTP/1 connection is lent to one request at a time and comes back when its answer has been read; an HTTP/2
-//! connection is shared. Idle ones are closed after five minutes, and when there are too many, the oldest first.
-//! Our own pool, and not the one of hyper-util, because it bounds the number over all hosts (webhook URLs are
-//! templates), and because it knows for certain whether a request was written.
+//! An HTTP/1 connection serves one request at a time and returns to the pool when the response has been read; an HTTP/2
+//! connection is shared. Idle connections are closed after five minutes, or oldest first when there are too many.
+//! docs/dependencies.md says why this is not hyper-util's pool.
 
 use std::{
     sync::{Arc, Weak},
@@ -24,7 +23,7 @@ use tokio::time::Instant;
 use super::{
     connect::Connection,
     error::{ErrorKind, Failure},
-    lenient_heads::Readable,
+    lenient_heads::LenientHeads,
     proxy::{ProxyKind, ProxyServer},
     target::Target,
 };
@@ -37,8 +36,8 @@ const REAP_EVERY: Duration = Duration::from_mins(1);
 /// HTTP/2 connections are probed after a minute of silence, as Go's are.
 const HTTP2_PING_AFTER: Duration = Duration::from_mins(1);
 const HTTP2_PONG_WITHIN: Duration = Duration::from_secs(15);
-/// Headers of an answer, and bytes of its head. Gateways add many, and what cannot be read counts as no answer: the receiver
-/// would get the same again and again.
+/// Limits of a response head. They are generous because gateways add many headers, and an unreadable response makes a
+/// delivered notification be sent again.
 const HEADERS_MAX: usize = 1000;
 const HEAD_BYTES_MAX: usize = 1 << 20;
 
@@ -49,7 +48,7 @@ pub(super) struct Key {
     host: String,
     port: u16,
     via: Option<Arc<ProxyServer>>,
-    /// Of the TLS configuration; 0 without TLS.
+    /// Generation of the TLS configuration; 0 without TLS.
     tls_generation: u64,
 }
 
@@ -64,7 +63,7 @@ impl Key {
 
 type Body = Full<Bytes>;
 
-/// A connection that is ours to send on.
+/// The sending half of an HTTP connection.
 pub(super) enum Sender {
     Http1(http1::SendRequest<Body>),
     Http2(http2::SendRequest<Body>),
@@ -73,14 +72,14 @@ pub(super) enum Sender {
 impl Sender {
     /// Makes an open byte stream into an HTTP connection, driven by a task of its own.
     pub(super) async fn open(connection: Connection) -> Result<Self, Failure> {
-        let broken = |error: hyper::Error| Failure::new(ErrorKind::Connect, error.to_string());
-        // What ends a connection shows in the request that used it; an idle one may end as it likes.
+        let connection_failure = |error: hyper::Error| Failure::new(ErrorKind::Connect, error.to_string());
+        // The driver's error is ignored: a request in flight reports it, and on an idle connection it is harmless.
         if connection.http2 {
             let mut builder = http2::Builder::new(TokioExecutor::new());
             builder.timer(TokioTimer::new());
             builder.keep_alive_interval(HTTP2_PING_AFTER).keep_alive_timeout(HTTP2_PONG_WITHIN);
             builder.keep_alive_while_idle(true);
-            let (sender, driver) = builder.handshake(TokioIo::new(connection.io)).await.map_err(broken)?;
+            let (sender, driver) = builder.handshake(TokioIo::new(connection.io)).await.map_err(connection_failure)?;
             tokio::spawn(async move { drop(driver.await) });
             return Ok(Sender::Http2(sender));
         }
@@ -88,7 +87,8 @@ impl Sender {
         builder.title_case_headers(true).max_headers(HEADERS_MAX).max_buf_size(HEAD_BYTES_MAX);
         builder.allow_obsolete_multiline_headers_in_responses(true).allow_spaces_after_header_name_in_responses(true);
         builder.ignore_invalid_headers_in_responses(true);
-        let (sender, driver) = builder.handshake(TokioIo::new(Readable(connection.io))).await.map_err(broken)?;
+        let (sender, driver) =
+            builder.handshake(TokioIo::new(LenientHeads(connection.io))).await.map_err(connection_failure)?;
         tokio::spawn(async move { drop(driver.await) });
         Ok(Sender::Http1(sender))
     }
@@ -132,14 +132,14 @@ pub(super) struct Lease {
     pub reused: bool,
 }
 
-/// A request that has no answer yet. If it is given up its connection is not used again.
-pub(super) struct Unanswered<'a> {
+/// Guards a request in flight. If the request is cancelled, its connection is not reused.
+pub(super) struct InFlight<'a> {
     pub pool: &'a Pool,
     pub key: &'a Key,
     pub answered: bool,
 }
 
-impl Drop for Unanswered<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         if !self.answered {
             self.pool.forget_shared(self.key);
@@ -170,7 +170,7 @@ impl Pool {
         Arc::new(Pool { clock, state: Mutex::default() })
     }
 
-    /// A connection for `key` that seemed open when last looked at; the one used last, if there are several.
+    /// The most recently used connection for `key` that is not known to be closed.
     pub(super) fn checkout(&self, key: &Key) -> Option<Lease> {
         let now = self.clock.monotonic();
         let mut state = self.lock();
@@ -194,7 +194,7 @@ impl Pool {
         }
     }
 
-    /// Takes back an HTTP/1 connection whose answer has been read, or makes a new HTTP/2 connection known.
+    /// Returns an HTTP/1 connection whose response has been read, or adds a new HTTP/2 connection.
     pub(super) fn give_back(self: &Arc<Self>, lease: Lease) {
         let Lease { key, sender, reused } = lease;
         if sender.is_closed() || (sender.is_http2() && reused) {
@@ -213,7 +213,7 @@ impl Pool {
         }
     }
 
-    /// A new HTTP/2 connection serves others at once.
+    /// Makes a new HTTP/2 connection available to other requests.
     pub(super) fn share(self: &Arc<Self>, lease: &Lease) {
         if let Sender::Http2(sender) = &lease.sender {
             self.give_back(Lease { key: lease.key.clone(), sender: Sender::Http2(sender.clone()), reused: false });
@@ -230,7 +230,7 @@ impl Pool {
         self.lock().idle.retain(|idle| idle.key.tls_generation == 0 || idle.key.tls_generation >= tls_generation);
     }
 
-    /// Removes what is over; says whether anything is left to watch.
+    /// Removes closed and expired connections. Returns whether any are left.
     fn sweep(&self) -> bool {
         let now = self.clock.monotonic();
         let mut state = self.lock();

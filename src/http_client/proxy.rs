@@ -1,4 +1,4 @@
-//! Which way a request goes: direct, or through which proxy.
+//! Selects the proxy for a request.
 //!
 //! Three settings (docs/alertmanager/http-client.md): `proxy_url` alone sends everything to the proxy;
 //! with `no_proxy`, and with `proxy_from_environment`, the rules of Go's `httpproxy` hold: hosts, suffixes, IPs and

@@ -1,4 +1,4 @@
-//! Secrets and certificates that live in files: read at each use, never kept longer than the use.
+//! Reads secrets and certificates from files, at each use.
 
 use std::{
     io::Read,
@@ -11,7 +11,7 @@ use crate::config::{
     model::{SecretSource, TextSource},
 };
 
-/// Larger files are no secrets, keys or certificate bundles.
+/// No secret, key or certificate bundle is larger.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// A file that should hold a secret cannot be read.
@@ -69,7 +69,7 @@ pub(super) fn read_blocking(path: &Path) -> Result<String, SecretError> {
         return Err(fail(format!("larger than {FILE_BYTES_MAX} bytes")));
     }
     let text = encoding::text_of(bytes).map_err(|_| fail("not valid UTF-8".to_owned()))?;
-    // Editors put it there, nobody means it.
+    // Some editors add a byte order mark.
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 

@@ -24,23 +24,23 @@ where
     let request = connect_request(host, port)?;
     let user_info = user_info.map(|(user, password)| login_request(user, password)).transpose()?;
     negotiate(stream, user_info, &request).await.map_err(|error| match error {
-        Broken::Io(error) => format!("socks connect: {}", io_text(&error)),
-        Broken::Refused(why) => format!("socks connect: {why}"),
+        SocksError::Io(error) => format!("socks connect: {}", io_text(&error)),
+        SocksError::Refused(why) => format!("socks connect: {why}"),
     })
 }
 
-enum Broken {
+enum SocksError {
     Io(io::Error),
     Refused(&'static str),
 }
 
-impl From<io::Error> for Broken {
+impl From<io::Error> for SocksError {
     fn from(error: io::Error) -> Self {
-        Broken::Io(error)
+        SocksError::Io(error)
     }
 }
 
-async fn negotiate<S>(stream: &mut S, login: Option<Vec<u8>>, request: &[u8]) -> Result<(), Broken>
+async fn negotiate<S>(stream: &mut S, login: Option<Vec<u8>>, request: &[u8]) -> Result<(), SocksError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -56,30 +56,30 @@ where
             stream.write_all(&login).await?;
             let [_, status] = read(stream).await?;
             if status != 0 {
-                return Err(Broken::Refused("username/password authentication failed"));
+                return Err(SocksError::Refused("username/password authentication failed"));
             }
         }
-        (VERSION, _, _) => return Err(Broken::Refused("no acceptable authentication methods")),
-        _ => return Err(Broken::Refused("unexpected protocol version")),
+        (VERSION, _, _) => return Err(SocksError::Refused("no acceptable authentication methods")),
+        _ => return Err(SocksError::Refused("unexpected protocol version")),
     }
     stream.write_all(request).await?;
     let [version, reply, _, address_type] = read(stream).await?;
     if version != VERSION {
-        return Err(Broken::Refused("unexpected protocol version"));
+        return Err(SocksError::Refused("unexpected protocol version"));
     }
     if reply != 0 {
-        return Err(Broken::Refused(reply_text(reply)));
+        return Err(SocksError::Refused(reply_text(reply)));
     }
     skip_bound_address(stream, address_type).await
 }
 
 /// The address the proxy uses is of no interest.
-async fn skip_bound_address<S: AsyncRead + Unpin>(stream: &mut S, address_type: u8) -> Result<(), Broken> {
+async fn skip_bound_address<S: AsyncRead + Unpin>(stream: &mut S, address_type: u8) -> Result<(), SocksError> {
     let length = match address_type {
         1 => 4,
         4 => 16,
         3 => usize::from(read::<S, 1>(stream).await?[0]),
-        _ => return Err(Broken::Refused("unknown address type")),
+        _ => return Err(SocksError::Refused("unknown address type")),
     };
     let mut rest = vec![0; length + 2];
     stream.read_exact(&mut rest).await?;
@@ -152,7 +152,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_refusal_is_told_in_words() {
+    async fn a_proxy_may_do_without_the_offered_password() {
+        let (mut near, mut far) = tokio::io::duplex(256);
+        far.write_all(&[5, 0, 5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await.unwrap();
+        connect(&mut near, Some(&("u".into(), "p".into())), "127.0.0.1", 80).await.unwrap();
+        assert_eq!(read(&mut far).await.unwrap(), [5, 2, 0, 2, 5, 1, 0, 1, 127, 0, 0, 1, 0, 80]);
+    }
+
+    #[tokio::test]
+    async fn a_reply_code_becomes_a_message() {
         let (mut near, mut far) = tokio::io::duplex(256);
         let proxy = async move {
             let _greeting: [u8; 3] = read(&mut far).await.unwrap();

@@ -1,12 +1,15 @@
-//! A URL taken apart for sending. Unlike the `url` crate it changes nothing that could stand in a request line:
-//! webhook URLs are templates, and what was rendered is what goes out (docs/alertmanager/receivers.md).
+//! The target of a request. Path and query are sent as they were rendered, even with invalid escapes, since webhook
+//! URLs are templates (docs/alertmanager/receivers.md).
 
 use std::fmt;
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use super::error::{ErrorKind, Failure};
-use crate::go_url::{self, Parts, UrlError};
+use crate::{
+    go_url::{self, Parts, UrlError},
+    host_port::HostPort,
+};
 
 /// Where a request goes.
 #[derive(Clone, PartialEq, Eq)]
@@ -69,7 +72,7 @@ impl Target {
 
 /// `host:port` as CONNECT and proxies want it.
 pub(super) fn join_host_port(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    HostPort { host: host.to_owned(), port }.to_string()
 }
 
 fn bad(text: &str) -> Failure {

@@ -1,4 +1,4 @@
-//! TLS settings made ready: a rustls configuration, made anew when the content of a certificate file changes
+//! Builds a rustls configuration from `tls_config`, and rebuilds it when a certificate file changes
 //! (docs/alertmanager/http-client.md).
 //!
 //! A given CA replaces the system's. Without one, and without any other setting, all clients share one
@@ -24,9 +24,9 @@ use super::{
 };
 use crate::config::model::{SecretSource, TextSource, TlsConfig, TlsVersion};
 
-/// A ready configuration, and which one it is: connections made under another are not used again.
+/// A configuration and its generation. Connections of other generations are not reused.
 #[derive(Clone, Debug)]
-pub(super) struct TlsNow {
+pub(super) struct CurrentTls {
     pub config: Arc<ClientConfig>,
     pub generation: u64,
 }
@@ -36,8 +36,8 @@ pub(super) struct TlsSetup {
     settings: TlsConfig,
     http2: bool,
     server_name: Option<ServerName<'static>>,
-    /// Built last, and from which file contents.
-    built: Mutex<Option<([u8; 32], TlsNow)>>,
+    /// The latest configuration, with the digest of the files it was built from.
+    built: Mutex<Option<([u8; 32], CurrentTls)>>,
 }
 
 impl fmt::Debug for TlsSetup {
@@ -67,7 +67,7 @@ impl TlsSetup {
     }
 
     /// The configuration as the files are now.
-    pub(super) async fn current(self: &Arc<Self>) -> Result<TlsNow, Failure> {
+    pub(super) async fn current(self: &Arc<Self>) -> Result<CurrentTls, Failure> {
         if let Some(ready) = self.ready_without_reading() {
             return Ok(ready);
         }
@@ -79,7 +79,7 @@ impl TlsSetup {
         }
     }
 
-    fn ready_without_reading(&self) -> Option<TlsNow> {
+    fn ready_without_reading(&self) -> Option<CurrentTls> {
         if self.is_default() {
             return shared(self.http2).get().cloned();
         }
@@ -90,13 +90,13 @@ impl TlsSetup {
     }
 
     /// Reads the files; builds only if something changed. Blocks.
-    fn refresh(&self) -> Result<TlsNow, HttpConfigError> {
+    fn refresh(&self) -> Result<CurrentTls, HttpConfigError> {
         if self.is_default() {
             if let Some(now) = shared(self.http2).get() {
                 return Ok(now.clone());
             }
             let config = Material::default().configure(&self.settings, alpn(self.http2))?;
-            return Ok(shared(self.http2).get_or_init(|| TlsNow { config, generation: 0 }).clone());
+            return Ok(shared(self.http2).get_or_init(|| CurrentTls { config, generation: 0 }).clone());
         }
         let material = Material::read(&self.settings)?;
         let digest = material.digest();
@@ -105,12 +105,12 @@ impl TlsSetup {
             other => other.map_or(0, |(_, now)| now.generation),
         };
         let config = material.configure(&self.settings, alpn(self.http2))?;
-        let now = TlsNow { config, generation: previous + 1 };
+        let now = CurrentTls { config, generation: previous + 1 };
         *self.lock() = Some((digest, now.clone()));
         Ok(now)
     }
 
-    fn lock(&self) -> parking_lot::MutexGuard<'_, Option<([u8; 32], TlsNow)>> {
+    fn lock(&self) -> parking_lot::MutexGuard<'_, Option<([u8; 32], CurrentTls)>> {
         self.built.lock()
     }
 
@@ -126,7 +126,7 @@ impl TlsSetup {
 }
 
 /// A rustls configuration from a `tls_config` block as its files are now, for protocols other than HTTP.
-/// The server name is the caller's business. Reads files: call it where blocking is allowed.
+/// The caller applies `server_name`. Reads files: call it where blocking is allowed.
 ///
 /// # Errors
 /// Certificates, keys or versions that cannot be used.
@@ -134,9 +134,9 @@ pub fn client_config(settings: &TlsConfig, alpn: &[&[u8]]) -> Result<Arc<ClientC
     Material::read(settings)?.configure(settings, alpn.iter().map(|name| name.to_vec()).collect())
 }
 
-fn shared(http2: bool) -> &'static OnceLock<TlsNow> {
-    static WITH_HTTP2: OnceLock<TlsNow> = OnceLock::new();
-    static WITHOUT: OnceLock<TlsNow> = OnceLock::new();
+fn shared(http2: bool) -> &'static OnceLock<CurrentTls> {
+    static WITH_HTTP2: OnceLock<CurrentTls> = OnceLock::new();
+    static WITHOUT: OnceLock<CurrentTls> = OnceLock::new();
     if http2 { &WITH_HTTP2 } else { &WITHOUT }
 }
 
@@ -154,7 +154,7 @@ fn tls_error(text: impl Into<String>) -> HttpConfigError {
 
 type Trust = (Option<Arc<RootCertStore>>, Vec<CertificateDer<'static>>);
 
-/// What the files hold. Dropped as soon as it is used.
+/// The contents of the files. Dropped right after use.
 #[derive(Default)]
 struct Material {
     /// PEM text and a description for errors.
@@ -204,7 +204,7 @@ impl Material {
         let (roots, anchors) = self.roots(settings)?;
         let verifier = match roots {
             Some(roots) => verify::by_roots(roots, anchors, &provider)?,
-            None => verify::nothing(&provider),
+            None => verify::skip(&provider),
         };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&versions(settings)?)
@@ -263,7 +263,7 @@ fn system_roots() -> Arc<RootCertStore> {
     Arc::clone(ROOTS.get_or_init(load))
 }
 
-/// TLS 1.0 and 1.1 are not spoken: as a lower bound they mean 1.2, as an upper bound nothing is left.
+/// TLS 1.0 and 1.1 are unsupported: as a minimum they mean 1.2, as a maximum they are an error.
 fn versions(settings: &TlsConfig) -> Result<Vec<&'static SupportedProtocolVersion>, HttpConfigError> {
     if let (Some(min), Some(max)) = (settings.min_version, settings.max_version)
         && max < min
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_inline_ca_is_refused_with_the_usual_words() {
+    fn a_bad_inline_ca_is_refused_with_the_message_of_alertmanager() {
         let settings = TlsConfig { ca: Some(TextSource::Inline("no pem".to_owned())), ..TlsConfig::default() };
         let error = TlsSetup::new(&settings, true).unwrap_err();
         assert_eq!(error.to_string(), "unable to use specified CA cert inline");

@@ -1,4 +1,4 @@
-//! Who a TLS server is: verified against roots, or not at all.
+//! Verifies server certificates.
 //!
 //! Beyond rustls' own verifier: a server certificate that is itself among the configured roots is accepted even
 //! if it is marked as a CA, as self-signed certificates usually are. Go accepts it, and many set-ups rely on it.
@@ -35,13 +35,13 @@ pub(super) fn by_roots(
 }
 
 /// `insecure_skip_verify`.
-pub(super) fn nothing(provider: &Arc<CryptoProvider>) -> Arc<dyn ServerCertVerifier> {
-    Arc::new(Nothing { algorithms: provider.signature_verification_algorithms })
+pub(super) fn skip(provider: &Arc<CryptoProvider>) -> Arc<dyn ServerCertVerifier> {
+    Arc::new(SkipVerify { algorithms: provider.signature_verification_algorithms })
 }
 
 #[derive(Debug)]
 struct ByRoots {
-    /// `None`: there are no roots, so nobody is trusted.
+    /// `None` if there are no roots: every certificate is rejected.
     chains: Option<Arc<WebPkiServerVerifier>>,
     own: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
@@ -60,7 +60,7 @@ impl ServerCertVerifier for ByRoots {
             return Err(CertificateError::UnknownIssuer.into());
         };
         match chains.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
-            // Its dates have been checked before this is found.
+            // The validity period is checked before this error is raised.
             Err(Error::InvalidCertificate(CertificateError::Other(why)))
                 if why.to_string() == "CaUsedAsEndEntity" && self.own.iter().any(|root| root == end_entity) =>
             {
@@ -94,13 +94,13 @@ impl ServerCertVerifier for ByRoots {
     }
 }
 
-/// Takes any certificate; that the server holds its key is still checked.
+/// Accepts any certificate, but still checks the handshake signature.
 #[derive(Debug)]
-struct Nothing {
+struct SkipVerify {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for Nothing {
+impl ServerCertVerifier for SkipVerify {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -135,7 +135,7 @@ impl ServerCertVerifier for Nothing {
     }
 }
 
-/// A TLS error in Go's words where there are any.
+/// The message of a TLS error; Go's where there is one.
 pub(super) fn tls_text(error: &Error) -> String {
     let x509 = |text: &str| format!("tls: failed to verify certificate: x509: {text}");
     match error {
@@ -158,8 +158,8 @@ pub(super) fn tls_text(error: &Error) -> String {
     }
 }
 
-/// Whether the server broke off because it did not like our certificate or our versions: with TLS 1.3 this
-/// arrives after the handshake seems done, yet no request was read.
+/// Whether the server rejected our certificate or versions. With TLS 1.3 the alert arrives after the client has
+/// finished the handshake, but the server has read no request.
 pub(super) fn is_handshake_refusal(error: &std::io::Error) -> bool {
     const REFUSALS: [&str; 10] = [
         "HandshakeFailure",
@@ -176,7 +176,7 @@ pub(super) fn is_handshake_refusal(error: &std::io::Error) -> bool {
     alert(error).is_some_and(|alert| REFUSALS.contains(&alert.as_str()))
 }
 
-/// The alert that ended the connection. By its text: on its way through HTTP/2 an error loses its type.
+/// The TLS alert that ended the connection. Parsed from the text, because the HTTP/2 layer drops the error's type.
 pub(super) fn alert(error: &std::io::Error) -> Option<String> {
     error.to_string().strip_prefix("received fatal alert: ").map(str::to_owned)
 }

@@ -1,8 +1,7 @@
-//! The collector at the other end: one request with spans by gRPC or HTTP, and what its answer means.
+//! Sends one export request by gRPC or HTTP and interprets the response.
 //!
-//! gRPC is spoken as far as one unary call needs it: a POST over HTTP/2 whose body is a flag, a length and the message,
-//! and whose outcome stands in the trailers, or in the headers of an answer that has no body. Plain HTTP is a POST of
-//! the message itself.
+//! A unary gRPC call is a POST over HTTP/2 whose body is a compression flag, a length and the message. Its status is in
+//! the trailers, or in the headers if there is no body. OTLP over HTTP posts the bare message.
 
 use std::{io::Write as _, time::Duration};
 
@@ -24,15 +23,15 @@ use crate::{
 
 const GRPC_PATH: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 const HTTP_PATH: &str = "/v1/traces";
-/// Where the endpoint of a gRPC client names no port.
+/// Default port of a gRPC endpoint.
 const GRPC_PORT: u16 = 443;
-/// As the usual exporters have it.
+/// The default of OpenTelemetry's exporters.
 const TIMEOUT: Duration = Duration::from_secs(10);
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Flag and length before a message of gRPC.
 const FRAME_HEAD: usize = 5;
 
-/// Why a section cannot be put to work.
+/// Why the `tracing` section is unusable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SetupError {
     #[error("tracing endpoint must be host:port, but got {0:?}")]
@@ -47,49 +46,49 @@ pub enum SetupError {
 
 /// A collector that spans can be sent to.
 pub(super) struct Collector {
-    way: Way,
+    transport: Transport,
     headers: HeaderMap,
     gzip: bool,
     pub timeout: Duration,
 }
 
-enum Way {
+enum Transport {
     Grpc(Box<Channel>),
     Http { client: Client, url: String },
 }
 
-/// It did not take them.
+/// A failed export request.
 #[derive(Debug)]
-pub(super) struct Refusal {
+pub(super) struct ExportError {
     pub why: String,
     /// Another attempt may help.
     pub retry: bool,
-    /// Not before this has passed.
+    /// The delay that the collector asked for.
     pub after: Option<Duration>,
 }
 
-impl Refusal {
-    fn lasting(why: String) -> Self {
-        Refusal { why, retry: false, after: None }
+impl ExportError {
+    fn permanent(why: String) -> Self {
+        ExportError { why, retry: false, after: None }
     }
 }
 
-impl From<HttpError> for Refusal {
+impl From<HttpError> for ExportError {
     fn from(error: HttpError) -> Self {
-        Refusal { retry: error.kind != ErrorKind::Url, why: error.message, after: None }
+        ExportError { retry: error.kind != ErrorKind::Url, why: error.message, after: None }
     }
 }
 
 impl Collector {
     pub fn new(config: &TracingConfig, options: &ClientOptions) -> Result<Self, SetupError> {
         let authority = authority(config)?;
-        // As the usual exporters do.
+        // OpenTelemetry's exporters use the proxy variables too.
         let proxy = ProxyConfig { from_environment: true, ..ProxyConfig::default() };
-        // Without encryption there is nothing to configure; the section's manual says so too.
+        // `tls_config` does not apply with `insecure`.
         let tls = if config.insecure { TlsConfig::default() } else { config.tls.clone() };
-        let way = match config.client {
+        let transport = match config.client {
             TracingClient::Grpc => {
-                Way::Grpc(Box::new(Channel::new(!config.insecure, &authority, &tls, &proxy, options)?))
+                Transport::Grpc(Box::new(Channel::new(!config.insecure, &authority, &tls, &proxy, options)?))
             }
             TracingClient::Http => {
                 let http = HttpConfig {
@@ -105,25 +104,25 @@ impl Collector {
                 };
                 let scheme = if config.insecure { "http" } else { "https" };
                 let url = format!("{scheme}://{authority}{HTTP_PATH}");
-                Way::Http { client: Client::new(&http, "tracing", options)?, url }
+                Transport::Http { client: Client::new(&http, "tracing", options)?, url }
             }
         };
         let timeout = config.timeout.unwrap_or(TIMEOUT);
         let headers = headers(config, timeout)?;
-        Ok(Collector { way, headers, gzip: config.gzip, timeout })
+        Ok(Collector { transport, headers, gzip: config.gzip, timeout })
     }
 
-    /// Sends one request. What the collector took only in part is told.
-    pub async fn send(&self, message: &[u8]) -> Result<Option<PartialSuccess>, Refusal> {
-        let packed = if self.gzip { Some(pack(message)?) } else { None };
-        let message = packed.as_deref().unwrap_or(message);
-        match &self.way {
-            Way::Grpc(channel) => {
+    /// Sends one request. Returns the collector's report if it rejected some spans.
+    pub async fn send(&self, message: &[u8]) -> Result<Option<PartialSuccess>, ExportError> {
+        let compressed = if self.gzip { Some(compress(message)?) } else { None };
+        let message = compressed.as_deref().unwrap_or(message);
+        match &self.transport {
+            Transport::Grpc(channel) => {
                 let body = framed(message, self.gzip)?;
-                let answer = channel.post(GRPC_PATH, self.headers.clone(), body).await?;
-                grpc_answer(answer).await
+                let response = channel.post(GRPC_PATH, self.headers.clone(), body).await?;
+                grpc_result(response).await
             }
-            Way::Http { client, url } => {
+            Transport::Http { client, url } => {
                 let request = Request {
                     method: Method::POST,
                     url: url.clone(),
@@ -132,17 +131,17 @@ impl Collector {
                     timeout: Some(self.timeout),
                     body_wanted: true,
                 };
-                let answer = client.send(request).await?;
-                http_answer(answer.status, &answer.headers, &answer.body)
+                let response = client.send(request).await?;
+                http_result(response.status, &response.headers, &response.body)
             }
         }
     }
 }
 
-/// What can be said of the section without reading its files.
+/// Validates the section without reading its files.
 ///
 /// # Errors
-/// What the server would refuse at load.
+/// The endpoint or a header is invalid.
 pub fn check(config: &TracingConfig) -> Result<(), SetupError> {
     authority(config)?;
     headers(config, config.timeout.unwrap_or(TIMEOUT)).map(drop)
@@ -151,7 +150,7 @@ pub fn check(config: &TracingConfig) -> Result<(), SetupError> {
 /// `host:port` of the endpoint, as a URL would have it.
 fn authority(config: &TracingConfig) -> Result<String, SetupError> {
     let given = config.endpoint.as_str();
-    // gRPC's own name for what everybody means.
+    // `dns:///` names gRPC's default resolver.
     let endpoint = given.strip_prefix("dns:///").filter(|_| config.client == TracingClient::Grpc).unwrap_or(given);
     if endpoint.contains(|c: char| "/?#@".contains(c) || c.is_whitespace() || c.is_control()) {
         let login = given.rsplit_once('@').map(|(before, host)| (before.rsplit('/').next().unwrap_or(before), host));
@@ -172,7 +171,7 @@ fn authority(config: &TracingConfig) -> Result<String, SetupError> {
 fn headers(config: &TracingConfig, timeout: Duration) -> Result<HeaderMap, SetupError> {
     let mut headers = HeaderMap::new();
     for (name, sources) in &config.headers {
-        // Of several the first.
+        // Only the first value is sent.
         let text = match sources.first() {
             None => continue,
             Some(HeaderValueSource::Plain(text)) => text.as_str(),
@@ -215,15 +214,15 @@ fn grpc_timeout(timeout: Duration) -> String {
     }
 }
 
-fn pack(message: &[u8]) -> Result<Vec<u8>, Refusal> {
-    let mut packer = GzEncoder::new(Vec::with_capacity(message.len() / 4), Compression::fast());
-    let packed = packer.write_all(message).and_then(|()| packer.finish());
-    packed.map_err(|error| Refusal::lasting(format!("spans cannot be compressed: {error}")))
+fn compress(message: &[u8]) -> Result<Vec<u8>, ExportError> {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(message.len() / 4), Compression::fast());
+    let compressed = encoder.write_all(message).and_then(|()| encoder.finish());
+    compressed.map_err(|error| ExportError::permanent(format!("spans cannot be compressed: {error}")))
 }
 
-fn framed(message: &[u8], gzip: bool) -> Result<Bytes, Refusal> {
+fn framed(message: &[u8], gzip: bool) -> Result<Bytes, ExportError> {
     let length = u32::try_from(message.len());
-    let length = length.map_err(|_| Refusal::lasting("the request is longer than 4 GiB".to_owned()))?;
+    let length = length.map_err(|_| ExportError::permanent("the request is longer than 4 GiB".to_owned()))?;
     let mut frame = Vec::with_capacity(FRAME_HEAD + message.len());
     frame.push(u8::from(gzip));
     frame.extend_from_slice(&length.to_be_bytes());
@@ -231,23 +230,23 @@ fn framed(message: &[u8], gzip: bool) -> Result<Bytes, Refusal> {
     Ok(frame.into())
 }
 
-async fn grpc_answer(answer: http::Response<Incoming>) -> Result<Option<PartialSuccess>, Refusal> {
-    let (parts, body) = answer.into_parts();
+async fn grpc_result(response: http::Response<Incoming>) -> Result<Option<PartialSuccess>, ExportError> {
+    let (parts, body) = response.into_parts();
     if parts.status != 200 {
         let retry = matches!(parts.status.as_u16(), 429 | 502..=504);
-        return Err(Refusal { why: format!("HTTP status {}", parts.status.as_u16()), retry, after: None });
+        return Err(ExportError { why: format!("HTTP status {}", parts.status.as_u16()), retry, after: None });
     }
     if let Some(status) = GrpcStatus::of(&parts.headers) {
-        return status.judge().map(|()| None);
+        return status.into_result().map(|()| None);
     }
-    let collected = Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(|error| Refusal {
+    let collected = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(|error| ExportError {
         why: format!("the answer broke off: {error}"),
         retry: true,
         after: None,
     })?;
     let status = collected.trailers().and_then(GrpcStatus::of);
-    let status = status.ok_or_else(|| Refusal::lasting("the answer is not of gRPC: it has no grpc-status".to_owned()));
-    status?.judge()?;
+    let status = status.ok_or_else(|| ExportError::permanent("not a gRPC response: grpc-status is missing".to_owned()));
+    status?.into_result()?;
     let mut frame = collected.to_bytes();
     // No compression was offered, so the flag is 0.
     if frame.len() < FRAME_HEAD {
@@ -261,8 +260,8 @@ async fn grpc_answer(answer: http::Response<Incoming>) -> Result<Option<PartialS
 struct GrpcStatus {
     code: u8,
     message: String,
-    /// The collector says that, or when, it will take more.
-    recovers: bool,
+    /// The status has a `RetryInfo` detail.
+    is_temporary: bool,
 }
 
 impl GrpcStatus {
@@ -272,19 +271,19 @@ impl GrpcStatus {
         let code = text("grpc-status")?.parse().unwrap_or(2);
         let message = text("grpc-message").map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
         let details = text("grpc-status-details-bin").and_then(details);
-        let recovers = details.is_some_and(|bytes| has_retry_info(&bytes));
-        Some(GrpcStatus { code, message: message.unwrap_or_default(), recovers })
+        let is_temporary = details.is_some_and(|bytes| has_retry_info(&bytes));
+        Some(GrpcStatus { code, message: message.unwrap_or_default(), is_temporary })
     }
 
-    fn judge(self) -> Result<(), Refusal> {
-        let GrpcStatus { code, message, recovers } = self;
-        // Cancelled, deadline exceeded, aborted, out of range, unavailable, data loss; resource exhausted if it passes.
+    fn into_result(self) -> Result<(), ExportError> {
+        let GrpcStatus { code, message, is_temporary } = self;
+        // Cancelled, deadline exceeded, aborted, out of range, unavailable, data loss; resource exhausted if temporary.
         let retry = match code {
             0 => return Ok(()),
-            8 => recovers,
+            8 => is_temporary,
             code => matches!(code, 1 | 4 | 10 | 11 | 14 | 15),
         };
-        Err(Refusal { why: format!("gRPC status {code}: {message}"), retry, after: None })
+        Err(ExportError { why: format!("gRPC status {code}: {message}"), retry, after: None })
     }
 }
 
@@ -300,13 +299,13 @@ fn has_retry_info(details: &[u8]) -> bool {
     details.windows(name.len()).any(|window| window == name)
 }
 
-fn http_answer(status: u16, headers: &HeaderMap, body: &[u8]) -> Result<Option<PartialSuccess>, Refusal> {
+fn http_result(status: u16, headers: &HeaderMap, body: &[u8]) -> Result<Option<PartialSuccess>, ExportError> {
     if (200..300).contains(&status) {
         return Ok(wire::rejected(body));
     }
     let after = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
     let retry = matches!(status, 429 | 502..=504);
-    Err(Refusal { why: format!("HTTP status {status}"), retry, after: after.map(Duration::from_secs) })
+    Err(ExportError { why: format!("HTTP status {status}"), retry, after: after.map(Duration::from_secs) })
 }
 
 #[cfg(test)]
@@ -327,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_in_an_endpoint_is_not_told() {
+    fn a_password_in_an_endpoint_is_redacted() {
         let config = config(TracingClient::Grpc, "http://u:hunter2@h:1");
         assert_eq!(authority(&config), Err(SetupError::Endpoint("u:xxxxx@h:1".to_owned())));
     }
@@ -375,16 +374,16 @@ mod tests {
     }
 
     #[test]
-    fn only_what_may_pass_is_tried_again() {
-        let judged = |code: u8, recovers| {
-            GrpcStatus { code, message: String::new(), recovers }.judge().map_err(|refusal| refusal.retry)
+    fn only_temporary_failures_are_retried() {
+        let result = |code: u8, is_temporary| {
+            GrpcStatus { code, message: String::new(), is_temporary }.into_result().map_err(|error| error.retry)
         };
-        assert_eq!(judged(0, false), Ok(()));
+        assert_eq!(result(0, false), Ok(()));
         for code in 1..=16 {
-            assert_eq!(judged(code, false), Err([1, 4, 10, 11, 14, 15].contains(&code)), "{code}");
+            assert_eq!(result(code, false), Err([1, 4, 10, 11, 14, 15].contains(&code)), "{code}");
         }
-        assert_eq!(judged(8, true), Err(true));
-        let http = |status| http_answer(status, &HeaderMap::new(), b"").map_err(|refusal| refusal.retry);
+        assert_eq!(result(8, true), Err(true));
+        let http = |status| http_result(status, &HeaderMap::new(), b"").map_err(|error| error.retry);
         assert_eq!(
             (http(200).is_ok(), http(503).err(), http(400).err(), http(500).err()),
             (true, Some(true), Some(false), Some(false))
@@ -392,15 +391,15 @@ mod tests {
     }
 
     #[test]
-    fn a_status_may_say_that_it_passes() {
+    fn retry_info_marks_a_status_as_temporary() {
         use base64::{Engine as _, engine::general_purpose::STANDARD};
         let mut headers = HeaderMap::new();
         headers.insert("grpc-status", HeaderValue::from_static("8"));
         headers.insert("grpc-message", HeaderValue::from_static("too%20much"));
         let status = GrpcStatus::of(&headers).unwrap();
-        assert_eq!((status.message.as_str(), status.recovers), ("too much", false));
+        assert_eq!((status.message.as_str(), status.is_temporary), ("too much", false));
         let details = STANDARD.encode(b"\x08\x08\x1a\x2a\n\x28type.googleapis.com/google.rpc.RetryInfo");
         headers.insert("grpc-status-details-bin", HeaderValue::try_from(details).unwrap());
-        assert!(GrpcStatus::of(&headers).unwrap().recovers);
+        assert!(GrpcStatus::of(&headers).unwrap().is_temporary);
     }
 }

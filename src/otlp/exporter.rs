@@ -1,5 +1,5 @@
-//! The task that brings spans to the collector: in batches, each tried a few times, and then given up, because a
-//! collector that is away must cost memory and log lines that are bounded.
+//! The task that sends spans to the collector in batches. A batch is dropped after a few attempts, so that an outage of
+//! the collector costs bounded memory and log output.
 
 use std::{mem, sync::Arc, time::Duration};
 
@@ -10,7 +10,7 @@ use tokio::{
 
 use super::{
     TraceMetrics,
-    collector::{Collector, Refusal},
+    collector::{Collector, ExportError},
 };
 use crate::{
     clock::Clock,
@@ -23,11 +23,11 @@ use crate::{
 
 const ATTEMPTS_MAX: u32 = 5;
 /// Before the second attempt; doubled from then on.
-const PAUSE: Duration = Duration::from_secs(1);
-/// However long the collector asks for.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Losses are told at most so often.
-const QUIET: Duration = Duration::from_mins(1);
+const BACKOFF: Duration = Duration::from_secs(1);
+/// Also limits `Retry-After`.
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// Minimum time between two warnings about lost spans.
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 pub(super) struct Exporter {
     pub collector: Collector,
@@ -37,33 +37,33 @@ pub(super) struct Exporter {
     pub clock: Clock,
     pub random: Random,
     pub metrics: TraceMetrics,
-    pub complaints: Complaints,
+    pub warnings: LossWarnings,
 }
 
-/// Losses that were not told yet.
+/// Rate-limits the warnings about lost spans.
 #[derive(Default)]
-pub(super) struct Complaints {
-    told: Option<Instant>,
+pub(super) struct LossWarnings {
+    warned_at: Option<Instant>,
     lost: u64,
 }
 
 impl Exporter {
-    /// Until the queue is closed and empty.
+    /// Runs until the queue is closed and empty.
     pub async fn run(mut self) {
         loop {
-            let goes_on = self.queue.until_due(&self.clock).await;
+            let is_open = self.queue.until_due(&self.clock).await;
             loop {
                 let batch = self.queue.take(BATCH_MAX);
                 if batch.is_empty() {
                     break;
                 }
                 self.deliver(batch).await;
-                self.complain_of_queue();
-                if goes_on && self.queue.len() < BATCH_MAX {
+                self.warn_of_overflow();
+                if is_open && self.queue.len() < BATCH_MAX {
                     break;
                 }
             }
-            if !goes_on {
+            if !is_open {
                 return;
             }
         }
@@ -72,87 +72,82 @@ impl Exporter {
     async fn deliver(&mut self, batch: Vec<Span>) {
         let count = batch.len() as u64;
         let message = wire::request(&self.resource, &self.scope, batch);
-        let mut pause = PAUSE;
+        let mut backoff = BACKOFF;
         for attempt in 1..=ATTEMPTS_MAX {
-            let refusal = match self.once(&message).await {
+            let error = match self.attempt(&message).await {
                 Ok(rejected) => {
                     self.metrics.exported.inc_by(count.saturating_sub(rejected));
                     return;
                 }
-                Err(refusal) => refusal,
+                Err(error) => error,
             };
-            if !refusal.retry || attempt == ATTEMPTS_MAX {
-                self.lose(count, &refusal.why);
+            if !error.retry || attempt == ATTEMPTS_MAX {
+                self.count_lost(count, &error.why);
                 return;
             }
-            tracing::debug!(
-                component = "tracing",
-                attempt,
-                err = refusal.why,
-                "spans were not taken; they are sent again"
-            );
-            // Not all nodes at once.
-            let jittered = pause.mul_f64(0.5 + self.random.unit_f64());
-            sleep(refusal.after.map_or(jittered, |after| after.max(jittered)).min(PAUSE_MAX)).await;
-            pause *= 2;
+            tracing::debug!(component = "tracing", attempt, err = error.why, "span export failed, retrying");
+            // Jitter keeps the nodes from retrying together.
+            let jittered = backoff.mul_f64(0.5 + self.random.unit_f64());
+            sleep(error.after.map_or(jittered, |after| after.max(jittered)).min(BACKOFF_MAX)).await;
+            backoff *= 2;
         }
     }
 
-    /// One attempt. Returns how many the collector took no part of.
-    async fn once(&mut self, message: &[u8]) -> Result<u64, Refusal> {
+    /// Returns the number of spans that the collector rejected.
+    async fn attempt(&mut self, message: &[u8]) -> Result<u64, ExportError> {
         let limit = self.collector.timeout;
-        let late = |_| Refusal { why: format!("no answer within {limit:?}"), retry: true, after: None };
+        let late = |_| ExportError { why: format!("no answer within {limit:?}"), retry: true, after: None };
         let Some(partial) = timeout(limit, self.collector.send(message)).await.map_err(late)?? else { return Ok(0) };
         let rejected = u64::try_from(partial.rejected_spans).unwrap_or_default();
-        self.lose(rejected, &format!("taken in part: {}", partial.error_message));
+        self.count_lost(rejected, &format!("partial success: {}", partial.error_message));
         Ok(rejected)
     }
 
-    fn lose(&mut self, count: u64, why: &str) {
+    fn count_lost(&mut self, count: u64, why: &str) {
         self.metrics.lost.with_label_values(&["collector"]).inc_by(count);
-        self.complain(count, why);
+        self.warn(count, why);
     }
 
-    fn complain_of_queue(&mut self) {
+    fn warn_of_overflow(&mut self) {
         let dropped = self.queue.take_dropped();
         if dropped > 0 {
-            self.complain(dropped, "too many wait for the collector");
+            self.warn(dropped, "export queue is full");
         }
     }
 
-    fn complain(&mut self, count: u64, why: &str) {
-        if let Some(spans) = self.complaints.add(count, self.clock.monotonic()) {
+    fn warn(&mut self, count: u64, why: &str) {
+        if let Some(spans) = self.warnings.add(count, self.clock.monotonic()) {
             tracing::warn!(component = "tracing", spans, err = why, "spans were lost");
         }
     }
 }
 
-impl Complaints {
-    /// How many are to be told now, if any.
+impl LossWarnings {
+    /// Counts lost spans. Returns the total since the last warning if another warning is due.
     fn add(&mut self, count: u64, now: Instant) -> Option<u64> {
         self.lost += count;
-        if self.told.is_some_and(|told| now.saturating_duration_since(told) < QUIET) {
+        if self.warned_at.is_some_and(|warned_at| now.saturating_duration_since(warned_at) < WARNING_INTERVAL) {
             return None;
         }
-        self.told = Some(now);
+        self.warned_at = Some(now);
         Some(mem::take(&mut self.lost))
     }
 }
 
-/// An exporter at work.
+/// A running exporter.
 pub(super) struct Running {
     pub queue: Arc<Queue>,
     pub task: JoinHandle<()>,
 }
 
 impl Running {
-    /// Gives what waits so much time.
+    /// Closes the queue and waits up to `limit` for it to drain.
     pub async fn close(mut self, limit: Duration) {
         self.queue.close();
         if timeout(limit, &mut self.task).await.is_err() {
             self.task.abort();
             let waiting = self.queue.len();
-            tracing::warn!(component = "tracing", waiting, "spans that the collector did not take in time are dropped");
+            tracing::warn!(component = "tracing", waiting, "span export timed out, dropping queued spans");
         }
     }
 }
@@ -162,11 +157,11 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn losses_are_told_at_once_and_then_once_a_minute_together() {
-        let mut complaints = Complaints::default();
+    async fn losses_are_logged_at_once_and_then_once_a_minute() {
+        let mut warnings = LossWarnings::default();
         let began = Clock::system().monotonic();
-        assert_eq!(complaints.add(2, began), Some(2));
-        assert_eq!(complaints.add(3, began + QUIET / 2), None);
-        assert_eq!(complaints.add(4, began + QUIET), Some(7));
+        assert_eq!(warnings.add(2, began), Some(2));
+        assert_eq!(warnings.add(3, began + WARNING_INTERVAL / 2), None);
+        assert_eq!(warnings.add(4, began + WARNING_INTERVAL), Some(7));
     }
 }

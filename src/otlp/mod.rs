@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 pub use self::collector::{SetupError, check};
 use self::{
     collector::Collector,
-    exporter::{Complaints, Exporter, Running},
+    exporter::{Exporter, LossWarnings, Running},
 };
 use crate::{
     clock::Clock,
@@ -32,11 +32,11 @@ use crate::{
     },
 };
 
-/// How long the collector gets for what waits, when it is replaced and at the end.
+/// Time to export the queued spans, at a reload and at shutdown.
 const CLOSE_GRACE: Duration = Duration::from_secs(5);
 const SERVICE: &str = "alertmanager";
 
-/// A section that is right but cannot be put to work. The old one goes on.
+/// The `tracing` section cannot be applied. The previous one stays active.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("failed to build a new tracer provider: {0}")]
 pub struct ApplyError(#[from] SetupError);
@@ -46,7 +46,7 @@ pub struct TraceExport {
     tracer: Tracer,
     clock: Clock,
     random: Random,
-    /// Registered when there is something to count.
+    /// Registered when tracing is first enabled.
     metrics: OnceLock<TraceMetrics>,
     registry: Registry,
     resource: Resource,
@@ -54,16 +54,16 @@ pub struct TraceExport {
     setup: Mutex<Setup>,
 }
 
-/// What is in force.
+/// The active configuration and its exporter.
 #[derive(Default)]
 struct Setup {
     config: Option<TracingConfig>,
     running: Option<Running>,
     /// Exporters that were replaced and are not done yet.
-    leaving: Vec<JoinHandle<()>>,
+    draining: Vec<JoinHandle<()>>,
 }
 
-/// Who this process is, in what it exports.
+/// Identifies this process in exported spans.
 #[derive(Clone, Copy, Debug)]
 pub struct Service<'a> {
     pub version: &'a str,
@@ -83,8 +83,8 @@ impl TraceMetrics {
     #[allow(clippy::expect_used, reason = "names and labels are constants of this function")]
     fn new(registry: &Registry) -> Self {
         let name = "alertmanager_tracing_spans_exported_total";
-        let exported = IntCounter::new(name, "Spans that the collector took.").expect("a valid metric");
-        let lost = Opts::new("alertmanager_tracing_spans_lost_total", "Spans that no collector took.");
+        let exported = IntCounter::new(name, "Spans that the collector accepted.").expect("a valid metric");
+        let lost = Opts::new("alertmanager_tracing_spans_lost_total", "Spans that were dropped or rejected.");
         let lost = IntCounterVec::new(lost, &["reason"]).expect("a valid metric");
         registry.register(Box::new(exported.clone())).expect("a metric of a new name");
         registry.register(Box::new(lost.clone())).expect("a metric of a new name");
@@ -111,11 +111,11 @@ impl TraceExport {
         }
     }
 
-    /// Exports as `config` says, or no longer if there is none. What the exporter of the old section still has to send is
-    /// sent meanwhile. Reads files, and needs a runtime.
+    /// Applies `config`; `None` stops the export. The previous exporter drains its queue in the background. Reads
+    /// files, and needs a runtime.
     ///
     /// # Errors
-    /// What cannot be used. Then the old section stays in force.
+    /// The endpoint, headers or TLS settings are unusable. The previous configuration stays active.
     pub fn apply(&self, config: Option<&TracingConfig>, options: &ClientOptions) -> Result<(), ApplyError> {
         let mut setup = self.setup.lock();
         // Files with certificates may have changed.
@@ -129,17 +129,17 @@ impl TraceExport {
             _ => self.tracer.stop(),
         }
         setup.config = config.cloned();
-        setup.leaving.retain(|leaving| !leaving.is_finished());
+        setup.draining.retain(|draining| !draining.is_finished());
         if let Some(old) = std::mem::replace(&mut setup.running, next) {
-            setup.leaving.push(tokio::spawn(old.close(CLOSE_GRACE)));
+            setup.draining.push(tokio::spawn(old.close(CLOSE_GRACE)));
         }
         match config {
-            None => tracing::info!(component = "tracing", "spans are no longer exported"),
+            None => tracing::info!(component = "tracing", "Tracing provider uninstalled."),
             Some(config) => tracing::info!(
                 component = "tracing",
                 endpoint = config.endpoint,
                 sampling_fraction = config.sampling_fraction,
-                "spans are exported"
+                "Successfully installed a new tracer provider."
             ),
         }
         Ok(())
@@ -148,13 +148,13 @@ impl TraceExport {
     /// Stops the tracer. Returns when the collector has all finished spans, or after a few seconds.
     pub async fn close(&self) {
         self.tracer.stop();
-        let Setup { running, leaving, .. } = std::mem::take(&mut *self.setup.lock());
+        let Setup { running, draining, .. } = std::mem::take(&mut *self.setup.lock());
         if let Some(running) = running {
             running.close(CLOSE_GRACE).await;
         }
-        for leaving in leaving {
-            // It has the same limit; if it broke down, nothing is left to do.
-            let _ = leaving.await;
+        for draining in draining {
+            // The task has the same time limit.
+            let _ = draining.await;
         }
     }
 
@@ -170,7 +170,7 @@ impl TraceExport {
             clock: self.clock.clone(),
             random: self.random.clone(),
             metrics: metrics.clone(),
-            complaints: Complaints::default(),
+            warnings: LossWarnings::default(),
         };
         Ok(Running { queue, task: tokio::spawn(exporter.run()) })
     }

@@ -1,5 +1,4 @@
-//! Who a span is, across processes: the W3C headers `traceparent` and `tracestate`, and which traces are recorded.
-//! Pure functions over bytes.
+//! W3C trace context (the headers `traceparent` and `tracestate`), and sampling. Pure.
 
 use std::sync::Arc;
 
@@ -7,7 +6,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 
 pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
-/// The specification has us keep at least so much of `tracestate`; what is longer is left out whole.
+/// The length of `tracestate` that the specification asks to propagate. A longer value is dropped.
 const STATE_BYTES_MAX: usize = 512;
 /// `00-` trace `-` span `-` flags.
 const HEADER_LEN: usize = 55;
@@ -19,12 +18,12 @@ pub struct Context {
     pub(super) trace: [u8; 16],
     pub(super) span: [u8; 8],
     pub(super) sampled: bool,
-    /// What other systems want to be carried along.
+    /// `tracestate`, passed on unchanged.
     pub(super) state: Option<Arc<str>>,
 }
 
 impl Context {
-    /// What the sender of these headers says of its span. `None`: nothing, or nothing that can be used.
+    /// Extracts the caller's context; `None` if it is missing or invalid.
     #[must_use]
     pub fn of(headers: &HeaderMap) -> Option<Self> {
         let mut given = headers.get_all(TRACEPARENT).iter();
@@ -51,8 +50,8 @@ impl Context {
         is_valid.then_some(Context { trace, span, sampled: flags & SAMPLED != 0, state: None })
     }
 
-    /// Shows the other side which span a request belongs to, unless it is shown another already.
-    pub fn show(&self, headers: &mut HeaderMap) {
+    /// Adds the context to `headers`, unless they already have one.
+    pub fn inject(&self, headers: &mut HeaderMap) {
         if headers.contains_key(TRACEPARENT) {
             return;
         }
@@ -66,25 +65,24 @@ impl Context {
     }
 }
 
-/// Which traces that begin here are recorded: the same of them on every node and for every program that goes by the
-/// second half of the id, as is usual.
+/// Samples a fraction of new traces by the second half of their id, as OpenTelemetry's ratio sampler does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Share(u64);
+pub(super) struct Sampler(u64);
 
-impl Share {
+impl Sampler {
     const ALL: u64 = 1 << 63;
 
     #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "0 to 1")]
     pub fn of(fraction: f64) -> Self {
-        // What is no number records nothing.
-        Share(if fraction >= 1.0 { Self::ALL } else { (fraction.max(0.0) * Self::ALL as f64) as u64 })
+        // NaN samples nothing.
+        Sampler(if fraction >= 1.0 { Self::ALL } else { (fraction.max(0.0) * Self::ALL as f64) as u64 })
     }
 
     pub fn is_none(self) -> bool {
         self.0 == 0
     }
 
-    pub fn takes(self, trace: [u8; 16]) -> bool {
+    pub fn samples(self, trace: [u8; 16]) -> bool {
         let [.., a, b, c, d, e, f, g, h] = trace;
         u64::from_be_bytes([a, b, c, d, e, f, g, h]) >> 1 < self.0
     }
@@ -114,9 +112,9 @@ mod tests {
         headers
     }
 
-    fn shown(context: &Context) -> HeaderMap {
+    fn injected(context: &Context) -> HeaderMap {
         let mut headers = HeaderMap::new();
-        context.show(&mut headers);
+        context.inject(&mut headers);
         headers
     }
 
@@ -127,9 +125,9 @@ mod tests {
             let given = headers(&[("traceparent", &parent), ("tracestate", "a=1"), ("tracestate", "b=2")]);
             let context = Context::of(&given).unwrap();
             assert_eq!(context.sampled, flags == "01");
-            let shown = shown(&context);
-            assert_eq!(shown["traceparent"], parent.as_str());
-            assert_eq!(shown["tracestate"], "a=1,b=2");
+            let injected = injected(&context);
+            assert_eq!(injected["traceparent"], parent.as_str());
+            assert_eq!(injected["tracestate"], "a=1,b=2");
         }
     }
 
@@ -141,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_parent_is_ignored() {
+    fn an_invalid_traceparent_is_ignored() {
         let zeros = "0".repeat(32);
         for bad in [
             String::new(),
@@ -170,32 +168,32 @@ mod tests {
     }
 
     #[test]
-    fn a_parent_that_is_shown_already_stays() {
+    fn an_existing_traceparent_is_kept() {
         let context = Context { trace: [1; 16], span: [2; 8], sampled: true, state: None };
         let mut given = headers(&[("traceparent", "own")]);
-        context.show(&mut given);
+        context.inject(&mut given);
         assert_eq!(given["traceparent"], "own");
     }
 
     #[test]
-    fn the_share_goes_by_the_second_half_of_the_id() {
+    fn sampling_uses_the_second_half_of_the_id() {
         let trace = |second: u64| {
             let mut trace = [0xff; 16];
             trace[8..].copy_from_slice(&second.to_be_bytes());
             trace
         };
-        assert!(Share::of(1.0).takes(trace(u64::MAX)) && Share::of(7.0).takes(trace(u64::MAX)));
-        assert!(Share::of(0.5).takes(trace(u64::MAX / 2)) && !Share::of(0.5).takes(trace(u64::MAX / 2 + 2)));
+        assert!(Sampler::of(1.0).samples(trace(u64::MAX)) && Sampler::of(7.0).samples(trace(u64::MAX)));
+        assert!(Sampler::of(0.5).samples(trace(u64::MAX / 2)) && !Sampler::of(0.5).samples(trace(u64::MAX / 2 + 2)));
         for nothing in [0.0, -1.0, f64::NAN] {
-            assert!(Share::of(nothing).is_none() && !Share::of(nothing).takes(trace(0)), "{nothing}");
+            assert!(Sampler::of(nothing).is_none() && !Sampler::of(nothing).samples(trace(0)), "{nothing}");
         }
     }
 
     proptest! {
         #[test]
-        fn whatever_comes_is_read_or_refused(bytes: Vec<u8>) {
+        fn parsing_never_panics(bytes: Vec<u8>) {
             if let Some(context) = Context::parse(&bytes) {
-                prop_assert_eq!(shown(&context)["traceparent"].as_bytes()[2..52].to_vec(), bytes[2..52].to_vec());
+                prop_assert_eq!(injected(&context)["traceparent"].as_bytes()[2..52].to_vec(), bytes[2..52].to_vec());
             }
         }
     }

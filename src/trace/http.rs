@@ -1,19 +1,20 @@
-//! Spans of HTTP requests: those that come in, and those that go out. Of addresses only host and port are told, since
-//! the paths of webhooks hold tokens.
+//! Spans of incoming and outgoing HTTP requests. Of outgoing URLs only host and port are recorded, since the paths of
+//! webhooks contain tokens.
 
 use http::{HeaderMap, Method, Request, header};
 
-use super::{Extent, Tracer, context::Context, span::Span, wire::Kind};
+use super::{Level, Tracer, context::Context, span::Span, wire::Kind};
+use crate::go_url::Parts;
 
 impl Tracer {
-    /// A request comes in. If whoever sent it records its trace, so does this node; `route` is the pattern that the
-    /// path matches, if it is known.
+    /// Opens a server span, following the caller's sampling decision. `route` is the pattern that the path matches, if
+    /// any.
     #[must_use]
     pub fn incoming<B>(&self, request: &Request<B>, route: impl FnOnce() -> Option<&'static str>) -> Span {
         let Some(inner) = self.0.as_ref().filter(|_| self.is_on()) else { return Span::default() };
         let parent = Context::of(request.headers());
         let begins = parent.is_none();
-        if begins && self.extent() < Extent::Roots as u8 {
+        if begins && self.level() < Level::Roots as u8 {
             return Span::default();
         }
         let (method, route) = (request.method(), route());
@@ -53,7 +54,7 @@ fn set_server(span: &Span, url: &str) {
     }
 }
 
-/// A request goes out, and its headers say to which trace it belongs.
+/// Opens a client span and adds its context to `headers`.
 #[must_use]
 pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
     let parent = super::current();
@@ -62,10 +63,10 @@ pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
     }
     let name = format!("HTTP {method}");
     let span = parent.child(name, Kind::Client);
-    span.show(headers);
+    span.inject(headers);
     if span.is_recording() {
         span.set("http.request.method", method.as_str());
-        // What is no URL may be a secret that was put into the wrong file.
+        // A text that is not a URL may be a secret from the wrong file.
         if url.contains("://") {
             set_server(&span, url);
         }
@@ -73,19 +74,18 @@ pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
     span
 }
 
-/// Of a URL, or of what is left of it.
+/// The host and port of a URL, or of a `Host` header.
 fn host_and_port(url: &str) -> (&str, Option<u16>) {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let place = authority.rsplit('@').next().unwrap_or_default();
-    let usual = match scheme {
+    let parts = Parts::split(url);
+    let host = if url.contains("://") { parts.host.unwrap_or_default() } else { url };
+    let default_port = match parts.scheme {
         "http" => Some(80),
         "https" => Some(443),
         _ => None,
     };
-    match place.rsplit_once(':') {
-        Some((host, port)) if !port.contains(']') => (host, port.parse().ok().or(usual)),
-        _ => (place, usual),
+    match host.rsplit_once(':') {
+        Some((host, port)) if !port.contains(']') => (host, port.parse().ok().or(default_port)),
+        _ => (host, default_port),
     }
 }
 
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_url_only_host_and_port_are_told() {
+    fn only_host_and_port_are_recorded() {
         for (url, want) in [
             ("https://user:secret@hooks.example:8443/token?x=1", ("hooks.example", Some(8443))),
             ("https://hooks.example/token", ("hooks.example", Some(443))),

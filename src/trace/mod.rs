@@ -35,20 +35,20 @@ pub use self::{
     span::{Span, child, current},
     wire::{Kind, Value},
 };
-use self::{context::Share, span::Parent};
+use self::{context::Sampler, span::Parent};
 use crate::{
     clock::{Clock, Time},
     random::Random,
 };
 
-/// What is traced, from the least to the most. Kept as a number that can be looked at for nothing.
+/// Which traces are recorded. Stored in an atomic, so that checking it is cheap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
-enum Extent {
+enum Level {
     Nothing = 0,
-    /// What others began to record.
+    /// Traces that a caller has sampled.
     Parents = 1,
-    /// And a share of what begins here.
+    /// Also a fraction of the traces that start here.
     Roots = 2,
 }
 
@@ -59,14 +59,14 @@ pub struct Tracer(Option<Arc<Inner>>);
 struct Inner {
     clock: Clock,
     random: Random,
-    extent: AtomicU8,
-    share: ArcSwap<Share>,
+    level: AtomicU8,
+    sampler: ArcSwap<Sampler>,
     queue: ArcSwapOption<Queue>,
 }
 
 impl fmt::Debug for Tracer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Tracer").field(&self.extent()).finish()
+        f.debug_tuple("Tracer").field(&self.level()).finish()
     }
 }
 
@@ -83,8 +83,8 @@ impl Tracer {
         Tracer(Some(Arc::new(Inner {
             clock: clock.clone(),
             random: random.clone(),
-            extent: AtomicU8::new(Extent::Nothing as u8),
-            share: ArcSwap::from_pointee(Share::of(0.0)),
+            level: AtomicU8::new(Level::Nothing as u8),
+            sampler: ArcSwap::from_pointee(Sampler::of(0.0)),
             queue: ArcSwapOption::empty(),
         })))
     }
@@ -94,39 +94,39 @@ impl Tracer {
     pub(crate) fn record(&self, queue: Arc<Queue>, fraction: f64) {
         let Some(inner) = &self.0 else { return };
         inner.queue.store(Some(queue));
-        let share = Share::of(fraction);
-        inner.share.store(Arc::new(share));
-        let extent = if share.is_none() { Extent::Parents } else { Extent::Roots };
-        inner.extent.store(extent as u8, Ordering::Release);
+        let sampler = Sampler::of(fraction);
+        inner.sampler.store(Arc::new(sampler));
+        let level = if sampler.is_none() { Level::Parents } else { Level::Roots };
+        inner.level.store(level as u8, Ordering::Release);
     }
 
     /// Opens no span from now on, and drops those that are still open when they end.
     pub(crate) fn stop(&self) {
         let Some(inner) = &self.0 else { return };
-        inner.extent.store(Extent::Nothing as u8, Ordering::Release);
+        inner.level.store(Level::Nothing as u8, Ordering::Release);
         inner.queue.store(None);
     }
 
     /// Whether anything may be traced.
     #[must_use]
     pub fn is_on(&self) -> bool {
-        self.extent() != Extent::Nothing as u8
+        self.level() != Level::Nothing as u8
     }
 
-    fn extent(&self) -> u8 {
-        self.0.as_ref().map_or(Extent::Nothing as u8, |inner| inner.extent.load(Ordering::Relaxed))
+    fn level(&self) -> u8 {
+        self.0.as_ref().map_or(Level::Nothing as u8, |inner| inner.level.load(Ordering::Relaxed))
     }
 
-    /// Begins a trace, if some of those that begin here are recorded.
+    /// Starts a trace, subject to sampling.
     #[must_use]
     pub fn root(&self, name: &'static str, start: Time) -> Span {
         match &self.0 {
-            Some(inner) if self.extent() >= Extent::Roots as u8 => inner.root(name, Kind::Internal, start),
+            Some(inner) if self.level() >= Level::Roots as u8 => inner.root(name, Kind::Internal, start),
             _ => Span::default(),
         }
     }
 
-    /// A part of a span that another task or another moment began.
+    /// Opens a child of a span that is known only by its context.
     #[must_use]
     pub fn part_of(&self, parent: Option<&Context>, name: &'static str) -> Span {
         match (&self.0, parent) {
@@ -135,35 +135,35 @@ impl Tracer {
         }
     }
 
-    /// The way out: a part of the span in which the caller runs. Where none is, those who are called are told that the
-    /// trace is not recorded.
+    /// Opens a client span under the current span. Without a current span it is unsampled, so that the callee records
+    /// nothing.
     #[must_use]
     pub fn call(&self, name: &'static str) -> Span {
         let Some(inner) = self.0.as_ref().filter(|_| self.is_on()) else { return Span::default() };
         let parent = current();
         if parent.is_none() {
-            return Span::unsampled(Context { sampled: false, ..inner.fresh() });
+            return Span::unsampled(Context { sampled: false, ..inner.new_trace() });
         }
         parent.child(name, Kind::Client)
     }
 }
 
 impl Inner {
-    /// A trace that begins here.
-    fn fresh(&self) -> Context {
+    /// The context of a new trace.
+    fn new_trace(&self) -> Context {
         let [a, b] = [self.random.next_u64(), self.random.next_u64()];
         let mut trace = [0; 16];
         trace.iter_mut().zip(a.to_be_bytes().into_iter().chain(b.to_be_bytes())).for_each(|(to, from)| *to = from);
-        Context { trace, span: self.span_id(), sampled: self.share.load().takes(trace), state: None }
+        Context { trace, span: self.span_id(), sampled: self.sampler.load().samples(trace), state: None }
     }
 
     fn span_id(&self) -> [u8; 8] {
-        // 0 would be no id.
+        // 0 is not a valid id.
         self.random.next_u64().max(1).to_be_bytes()
     }
 
     fn root(self: &Arc<Self>, name: impl Into<Cow<'static, str>>, kind: Kind, start: Time) -> Span {
-        let context = self.fresh();
+        let context = self.new_trace();
         if !context.sampled {
             return Span::unsampled(context);
         }
@@ -185,8 +185,8 @@ impl Inner {
         Span::recording(self, context, Some(Parent { span: parent.span, remote }), name, kind, start)
     }
 
-    /// A span has ended.
-    fn take(&self, span: wire::Span) {
+    /// Queues a finished span.
+    fn finish(&self, span: wire::Span) {
         if let Some(queue) = self.queue.load().as_deref() {
             queue.push(span);
         }

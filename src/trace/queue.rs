@@ -1,4 +1,4 @@
-//! Spans that wait to be exported: a bounded number, the oldest out first.
+//! The bounded queue of finished spans.
 
 use std::{collections::VecDeque, mem, time::Duration};
 
@@ -12,11 +12,11 @@ use tokio::{
 use super::wire::Span;
 use crate::clock::Clock;
 
-/// Spans that wait.
+/// Capacity, in spans.
 pub(crate) const QUEUE_MAX: usize = 8192;
 /// Spans in one request.
 pub(crate) const BATCH_MAX: usize = 512;
-/// How long a span may wait for others.
+/// How long a span waits for its batch to fill.
 const DELAY_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Queue {
     state: Mutex<State>,
     /// Counts the spans that were dropped.
     lost: Option<IntCounter>,
-    /// There is a first span, or a batch, or no more to come.
+    /// Signals the first span, a full batch, or closing.
     wake: Notify,
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct Queue {
 struct State {
     spans: VecDeque<Span>,
     closed: bool,
-    /// Since somebody asked.
+    /// Since the last [`Queue::take_dropped`].
     dropped: u64,
 }
 
@@ -81,13 +81,13 @@ impl Queue {
         mem::take(&mut self.lock().dropped)
     }
 
-    /// Nothing is taken in any more.
+    /// Rejects further spans.
     pub fn close(&self) {
         self.lock().closed = true;
         self.wake.notify_one();
     }
 
-    /// Returns when a batch is there or the oldest span has waited long enough; `false`: nothing more comes.
+    /// Waits until a batch is full or [`DELAY_MAX`] has passed. Returns `false` if the queue is closed.
     pub async fn until_due(&self, clock: &Clock) -> bool {
         let mut deadline: Option<Instant> = None;
         loop {
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_span_waits_for_others_but_not_long() {
+    async fn a_partial_batch_is_due_after_the_delay() {
         let (queue, clock) = (Queue::default(), Clock::system());
         let began = clock.monotonic();
         queue.push(span("a"));
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_oldest_go_when_there_are_too_many() {
+    async fn a_full_queue_drops_the_oldest_span() {
         let queue = Queue::default();
         assert!(queue.push(span("old")));
         for _ in 1..QUEUE_MAX {

@@ -1,7 +1,7 @@
-//! A span: work under way, from when it is opened until the last handle to it is dropped.
+//! Spans, and the current span of a task.
 //!
-//! Work runs in a span by [`Span::enter`]; whatever it does below finds that span by [`child`], without being handed
-//! anything. Where nothing is traced a span is nothing, and all of this costs a look.
+//! [`Span::enter`] makes a span current for a future, and [`child`] opens a span under the current one. With tracing
+//! off, spans are empty and allocate nothing.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -19,17 +19,17 @@ use crate::clock::Time;
 
 /// Texts of errors and attributes are cut to this.
 const TEXT_BYTES_MAX: usize = 4096;
-/// Of flags: it is known whether the parent is in another process, and it is.
+/// Span flags: whether the parent's location is known, and whether it is another process.
 const KNOWS_REMOTE: u32 = 1 << 8;
 const IS_REMOTE: u32 = 1 << 9;
-/// Code of a status.
+/// OTLP's status code for errors.
 const ERROR: i32 = 2;
 
 tokio::task_local! {
     static CURRENT: Span;
 }
 
-/// See the module's head. Clones are the same span.
+/// A timed unit of work. It ends when its last clone is dropped.
 #[derive(Clone, Default)]
 pub struct Span(State);
 
@@ -38,7 +38,7 @@ enum State {
     /// Nothing is traced.
     #[default]
     None,
-    /// Its trace is not recorded, which those who are called should know.
+    /// Not recorded, but the context is still propagated.
     Unsampled(Context),
     Recording(Arc<Recording>),
 }
@@ -51,10 +51,9 @@ struct Recording {
     kind: Kind,
     start: Time,
     began: Instant,
-    notes: Mutex<Notes>,
+    details: Mutex<Details>,
 }
 
-/// The span that this one is part of.
 #[derive(Clone, Copy)]
 pub(super) struct Parent {
     pub span: [u8; 8],
@@ -62,19 +61,19 @@ pub(super) struct Parent {
 }
 
 #[derive(Default)]
-struct Notes {
+struct Details {
     attributes: Vec<KeyValue>,
     events: Vec<wire::Event>,
     failure: Option<String>,
 }
 
-/// The span in which the caller runs; nothing if there is none.
+/// The current span; an empty one if there is none.
 #[must_use]
 pub fn current() -> Span {
     CURRENT.try_with(Clone::clone).unwrap_or_default()
 }
 
-/// A part of the span in which the caller runs.
+/// Opens a child of the current span.
 #[must_use]
 pub fn child(name: &'static str) -> Span {
     CURRENT.try_with(|span| span.child(name, Kind::Internal)).unwrap_or_default()
@@ -101,7 +100,7 @@ impl Span {
             kind,
             start,
             began: tracer.clock.monotonic(),
-            notes: Mutex::default(),
+            details: Mutex::default(),
         })))
     }
 
@@ -116,7 +115,7 @@ impl Span {
         matches!(self.0, State::Recording(_))
     }
 
-    /// Who this span is; `None` where nothing is traced.
+    /// `None` if tracing is off.
     #[must_use]
     pub fn context(&self) -> Option<&Context> {
         match &self.0 {
@@ -126,7 +125,7 @@ impl Span {
         }
     }
 
-    /// A part of this span.
+    /// Opens a child span.
     #[must_use]
     pub fn child(&self, name: impl Into<Cow<'static, str>>, kind: Kind) -> Span {
         match &self.0 {
@@ -134,7 +133,7 @@ impl Span {
                 let tracer = &recording.tracer;
                 tracer.part_of(&recording.context, false, name, kind, tracer.clock.now())
             }
-            // There is nothing to tell apart within it.
+            // Unrecorded spans need no ids of their own.
             other => Span(other.clone()),
         }
     }
@@ -147,55 +146,55 @@ impl Span {
         }
     }
 
-    /// Says something about it.
+    /// Sets an attribute.
     pub fn set<V: Into<Value>>(&self, key: &str, value: V) {
-        self.note(|_, notes| notes.attributes.push(attribute(key, value.into())));
+        self.update(|_, details| details.attributes.push(attribute(key, value.into())));
     }
 
-    /// Something happened in it.
+    /// Adds an event.
     pub fn event(&self, name: &str) {
-        self.note(|recording, notes| {
+        self.update(|recording, details| {
             let time_unix_nano = recording.now();
-            notes.events.push(wire::Event { time_unix_nano, name: name.to_owned(), attributes: Vec::new() });
+            details.events.push(wire::Event { time_unix_nano, name: name.to_owned(), attributes: Vec::new() });
         });
     }
 
-    /// It fails, and this is why. The last reason stands.
+    /// Sets the error status, replacing an earlier one, and adds an exception event.
     pub fn fail(&self, why: &str) {
-        self.note(|recording, notes| {
+        self.update(|recording, details| {
             let attributes = vec![attribute("exception.message", why.into())];
             let time_unix_nano = recording.now();
-            notes.events.push(wire::Event { time_unix_nano, name: "exception".to_owned(), attributes });
-            notes.failure = Some(cut(why.to_owned()));
+            details.events.push(wire::Event { time_unix_nano, name: "exception".to_owned(), attributes });
+            details.failure = Some(cut(why.to_owned()));
         });
     }
 
-    /// It fails as its parts say.
+    /// Sets the error status without an event, for failures that child spans have recorded.
     pub fn fails_in_parts(&self, why: &str) {
-        self.note(|_, notes| notes.failure = Some(why.to_owned()));
+        self.update(|_, details| details.failure = Some(why.to_owned()));
     }
 
-    /// What an HTTP request came to. Of a server's answers only its own failures are errors.
+    /// Records an HTTP status. 5xx is an error; in a client span 4xx is too.
     pub fn answered(&self, status: StatusCode) {
-        self.note(|recording, notes| {
-            notes.attributes.push(attribute("http.response.status_code", status.as_u16().into()));
+        self.update(|recording, details| {
+            details.attributes.push(attribute("http.response.status_code", status.as_u16().into()));
             let first_error = if recording.kind == Kind::Server { 500 } else { 400 };
             if status.as_u16() >= first_error {
-                notes.failure.get_or_insert_default();
+                details.failure.get_or_insert_default();
             }
         });
     }
 
-    /// Shows whoever gets a request with these headers that it belongs to this span.
-    pub fn show(&self, headers: &mut HeaderMap) {
+    /// Adds this span's context to the headers of an outgoing request.
+    pub fn inject(&self, headers: &mut HeaderMap) {
         if let Some(context) = self.context() {
-            context.show(headers);
+            context.inject(headers);
         }
     }
 
-    fn note(&self, note: impl FnOnce(&Recording, &mut Notes)) {
+    fn update(&self, update: impl FnOnce(&Recording, &mut Details)) {
         if let State::Recording(recording) = &self.0 {
-            note(recording, &mut recording.notes.lock());
+            update(recording, &mut recording.details.lock());
         }
     }
 }
@@ -218,7 +217,7 @@ fn nanos(time: Time) -> u64 {
 }
 
 impl Recording {
-    /// By the clock that nobody sets, so that no span ends before it begins.
+    /// Uses the monotonic clock, so that no span ends before it starts.
     fn now(&self) -> u64 {
         let took = self.tracer.clock.monotonic().saturating_duration_since(self.began);
         nanos(self.start).saturating_add(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX))
@@ -227,9 +226,9 @@ impl Recording {
 
 impl Drop for Recording {
     fn drop(&mut self) {
-        let notes = std::mem::take(self.notes.get_mut());
+        let details = std::mem::take(self.details.get_mut());
         let is_remote = self.parent.is_some_and(|parent| parent.remote);
-        self.tracer.take(wire::Span {
+        self.tracer.finish(wire::Span {
             trace_id: self.context.trace.to_vec(),
             span_id: self.context.span.to_vec(),
             trace_state: self.context.state.as_deref().unwrap_or_default().to_owned(),
@@ -238,9 +237,9 @@ impl Drop for Recording {
             kind: self.kind.into(),
             start_time_unix_nano: nanos(self.start),
             end_time_unix_nano: self.now(),
-            attributes: notes.attributes,
-            events: notes.events,
-            status: notes.failure.map(|message| wire::Status { message, code: ERROR }),
+            attributes: details.attributes,
+            events: details.events,
+            status: details.failure.map(|message| wire::Status { message, code: ERROR }),
             flags: 1 | KNOWS_REMOTE | if is_remote { IS_REMOTE } else { 0 },
         });
     }

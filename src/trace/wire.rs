@@ -70,7 +70,7 @@ pub(crate) struct Span {
     pub flags: u32,
 }
 
-/// On which side of a border a span is.
+/// OTLP's `SpanKind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum Kind {
@@ -113,7 +113,7 @@ pub(crate) struct AnyValue {
     pub value: Option<Value>,
 }
 
-/// What an attribute says.
+/// The value of an attribute.
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum Value {
     #[prost(string, tag = "1")]
@@ -182,7 +182,7 @@ pub(crate) fn request(resource: &Resource, scope: &Scope, spans: Vec<Span>) -> V
     ExportRequest { resource_spans }.encode_to_vec()
 }
 
-/// How many spans a collector says it did not take, and why. An answer that cannot be read says nothing.
+/// How many spans the collector rejected, and why. An undecodable response counts as a full success.
 pub(crate) fn rejected(answer: &[u8]) -> Option<PartialSuccess> {
     let partial = ExportResponse::decode(answer).ok()?.partial_success?;
     (partial.rejected_spans != 0 || !partial.error_message.is_empty()).then_some(partial)

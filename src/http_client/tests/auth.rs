@@ -1,4 +1,4 @@
-//! Credentials, from wherever they come.
+//! Authentication.
 
 use std::{
     collections::BTreeMap,
@@ -64,7 +64,7 @@ async fn files_are_read_at_each_request() {
 }
 
 #[tokio::test]
-async fn what_the_integration_or_the_url_says_comes_first() {
+async fn credentials_of_the_request_or_url_take_precedence() {
     let server = Server::start(|_| Answer::ok()).await;
     let client = client(&scheme("Bearer", SecretSource::Inline(secret("configured"))));
     let mut request = post(server.url("/"));

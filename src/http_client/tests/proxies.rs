@@ -1,4 +1,4 @@
-//! Through proxies of every kind.
+//! HTTP, HTTPS and SOCKS5 proxies.
 
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, copy_bidirectional},
@@ -48,7 +48,7 @@ async fn the_environment_is_followed_only_when_asked() {
     assert_eq!((proxy.seen().len(), target.seen().len()), (1, 2));
 }
 
-/// Answers CONNECT with `answer`, tells what was asked, and joins the ends if `target` is given.
+/// Answers CONNECT with `answer`, reports the request, and tunnels to `target` if it is given.
 async fn connect_proxy(
     answer: &'static str,
     target: Option<std::net::SocketAddr>,

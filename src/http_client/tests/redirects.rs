@@ -1,4 +1,4 @@
-//! Where an answer sends us.
+//! Redirects.
 
 use http::HeaderValue;
 
@@ -89,7 +89,7 @@ async fn a_failure_after_a_redirect_is_not_taken_for_unsent() {
 }
 
 /// One server under two names: an address and `localhost`.
-async fn crossing() -> Server {
+async fn cross_host_server() -> Server {
     Server::start(|seen| {
         let port = seen.header("host").unwrap().rsplit(':').next().unwrap().to_owned();
         match seen.uri.as_str() {
@@ -105,7 +105,7 @@ async fn crossing() -> Server {
 
 #[tokio::test]
 async fn credentials_do_not_leave_the_host() {
-    let server = crossing().await;
+    let server = cross_host_server().await;
     let mut config = plain();
     config.basic_auth = Some(BasicAuth {
         username: "u".to_owned(),
@@ -129,7 +129,7 @@ async fn credentials_do_not_leave_the_host() {
 
 #[tokio::test]
 async fn an_integrations_own_authorization_does_not_leave_the_host_either() {
-    let server = crossing().await;
+    let server = cross_host_server().await;
     let mut request = Request::post_json(server.url("/away"), "{}");
     request.headers.insert("authorization", HeaderValue::from_static("GenieKey k"));
     client(&plain()).send(request).await.unwrap();

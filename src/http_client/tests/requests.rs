@@ -1,4 +1,4 @@
-//! Requests, answers, connections, time.
+//! Requests, responses, connection reuse and timeouts.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::support::{Answer, Server, client, options, plain, post};
 use crate::http_client::{Client, ErrorKind, Request};
 
 #[tokio::test]
-async fn a_post_carries_its_body_and_no_header_too_many() {
+async fn a_post_has_its_body_and_no_extra_headers() {
     let server = Server::start(|_| Answer::status(202).body("taken")).await;
     let response = client(&plain()).send(post(server.url("/a/../b?x=%2F&y=1"))).await.unwrap();
     assert_eq!((response.status, response.body.as_ref(), response.body_complete), (202, &b"taken"[..], true));
@@ -135,7 +135,7 @@ async fn an_answer_that_is_not_http_is_ambiguous() {
 }
 
 #[tokio::test]
-async fn answers_of_odd_gateways_are_answers() {
+async fn irregular_response_heads_are_accepted() {
     let many: String = (0..500).map(|n| format!("Set-Cookie: {n}\r\n")).collect();
     let long = format!("X-Long: {}\r\n", "x".repeat(500_000));
     for headers in [&many, &long, "X-Folded: a\r\n b\r\n", "Server : x\r\n", "A Blank: x\r\n", "Content-Length:\r\n"] {

@@ -1,4 +1,4 @@
-//! Receivers and proxies from which nothing comes back.
+//! Receivers and proxies that never respond.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::{
     http_client::{Client, ErrorKind, HttpError, Request},
 };
 
-/// An address that drops what is sent to it, as long as this lives.
+/// An address that drops connection attempts while this value exists.
 pub(crate) struct Vanishing {
     pub address: SocketAddr,
     _queue: (TcpListener, TcpStream),
@@ -22,13 +22,13 @@ impl Vanishing {
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let listener = socket.listen(0).unwrap();
         let address = listener.local_addr().unwrap();
-        // There is room for one connection that nobody accepts.
+        // Fills the accept queue.
         let only = TcpStream::connect(address).await.unwrap();
         Vanishing { address, _queue: (listener, only) }
     }
 }
 
-/// A server that takes connections and says nothing; from the first one on, time passes at once.
+/// A server that accepts a connection, switches to virtual time, and never responds.
 pub(crate) async fn hushed() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

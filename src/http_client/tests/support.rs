@@ -1,4 +1,4 @@
-//! A server that writes down what it saw, certificates, and settings to start from.
+//! A server that records requests, test certificates, and default settings.
 
 use std::{
     convert::Infallible,
@@ -50,7 +50,7 @@ impl Seen {
     }
 }
 
-/// What the server says.
+/// The server's response.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     pub status: u16,
@@ -242,7 +242,7 @@ pub(crate) fn through(proxy_url: &str) -> ProxyConfig {
     ProxyConfig { url: Some(secret(proxy_url)), ..ProxyConfig::default() }
 }
 
-/// An authority that signs what tests need.
+/// A certificate authority.
 pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }

@@ -1,4 +1,4 @@
-//! Who is trusted, who we are, and what changes while we run.
+//! Server verification, client certificates, and certificate rotation.
 
 use http::Version;
 use tokio::{
@@ -33,7 +33,7 @@ async fn a_server_of_the_given_authority_is_trusted() {
 
 /// As some receivers do that say `ok` and close.
 #[tokio::test]
-async fn a_body_may_end_with_its_connection_and_without_a_farewell() {
+async fn a_body_may_end_without_close_notify() {
     let authority = Authority::new();
     let config = server_config(&authority.identity("127.0.0.1"), None);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -67,7 +67,7 @@ async fn http2_can_be_turned_off() {
 }
 
 #[tokio::test]
-async fn a_strange_server_gets_nothing() {
+async fn an_untrusted_server_gets_no_request() {
     let server = serving(&Authority::new().identity("127.0.0.1"), None).await;
     let error = client(&with(Authority::new().tls())).send(post(server.https_url("/x"))).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Tls, false));
@@ -168,7 +168,7 @@ async fn changed_certificate_files_are_used_from_the_next_request() {
 }
 
 #[tokio::test]
-async fn a_server_without_tls_is_told_apart() {
+async fn a_server_without_tls_has_its_own_error() {
     let server = Server::start(|_| Answer::ok()).await;
     let error = client(&plain()).send(post(server.https_url("/x"))).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Tls, false));

@@ -1,4 +1,4 @@
-//! A collector on the loopback interface that writes down what it gets and answers as it is told to.
+//! A collector on the loopback interface that records requests and sends scripted replies.
 
 use std::{
     collections::VecDeque,
@@ -27,11 +27,11 @@ use crate::trace::{
     wire::{ExportRequest, ExportResponse, PartialSuccess},
 };
 
-/// What the collector says to the next request; when there is nothing left, it takes everything.
+/// The reply to the next request. Without one, the collector accepts all spans.
 #[derive(Clone, Debug)]
-pub(crate) enum Says {
+pub(crate) enum Reply {
     Grpc(u8, &'static str),
-    /// Without a body: the status stands in the headers.
+    /// Without a body: the status is in the headers.
     GrpcAtOnce(u8),
     Http(u16),
     HttpLater(&'static str),
@@ -39,9 +39,9 @@ pub(crate) enum Says {
     Nothing,
 }
 
-/// A request as it came.
+/// A received request.
 #[derive(Clone, Debug)]
-pub(crate) struct Got {
+pub(crate) struct Received {
     pub path: String,
     pub headers: HeaderMap,
     pub resource: Vec<(String, String)>,
@@ -50,8 +50,8 @@ pub(crate) struct Got {
 
 #[derive(Default)]
 struct State {
-    got: Vec<Got>,
-    says: VecDeque<Says>,
+    received: Vec<Received>,
+    replies: VecDeque<Reply>,
 }
 
 pub(crate) struct Mock {
@@ -87,17 +87,17 @@ impl Mock {
         mock
     }
 
-    pub fn says(&self, says: impl IntoIterator<Item = Says>) {
-        self.state.lock().unwrap().says = says.into_iter().collect();
+    pub fn replies(&self, replies: impl IntoIterator<Item = Reply>) {
+        self.state.lock().unwrap().replies = replies.into_iter().collect();
     }
 
-    pub fn got(&self) -> Vec<Got> {
-        self.state.lock().unwrap().got.clone()
+    pub fn received(&self) -> Vec<Received> {
+        self.state.lock().unwrap().received.clone()
     }
 
     /// Names of all spans that came.
     pub fn names(&self) -> Vec<String> {
-        self.got().into_iter().flat_map(|got| got.spans).map(|told| told.name).collect()
+        self.received().into_iter().flat_map(|received| received.spans).map(|span| span.name).collect()
     }
 }
 
@@ -108,13 +108,17 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(stream: S, st
             let (parts, body) = request.into_parts();
             let body = body.collect().await.unwrap().to_bytes();
             let is_grpc = parts.headers["content-type"] == "application/grpc";
-            let message = if is_grpc { unframed(&parts.headers, &body) } else { unpacked(&parts.headers, &body) };
-            let said = {
+            let message = if is_grpc { unframed(&parts.headers, &body) } else { decompressed(&parts.headers, &body) };
+            let reply = {
                 let mut state = state.lock().unwrap();
-                state.got.push(Got { path: parts.uri.path().to_owned(), headers: parts.headers, ..read(&message) });
-                state.says.pop_front()
+                state.received.push(Received {
+                    path: parts.uri.path().to_owned(),
+                    headers: parts.headers,
+                    ..read(&message)
+                });
+                state.replies.pop_front()
             };
-            Ok::<_, Infallible>(answer(is_grpc, said).await)
+            Ok::<_, Infallible>(answer(is_grpc, reply).await)
         }
     });
     let builder = hyper_util::server::conn::auto::Builder::new(TokioExecutor::new());
@@ -130,7 +134,7 @@ fn unframed(headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
     if is_packed { gunzip(message) } else { message.to_vec() }
 }
 
-fn unpacked(headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
+fn decompressed(headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
     assert_eq!(headers["content-type"], "application/x-protobuf");
     let is_packed = headers.get("content-encoding").is_some_and(|encoding| encoding == "gzip");
     if is_packed { gunzip(body) } else { body.to_vec() }
@@ -142,14 +146,14 @@ fn gunzip(packed: &[u8]) -> Vec<u8> {
     message
 }
 
-fn read(message: &[u8]) -> Got {
+fn read(message: &[u8]) -> Received {
     let request = ExportRequest::decode(message).unwrap();
     let [one] = <[_; 1]>::try_from(request.resource_spans).unwrap();
     let text = |attribute: crate::trace::wire::KeyValue| match attribute.value.unwrap().value.unwrap() {
         crate::trace::wire::Value::Text(text) => (attribute.key, text),
         other => panic!("{other:?}"),
     };
-    Got {
+    Received {
         path: String::new(),
         headers: HeaderMap::new(),
         resource: one.resource.unwrap().attributes.into_iter().map(text).collect(),
@@ -159,27 +163,27 @@ fn read(message: &[u8]) -> Got {
 
 type Body = BoxBody<Bytes, Infallible>;
 
-async fn answer(is_grpc: bool, said: Option<Says>) -> Response<Body> {
-    match said {
+async fn answer(is_grpc: bool, reply: Option<Reply>) -> Response<Body> {
+    match reply {
         None if is_grpc => grpc(0, "", Vec::new()),
         None => Response::new(Full::default().boxed()),
-        Some(Says::Grpc(code, message)) => grpc(code, message, Vec::new()),
-        Some(Says::GrpcAtOnce(code)) => {
+        Some(Reply::Grpc(code, message)) => grpc(code, message, Vec::new()),
+        Some(Reply::GrpcAtOnce(code)) => {
             let mut answer = Response::new(Full::default().boxed());
             answer.headers_mut().insert("grpc-status", code.to_string().parse().unwrap());
             answer
         }
-        Some(Says::Http(status)) => Response::builder().status(status).body(Full::default().boxed()).unwrap(),
-        Some(Says::HttpLater(seconds)) => {
+        Some(Reply::Http(status)) => Response::builder().status(status).body(Full::default().boxed()).unwrap(),
+        Some(Reply::HttpLater(seconds)) => {
             let answer = Response::builder().status(503).header("retry-after", seconds);
             answer.body(Full::default().boxed()).unwrap()
         }
-        Some(Says::Partly(rejected_spans)) => {
+        Some(Reply::Partly(rejected_spans)) => {
             let partial = PartialSuccess { rejected_spans, error_message: "too long".to_owned() };
             let message = ExportResponse { partial_success: Some(partial) }.encode_to_vec();
             if is_grpc { grpc(0, "", message) } else { Response::new(Full::new(message.into()).boxed()) }
         }
-        Some(Says::Nothing) => {
+        Some(Reply::Nothing) => {
             tokio::time::sleep(Duration::from_secs(3600)).await;
             Response::new(Full::default().boxed())
         }
@@ -187,13 +191,13 @@ async fn answer(is_grpc: bool, said: Option<Says>) -> Response<Body> {
 }
 
 /// A message, maybe empty, and the status in the trailers.
-fn grpc(code: u8, said: &str, message: Vec<u8>) -> Response<Body> {
+fn grpc(code: u8, reply: &str, message: Vec<u8>) -> Response<Body> {
     let mut frame = vec![0];
     frame.extend_from_slice(&u32::try_from(message.len()).unwrap().to_be_bytes());
     frame.extend_from_slice(&message);
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", code.to_string().parse().unwrap());
-    trailers.insert("grpc-message", said.parse().unwrap());
+    trailers.insert("grpc-message", reply.parse().unwrap());
     let body = Full::new(Bytes::from(frame)).with_trailers(async move { Some(Ok(trailers)) });
     Response::builder().header("content-type", "application/grpc").body(body.boxed()).unwrap()
 }

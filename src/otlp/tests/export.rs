@@ -1,10 +1,10 @@
-//! What the collector gets, and what becomes of it when it does not take it.
+//! Export, retries and lost spans.
 
 use std::time::Duration;
 
 use prometheus::Registry;
 
-use super::collector::{Mock, Says};
+use super::collector::{Mock, Reply};
 use crate::{
     clock::Clock,
     config::model::{HeaderValueSource, Secret, TlsConfig, TracingClient, TracingConfig},
@@ -29,7 +29,7 @@ pub(super) fn section(client: TracingClient, mock: &Mock) -> TracingConfig {
 
 const BOTH: [TracingClient; 2] = [TracingClient::Grpc, TracingClient::Http];
 
-/// A export with this section, and its registry.
+/// An export with this section, and its registry.
 pub(super) fn applied(config: &TracingConfig) -> (TraceExport, Registry) {
     let registry = Registry::new();
     let export = exporting(&registry);
@@ -58,7 +58,7 @@ pub(super) fn counts(registry: &Registry) -> [u64; 3] {
 }
 
 #[tokio::test]
-async fn spans_go_by_grpc_and_by_http_packed_or_not() {
+async fn spans_are_sent_by_grpc_and_http_with_and_without_gzip() {
     for client in BOTH {
         for gzip in [false, true] {
             let mock = Mock::start().await;
@@ -69,22 +69,22 @@ async fn spans_go_by_grpc_and_by_http_packed_or_not() {
             one_span(&export, "a");
             one_span(&export, "b");
             export.close().await;
-            let [got] = mock.got().try_into().unwrap();
+            let [received] = mock.received().try_into().unwrap();
             let path = match client {
                 TracingClient::Grpc => "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
                 TracingClient::Http => "/v1/traces",
             };
-            assert_eq!(got.path, path);
+            assert_eq!(received.path, path);
             for (name, value) in
                 [("x-tenant", "acme"), ("authorization", "Bearer x"), ("user-agent", "Alertmanager/1.2.3")]
             {
-                assert_eq!(got.headers[name], value);
+                assert_eq!(received.headers[name], value);
             }
             assert_eq!(mock.names(), ["a", "b"]);
             for (key, value) in
                 [("service.name", "alertmanager"), ("service.version", "1.2.3"), ("service.instance.id", "node-a")]
             {
-                assert!(got.resource.contains(&(key.to_owned(), value.to_owned())), "{:?}", got.resource);
+                assert!(received.resource.contains(&(key.to_owned(), value.to_owned())), "{:?}", received.resource);
             }
             assert_eq!(counts(&registry), [2, 0, 0]);
         }
@@ -92,7 +92,7 @@ async fn spans_go_by_grpc_and_by_http_packed_or_not() {
 }
 
 #[tokio::test]
-async fn the_collector_is_verified_by_the_section_and_shown_a_certificate() {
+async fn tls_config_provides_the_ca_and_the_client_certificate() {
     let authority = Authority::new();
     let client = authority.identity("carillon");
     for kind in BOTH {
@@ -108,7 +108,7 @@ async fn the_collector_is_verified_by_the_section_and_shown_a_certificate() {
         one_span(&export, "a");
         export.close().await;
         assert_eq!(mock.names(), ["a"]);
-        // Another authority is not trusted, and says nothing of the spans.
+        // A collector of another authority receives no spans.
         let tls = TlsConfig { server_name: "collector.example".to_owned(), ..Authority::new().tls() };
         let (export, _) = applied(&TracingConfig { insecure: false, tls, ..section(kind, &mock) });
         one_span(&export, "b");
@@ -118,23 +118,23 @@ async fn the_collector_is_verified_by_the_section_and_shown_a_certificate() {
 }
 
 #[tokio::test]
-async fn what_may_pass_is_tried_again_and_what_cannot_is_lost() {
+async fn temporary_failures_are_retried_and_permanent_ones_lose_the_batch() {
     for (client, passing, lasting) in [
-        (TracingClient::Grpc, Says::Grpc(14, "away"), Says::Grpc(3, "no%20good")),
-        (TracingClient::Grpc, Says::GrpcAtOnce(14), Says::GrpcAtOnce(16)),
-        (TracingClient::Grpc, Says::Http(503), Says::Http(404)),
-        (TracingClient::Http, Says::Http(503), Says::Http(400)),
-        (TracingClient::Http, Says::HttpLater("1"), Says::Http(401)),
+        (TracingClient::Grpc, Reply::Grpc(14, "away"), Reply::Grpc(3, "no%20good")),
+        (TracingClient::Grpc, Reply::GrpcAtOnce(14), Reply::GrpcAtOnce(16)),
+        (TracingClient::Grpc, Reply::Http(503), Reply::Http(404)),
+        (TracingClient::Http, Reply::Http(503), Reply::Http(400)),
+        (TracingClient::Http, Reply::HttpLater("1"), Reply::Http(401)),
     ] {
         let mock = Mock::start().await;
         let (export, registry) = applied(&section(client, &mock));
-        mock.says([passing.clone()]);
+        mock.replies([passing.clone()]);
         one_span(&export, "a");
         export.close().await;
         assert_eq!(mock.names(), ["a", "a"], "{passing:?}");
         assert_eq!(counts(&registry), [1, 0, 0]);
 
-        mock.says([lasting.clone()]);
+        mock.replies([lasting.clone()]);
         let (export, registry) = applied(&section(client, &mock));
         one_span(&export, "b");
         export.close().await;
@@ -144,10 +144,10 @@ async fn what_may_pass_is_tried_again_and_what_cannot_is_lost() {
 }
 
 #[tokio::test]
-async fn what_is_taken_in_part_is_counted_in_part() {
+async fn a_partial_success_counts_the_rejected_spans() {
     for client in BOTH {
         let mock = Mock::start().await;
-        mock.says([Says::Partly(1)]);
+        mock.replies([Reply::Partly(1)]);
         let (export, registry) = applied(&section(client, &mock));
         one_span(&export, "a");
         one_span(&export, "b");
@@ -157,10 +157,10 @@ async fn what_is_taken_in_part_is_counted_in_part() {
 }
 
 #[tokio::test]
-async fn a_collector_that_does_not_answer_costs_the_limit_and_then_another_try() {
+async fn a_timeout_is_retried() {
     for client in BOTH {
         let mock = Mock::start().await;
-        mock.says([Says::Nothing]);
+        mock.replies([Reply::Nothing]);
         let timeout = Some(Duration::from_millis(50));
         let (export, registry) = applied(&TracingConfig { timeout, ..section(client, &mock) });
         one_span(&export, "a");
@@ -170,9 +170,9 @@ async fn a_collector_that_does_not_answer_costs_the_limit_and_then_another_try()
 }
 
 #[tokio::test]
-async fn a_collector_that_hangs_does_not_keep_the_end_waiting() {
+async fn a_hanging_collector_does_not_block_shutdown() {
     let mock = Mock::start().await;
-    mock.says([Says::Nothing, Says::Nothing]);
+    mock.replies([Reply::Nothing, Reply::Nothing]);
     let (export, _) = applied(&section(TracingClient::Grpc, &mock));
     one_span(&export, "a");
     let began = Clock::system().monotonic();
@@ -193,7 +193,7 @@ async fn many_spans_go_in_batches_on_one_connection_without_waiting() {
         tokio::time::sleep(Duration::from_millis(10)).await;
         assert!(began.elapsed() < Duration::from_secs(4), "whole batches do not wait");
     }
-    assert_eq!(mock.got().iter().map(|got| got.spans.len()).collect::<Vec<_>>(), [512, 512]);
+    assert_eq!(mock.received().iter().map(|received| received.spans.len()).collect::<Vec<_>>(), [512, 512]);
     export.close().await;
     assert_eq!((mock.names().len(), counts(&registry)), (1100, [1100, 0, 0]));
 }

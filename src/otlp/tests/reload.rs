@@ -1,4 +1,4 @@
-//! Sections that come, change and go.
+//! Reloads that add, change or remove the `tracing` section.
 
 use prometheus::Registry;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn another_section_sends_what_waits_to_the_old_collector_and_the_rest_to_the_new() {
+async fn queued_spans_go_to_the_old_collector_and_later_ones_to_the_new() {
     let (old, new) = (Mock::start().await, Mock::start().await);
     let (export, _) = applied(&section(TracingClient::Grpc, &old));
     one_span(&export, "before");
@@ -27,7 +27,7 @@ async fn another_section_sends_what_waits_to_the_old_collector_and_the_rest_to_t
 }
 
 #[tokio::test]
-async fn a_section_that_cannot_be_used_leaves_the_old_one_at_work() {
+async fn an_unusable_section_leaves_the_old_one_active() {
     let mock = Mock::start().await;
     let good = section(TracingClient::Grpc, &mock);
     let (export, _) = applied(&good);
@@ -86,6 +86,6 @@ async fn the_same_section_again_changes_nothing() {
     export.apply(Some(&same), &options()).unwrap();
     one_span(&export, "b");
     export.close().await;
-    assert_eq!(mock.got().len(), 1, "one exporter has both");
+    assert_eq!(mock.received().len(), 1, "one exporter has both");
     assert_eq!(mock.names(), ["a", "b"]);
 }

@@ -1,4 +1,4 @@
-//! Spans without a collector, and what other modules test their spans with.
+//! Tests of spans, and helpers for the span tests of other modules.
 
 mod requests;
 
@@ -71,13 +71,13 @@ impl From<wire::Span> for Told {
 pub(crate) struct Kept(Arc<Queue>);
 
 impl Kept {
-    /// Those that ended, in that order. They are forgotten.
+    /// Removes and returns the finished spans, in the order of their ends.
     pub fn take(&self) -> Vec<Told> {
         self.0.take(usize::MAX).into_iter().map(Told::from).collect()
     }
 
     pub fn names(&self) -> Vec<String> {
-        self.take().into_iter().map(|told| told.name).collect()
+        self.take().into_iter().map(|recorded| recorded.name).collect()
     }
 }
 
@@ -125,28 +125,28 @@ async fn spans_within_spans_make_a_tree() {
 }
 
 #[tokio::test]
-async fn nothing_is_recorded_where_no_section_says_so() {
+async fn nothing_is_recorded_by_default() {
     let clock = Clock::system();
     for tracer in [Tracer::off(), tracer(&clock)] {
         assert!(!tracer.is_on());
         assert!(tracer.root("root", clock.now()).is_none());
         assert!(tracer.part_of(None, "part").is_none());
         assert!(tracer.call("call").is_none());
-        let request = http::Request::builder().header("traceparent", shown(&foreign(true))).body(()).unwrap();
+        let request = http::Request::builder().header("traceparent", injected(&foreign(true))).body(()).unwrap();
         assert!(tracer.incoming(&request, || None).is_none());
         assert!(tracer.root("root", clock.now()).enter(async { super::child("child").is_none() }).await);
     }
 }
 
 #[tokio::test]
-async fn without_a_share_only_what_others_began_is_recorded() {
+async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
     let clock = Clock::system();
     let (tracer, kept) = keeping(&clock, 0.0);
     assert!(tracer.root("root", clock.now()).is_none());
     let request = |parent: Option<Context>| {
         let mut request = http::Request::new(());
         if let Some(parent) = parent {
-            parent.show(request.headers_mut());
+            parent.inject(request.headers_mut());
         }
         request
     };
@@ -154,10 +154,13 @@ async fn without_a_share_only_what_others_began_is_recorded() {
     let unsampled = tracer.incoming(&request(Some(foreign(false))), || None);
     assert!(!unsampled.is_none() && !unsampled.is_recording());
     drop(tracer.incoming(&request(Some(foreign(true))), || Some("/api/v2/alerts")));
-    let [told] = kept.take().try_into().unwrap();
-    assert_eq!((told.name.as_str(), told.kind), ("GET /api/v2/alerts", 2));
-    assert_eq!((told.trace.as_slice(), told.parent.as_slice(), told.is_remote), (&[7; 16][..], &[8; 8][..], true));
-    // Whoever is called is told that the trace is not recorded.
+    let [recorded] = kept.take().try_into().unwrap();
+    assert_eq!((recorded.name.as_str(), recorded.kind), ("GET /api/v2/alerts", 2));
+    assert_eq!(
+        (recorded.trace.as_slice(), recorded.parent.as_slice(), recorded.is_remote),
+        (&[7; 16][..], &[8; 8][..], true)
+    );
+    // The callee gets an unsampled context.
     let call = tracer.call("call");
     assert!(!call.context().unwrap().sampled);
     drop(call);
@@ -165,17 +168,17 @@ async fn without_a_share_only_what_others_began_is_recorded() {
 }
 
 #[tokio::test]
-async fn a_share_of_what_begins_here_is_recorded_whole() {
+async fn sampled_traces_are_recorded_completely() {
     let clock = Clock::system();
     let (tracer, kept) = keeping(&clock, 0.25);
     for _ in 0..400 {
         let root = tracer.root("root", clock.now());
         drop(root.child("part", super::Kind::Internal));
     }
-    let told = kept.take();
-    let roots = told.iter().filter(|told| told.name == "root").count();
+    let recorded = kept.take();
+    let roots = recorded.iter().filter(|recorded| recorded.name == "root").count();
     assert!((60..140).contains(&roots), "{roots}");
-    assert_eq!(told.len(), 2 * roots);
+    assert_eq!(recorded.len(), 2 * roots);
 }
 
 #[tokio::test]
@@ -186,12 +189,12 @@ async fn long_texts_are_cut() {
     root.set("text", "ä".repeat(5000));
     root.fail(&"x".repeat(5000));
     drop(root);
-    let [told] = kept.take().try_into().unwrap();
-    assert_eq!((told.attribute("text").len(), told.failure.unwrap().len()), (4096, 4096));
+    let [recorded] = kept.take().try_into().unwrap();
+    assert_eq!((recorded.attribute("text").len(), recorded.failure.unwrap().len()), (4096, 4096));
 }
 
 #[tokio::test]
-async fn requests_that_go_out_show_their_span_and_tell_no_path() {
+async fn outgoing_requests_propagate_the_context_and_record_no_path() {
     let clock = Clock::system();
     let (tracer, kept) = keeping(&clock, 1.0);
     let mut headers = http::HeaderMap::new();
@@ -213,8 +216,8 @@ async fn requests_that_go_out_show_their_span_and_tell_no_path() {
     assert_eq!((call.attribute("server.address"), call.attribute("server.port")), ("hooks.example", "443"));
 }
 
-fn shown(context: &Context) -> http::HeaderValue {
+fn injected(context: &Context) -> http::HeaderValue {
     let mut headers = http::HeaderMap::new();
-    context.show(&mut headers);
+    context.inject(&mut headers);
     headers["traceparent"].clone()
 }

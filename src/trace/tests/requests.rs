@@ -28,13 +28,13 @@ fn request(method: Method, path: &str, parent: Option<&Context>, body: &'static 
     headers.insert("host", "am.example:9093".parse().unwrap());
     headers.insert("user-agent", "Prometheus/3".parse().unwrap());
     if let Some(parent) = parent {
-        parent.show(headers);
+        parent.inject(headers);
     }
     request
 }
 
 #[tokio::test]
-async fn a_request_is_a_span_of_its_senders_trace_and_has_its_parts() {
+async fn a_request_continues_the_callers_trace_with_child_spans() {
     let (server, kept) = server(0.0);
     let alerts = r#"[{"labels":{"alertname":"a"}},{"labels":{"alertname":"b"}}]"#;
     let parent = Context { state: Some("vendor=1".into()), ..foreign(true) };
@@ -82,10 +82,10 @@ async fn a_refused_request_says_why_and_an_unknown_path_makes_no_names() {
     server.answer(request(Method::GET, "/no/such/place", None, "")).await;
     let id = "/api/v2/silence/00000000-0000-0000-0000-000000000000?x=secret";
     server.answer(request(Method::GET, id, None, "")).await;
-    let told = kept.take();
-    let names: Vec<&str> = told.iter().map(|told| told.name.as_str()).collect();
+    let recorded = kept.take();
+    let names: Vec<&str> = recorded.iter().map(|recorded| recorded.name.as_str()).collect();
     assert_eq!(names, ["GET", "api.getSilenceHandler", "GET /api/v2/silence/{silenceID}"]);
-    assert_eq!(told[2].attribute("url.path"), "/api/v2/silence/00000000-0000-0000-0000-000000000000");
+    assert_eq!(recorded[2].attribute("url.path"), "/api/v2/silence/00000000-0000-0000-0000-000000000000");
 }
 
 /// What a receiver and the collector get of one call within a span that `tracer` opens.
@@ -103,27 +103,27 @@ async fn call(tracer: &Tracer, kept: &Kept, answer: Answer) -> (Option<Context>,
 }
 
 #[tokio::test]
-async fn a_receiver_is_shown_the_span_of_its_request() {
+async fn a_receiver_gets_the_context_of_its_request() {
     let (tracer, kept) = keeping(&Clock::system(), 1.0);
-    let (shown, told) = call(&tracer, &kept, Answer::ok()).await;
-    let [http, notify, root] = told.try_into().unwrap();
+    let (injected, recorded) = call(&tracer, &kept, Answer::ok()).await;
+    let [http, notify, root] = recorded.try_into().unwrap();
     assert_eq!((http.name.as_str(), http.kind, http.attribute("http.response.status_code")), ("HTTP POST", 3, "200"));
     assert!(http.is_part_of(&notify) && notify.is_part_of(&root));
-    let shown = shown.unwrap();
+    let injected = injected.unwrap();
     assert_eq!(
-        (shown.trace.to_vec(), shown.span.to_vec(), shown.sampled),
+        (injected.trace.to_vec(), injected.span.to_vec(), injected.sampled),
         (http.trace.clone(), http.span.clone(), true)
     );
     assert!(!format!("{http:?}").contains("token"));
-    let (_, told) = call(&tracer, &kept, Answer::status(503)).await;
-    assert_eq!(told[0].failure.as_deref(), Some(""));
+    let (_, recorded) = call(&tracer, &kept, Answer::status(503)).await;
+    assert_eq!(recorded[0].failure.as_deref(), Some(""));
 }
 
 #[tokio::test]
-async fn a_receiver_is_told_that_a_trace_is_not_recorded_and_nothing_where_nothing_is_traced() {
+async fn an_unsampled_context_is_propagated_only_with_tracing_on() {
     let (tracer, kept) = keeping(&Clock::system(), 0.0);
-    let (shown, told) = call(&tracer, &kept, Answer::ok()).await;
-    assert!(!shown.unwrap().sampled && told.is_empty());
-    let (shown, _) = call(&Tracer::off(), &kept, Answer::ok()).await;
-    assert_eq!(shown, None);
+    let (injected, recorded) = call(&tracer, &kept, Answer::ok()).await;
+    assert!(!injected.unwrap().sampled && recorded.is_empty());
+    let (injected, _) = call(&Tracer::off(), &kept, Answer::ok()).await;
+    assert_eq!(injected, None);
 }
