@@ -36,15 +36,15 @@ async fn an_unusable_section_leaves_the_old_one_active() {
     for (bad, why) in [
         (
             TracingConfig { headers: vec![("X-A".to_owned(), vec![file])], ..good.clone() },
-            "failed to build a new export provider: header files are not supported for tracing configuration: header \"X-A\"",
+            "failed to build a new tracer provider: header files are not supported for tracing configuration: header \"X-A\"",
         ),
         (
             TracingConfig { endpoint: "http://x:1".to_owned(), ..good.clone() },
-            "failed to build a new export provider: tracing endpoint must be host:port, but got \"http://x:1\"",
+            "failed to build a new tracer provider: tracing endpoint must be host:port, but got \"http://x:1\"",
         ),
         (
             TracingConfig { insecure: false, tls: no_ca, ..good.clone() },
-            "failed to build a new export provider: unable to read CA cert: unable to read file /no/ca: open /no/ca: \
+            "failed to build a new tracer provider: unable to read CA cert: unable to read file /no/ca: open /no/ca: \
              no such file or directory",
         ),
     ] {
