@@ -12,11 +12,11 @@ use crate::{
     alert::Labels,
     api::{TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest},
     clock::Clock,
-    config::{IntegrationConfig, Loaded},
+    config::Loaded,
     http_client::Rehearsal,
-    notify::{
+    integrations::{
+        IntegrationConfig, Notification, Notifier,
         trial::{self, Trial},
-        types::{Notification, Notifier},
     },
     random::Random,
     template::Templates,

@@ -16,11 +16,9 @@ use crate::{
     event_recorder::Events,
     http_client::ClientOptions,
     inhibit::Inhibitor,
+    integrations::{self, BuildContext, BuildError},
     metrics::Metrics,
-    notify::{
-        Integration,
-        receivers::{self, BuildContext, BuildError},
-    },
+    notify::Integration,
     otlp::{self, TraceExport},
     random::Random,
     server_flags::Options,
@@ -92,7 +90,7 @@ impl Tools {
     }
 
     fn client_options(&self) -> ClientOptions {
-        receivers::client_options(BUILD.version, &self.clock, &self.random, &self.metrics)
+        integrations::client_options(BUILD.version, &self.clock, &self.random, &self.metrics)
     }
 
     /// Builds templates, receivers in use and inhibition rules, logs what is odd, and puts the section `tracing` to
@@ -159,8 +157,8 @@ fn is_used(route: &Route, receiver: &str) -> bool {
 }
 
 fn build(receiver: &Receiver, context: &BuildContext) -> Result<Vec<Integration>, ApplyError> {
-    let one = |config: &config::IntegrationConfig| {
-        let notifier = receivers::build(config, context).map_err(|source| ApplyError::Receiver {
+    let one = |config: &integrations::IntegrationConfig| {
+        let notifier = integrations::build(config, context).map_err(|source| ApplyError::Receiver {
             receiver: receiver.name.to_string(),
             integration: config.kind,
             index: config.index,

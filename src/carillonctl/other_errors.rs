@@ -6,9 +6,11 @@
 use std::path::Path;
 
 use super::explain::{Note, explain};
-use crate::config::{
-    self, LoadOptions,
-    places::{Place, places},
+use crate::{
+    config::{
+        self, LoadOptions,
+        places::{Place, places},
+    },
     yaml::{self, emit::Doc},
 };
 

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::config::yaml::{
+use crate::yaml::{
     Tree,
     decode::{Context, Decode as _, Decoder},
 };

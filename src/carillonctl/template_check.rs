@@ -7,9 +7,12 @@ use super::explain::Note;
 use crate::{
     alert::Labels,
     clock::Clock,
-    config::{Config, IntegrationConfig, places::Place},
+    config::{Config, places::Place},
     http_client::Rehearsal,
-    notify::trial::{self, Trial},
+    integrations::{
+        IntegrationConfig,
+        trial::{self, Trial},
+    },
     random::Random,
     template::Templates,
 };

@@ -23,7 +23,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::network::Stream;
 use crate::{
-    config::TlsVersion,
+    settings::TlsVersion,
     web_config::{ServerSection, ServerTls},
 };
 

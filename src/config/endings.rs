@@ -1,6 +1,7 @@
 //! Services that have ended, or will: what their users have to change. Looked up in December 2026.
 
-use super::{Config, SecretSource, Settings};
+use super::Config;
+use crate::{integrations::configs::Settings, settings::SecretSource};
 
 /// For each integration that is concerned: its path in the file, and what to do.
 pub fn ending_services(config: &Config) -> Vec<(String, &'static str)> {

@@ -2,14 +2,12 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use super::{
-    LoadOptions, parse,
-    yaml::{
-        Tree,
-        decode::{Context, Decode, Decoder},
-        emit::Doc,
-        structure::structure,
-    },
+use super::{LoadOptions, parse};
+use crate::yaml::{
+    Tree,
+    decode::{Context, Decode, Decoder},
+    emit::Doc,
+    structure::structure,
 };
 use crate::{alert::matcher::ParseMode, template::Templates};
 

@@ -6,20 +6,22 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use super::{
-    schema::{
-        chat::{Mattermost, RocketChat, Slack, Telegram, WeChat},
-        http::{Authorization, Http, OAuth2, Tls},
-        mail::Email,
-        paging::{OpsGenie, VictorOps},
-        required,
-        route::Route,
-        top::{File, Global, List, Receiver},
-    },
-    values::{HttpUrl, SecretText, SecretUrl},
-    yaml::decode::{Dump as _, Stop, Structure as _},
+use super::schema::{
+    chat::{Mattermost, RocketChat, Slack, Telegram, WeChat},
+    mail::Email,
+    paging::{OpsGenie, VictorOps},
+    route::Route,
+    top::{File, Global, List, Receiver},
 };
 use crate::alert::text::quote;
+use crate::settings::required;
+use crate::{
+    settings::{
+        http::{Authorization, Http, OAuth2, Tls},
+        values::{HttpUrl, SecretText, SecretUrl},
+    },
+    yaml::decode::{Dump as _, Stop, Structure as _},
+};
 
 /// Completes the file in place.
 ///

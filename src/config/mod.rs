@@ -12,7 +12,6 @@
 
 mod absent;
 mod convert;
-pub mod encoding;
 mod endings;
 #[cfg(test)]
 pub(crate) mod goldens;
@@ -20,13 +19,8 @@ mod inherit;
 pub mod model;
 pub mod places;
 mod schema;
-mod settings;
 #[cfg(test)]
 mod tests;
-use crate::go_url as url;
-mod values;
-pub mod yaml;
-
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -34,18 +28,20 @@ use std::{
 
 use md5::{Digest as _, Md5};
 
+use crate::{
+    alert::matcher::ParseMode,
+    settings::{HttpConfig, client::http_config, encoding, http::Http},
+    yaml::{
+        self, SyntaxError, Tree,
+        decode::{Context, Decode as _, Decoder, Dump as _, Stop, Structure as _},
+    },
+};
+use schema::top::File;
+
+pub use crate::yaml::decode::UnknownKey;
 pub use absent::absent_files;
 pub use endings::ending_services;
 pub use model::*;
-use schema::{http::Http, top::File};
-pub use values::MASK;
-pub use yaml::decode::UnknownKey;
-use yaml::{
-    SyntaxError, Tree,
-    decode::{Context, Decode as _, Decoder, Dump as _, Stop, Structure as _},
-};
-
-use crate::alert::matcher::ParseMode;
 
 /// A configuration may nest routes a few hundred deep; a small stack of the caller must not decide how far.
 const STACK_BYTES: usize = 64 << 20;
@@ -172,13 +168,13 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
     }
     refuse_issues(&mut decoder)?;
     inherit::complete_http(&mut block, dir);
-    Ok(convert::http_config(&block))
+    Ok(http_config(&block))
 }
 
 /// The `http_config` of who configures nothing.
 #[must_use]
 pub fn default_http_config() -> HttpConfig {
-    convert::http_config(&Http::initial())
+    http_config(&Http::initial())
 }
 
 /// What was noted while reading, as one error.

@@ -1,31 +1,14 @@
 //! The checked model: what the rest of the program reads. Every default is filled in, every reference
 //! resolved, every matcher compiled. How it is read from YAML, and written back masked, is elsewhere.
 
-use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc, time::Duration};
-
-pub use super::settings::*;
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use crate::{
     alert::{Labels, matcher::Matchers},
+    integrations::IntegrationConfig,
+    settings::{HeaderValueSource, HttpConfig, Secret, TlsConfig},
     timeinterval::TimeInterval,
 };
-
-/// Text that must never be shown. `Debug`, and any dump, print `<secret>`.
-#[derive(Clone, PartialEq, Eq, Default)]
-pub struct Secret(pub Arc<str>);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("<secret>")
-    }
-}
-
-/// A secret given in the file, or in a file of its own that is read at each use.
-#[derive(Clone, Debug, PartialEq)]
-pub enum SecretSource {
-    Inline(Secret),
-    File(PathBuf),
-}
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -99,126 +82,6 @@ pub struct Receiver {
     pub labels: Labels,
     /// In dump order of the lists, then list order.
     pub integrations: Vec<IntegrationConfig>,
-}
-
-#[derive(Clone, Debug)]
-pub struct IntegrationConfig {
-    /// `webhook`, `email`, …: the name used in the log key and in metrics.
-    pub kind: &'static str,
-    /// Within the list of its kind, from 0.
-    pub index: usize,
-    pub send_resolved: bool,
-    pub settings: Settings,
-}
-
-/// A free-form YAML value (webhook `payload`, PagerDuty `details`, Jira `fields`).
-/// Map entries whose key is not a string have been dropped, as the reference drops them at rendering.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Payload {
-    Null,
-    Bool(bool),
-    Int(i64),
-    UInt(u64),
-    Float(f64),
-    /// A template.
-    Text(String),
-    List(Vec<Payload>),
-    Map(Vec<(String, Payload)>),
-}
-
-/// `http_config`: how an HTTP client authenticates, connects and follows.
-#[derive(Clone, Debug)]
-pub struct HttpConfig {
-    pub basic_auth: Option<BasicAuth>,
-    pub authorization: Option<Authorization>,
-    pub oauth2: Option<Box<OAuth2>>,
-    pub tls: TlsConfig,
-    pub follow_redirects: bool,
-    pub enable_http2: bool,
-    pub proxy: ProxyConfig,
-    /// Canonical name; values in sending order: values, secrets, files.
-    pub headers: Vec<(String, Vec<HeaderValueSource>)>,
-    /// A `*_ref` key was used: the client cannot be built (`cannot use secret ref without manager`).
-    pub has_secret_ref: bool,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum HeaderValueSource {
-    Plain(String),
-    Secret(Secret),
-    File(PathBuf),
-}
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct BasicAuth {
-    pub username: String,
-    pub username_file: Option<PathBuf>,
-    pub password: Option<SecretSource>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub struct Authorization {
-    /// `Bearer` unless given.
-    pub scheme: String,
-    pub credentials: Option<SecretSource>,
-}
-
-#[derive(Clone, Debug)]
-pub struct OAuth2 {
-    pub client_id: String,
-    pub client_secret: Option<SecretSource>,
-    pub token_url: String,
-    pub scopes: Vec<String>,
-    pub endpoint_params: BTreeMap<String, String>,
-    pub tls: TlsConfig,
-    pub proxy: ProxyConfig,
-    /// `grant_type: urn:ietf:params:oauth:grant-type:jwt-bearer`.
-    pub jwt: Option<OAuth2Jwt>,
-}
-
-#[derive(Clone, Debug)]
-pub struct OAuth2Jwt {
-    pub key: Option<SecretSource>,
-    pub key_id: String,
-    /// RS256, RS384 or RS512.
-    pub algorithm: String,
-    pub iss: String,
-    pub audience: String,
-    pub claims: BTreeMap<String, Payload>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct ProxyConfig {
-    pub url: Option<Secret>,
-    pub no_proxy: String,
-    pub from_environment: bool,
-    pub connect_header: Vec<(String, Vec<Secret>)>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct TlsConfig {
-    pub ca: Option<TextSource>,
-    pub cert: Option<TextSource>,
-    pub key: Option<SecretSource>,
-    pub server_name: String,
-    pub insecure_skip_verify: bool,
-    /// `TLS10` … `TLS13`.
-    pub min_version: Option<TlsVersion>,
-    pub max_version: Option<TlsVersion>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum TextSource {
-    Inline(String),
-    File(PathBuf),
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TlsVersion {
-    Tls10,
-    Tls11,
-    Tls12,
-    Tls13,
 }
 
 /// `tracing`: where spans go.

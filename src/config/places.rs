@@ -1,6 +1,6 @@
 //! Where things stand in a YAML file: each key and list element with its path, its line and its value.
 
-use super::yaml::{Kind, NodeId, Tree};
+use crate::yaml::{Kind, NodeId, Tree};
 
 /// Aliases can make a small file large.
 const PLACES_MAX: usize = 200_000;

@@ -4,7 +4,12 @@ use std::{path::Path, time::Duration};
 
 use proptest::prelude::*;
 
-use super::{yaml::value, *};
+use super::*;
+use crate::{
+    integrations::{IntegrationConfig, configs::Settings},
+    settings::{Secret, SecretSource, TextSource},
+    yaml::{Payload, value},
+};
 
 fn loaded(text: &str) -> Loaded {
     parse(text, Path::new("/etc/am"), &LoadOptions::default()).unwrap_or_else(|error| panic!("{error}\n{text}"))

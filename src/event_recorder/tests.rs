@@ -14,9 +14,10 @@ use crate::{
     },
     config::{
         InhibitRule,
-        model::{EventBatch, EventKafkaOutput, EventWebhookOutput, Secret},
+        model::{EventBatch, EventKafkaOutput, EventWebhookOutput},
     },
     http_client::tests::support::{self, Answer, Server},
+    settings::Secret,
     silence::Silence,
 };
 

@@ -11,7 +11,7 @@ use super::{
     proxy::basic,
     secret::{SecretError, read_secret, read_text_file},
 };
-use crate::config::model::{BasicAuth, HeaderValueSource, HttpConfig, Secret, SecretSource};
+use crate::settings::{BasicAuth, HeaderValueSource, HttpConfig, Secret, SecretSource};
 
 pub(super) enum Auth {
     None,

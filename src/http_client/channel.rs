@@ -20,7 +20,7 @@ use super::{
     target::Target,
     tls::TlsSetup,
 };
-use crate::config::model::{ProxyConfig, TlsConfig};
+use crate::settings::{ProxyConfig, TlsConfig};
 
 /// An HTTP/2 connection that is opened on first use and reopened when necessary.
 pub struct Channel {

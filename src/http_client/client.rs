@@ -39,7 +39,7 @@ use super::{
     tls::{CurrentTls, TlsSetup},
     verify::{alert, is_handshake_refusal},
 };
-use crate::{clock::Clock, config::model::HttpConfig, trace};
+use crate::{clock::Clock, settings::HttpConfig, trace};
 
 /// Concurrent requests of one client; further ones wait.
 const IN_FLIGHT_MAX: usize = 64;
@@ -204,7 +204,7 @@ fn timed_out() -> Failure {
 }
 
 fn tunnel_headers(
-    configured: &[(String, Vec<crate::config::model::Secret>)],
+    configured: &[(String, Vec<crate::settings::Secret>)],
 ) -> Result<Vec<(HeaderName, HeaderValue)>, HttpConfigError> {
     let mut headers = Vec::new();
     for (name, values) in configured {

@@ -55,8 +55,8 @@ pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
 mod tests {
     use super::*;
     use crate::{
-        config::model::{BasicAuth, HeaderValueSource, HttpConfig, Secret, SecretSource},
         http_client::{Client, ClientOptions, ErrorKind, tests::support},
+        settings::{BasicAuth, HeaderValueSource, HttpConfig, Secret, SecretSource},
     };
 
     #[tokio::test]

@@ -10,8 +10,9 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     clock::{Clock, Time},
-    config::model::{OAuth2, OAuth2Jwt, Payload},
     random::Random,
+    settings::{OAuth2, OAuth2Jwt},
+    yaml::Payload,
 };
 
 const LIFE_SECONDS: i64 = 600;

@@ -22,7 +22,7 @@ use super::{
     jwt,
     secret::read_secret,
 };
-use crate::config::model::{HttpConfig, OAuth2, OAuth2Jwt};
+use crate::settings::{HttpConfig, OAuth2, OAuth2Jwt};
 
 /// A token is replaced this long before it expires.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(10);

@@ -13,7 +13,7 @@ use super::{
     error::{ErrorKind, Failure, HttpConfigError},
     target::Target,
 };
-use crate::config::model::ProxyConfig;
+use crate::settings::ProxyConfig;
 
 /// The proxy variables of a process, read once.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -266,7 +266,7 @@ fn split_port(item: &str) -> (&str, Option<&str>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::model::Secret;
+    use crate::settings::Secret;
 
     fn route(config: &ProxyConfig, environment: &ProxyEnvironment, url: &str) -> Option<String> {
         let proxies = Proxies::new(config, environment).unwrap();

@@ -6,10 +6,7 @@ use std::{
 };
 
 use super::error::io_text;
-use crate::config::{
-    encoding,
-    model::{SecretSource, TextSource},
-};
+use crate::settings::{SecretSource, TextSource, encoding};
 
 /// No secret, key or certificate bundle is larger.
 const FILE_BYTES_MAX: u64 = 4 << 20;

@@ -22,7 +22,7 @@ use super::{
     secret::{read_key, read_pem},
     verify,
 };
-use crate::config::model::{SecretSource, TextSource, TlsConfig, TlsVersion};
+use crate::settings::{SecretSource, TextSource, TlsConfig, TlsVersion};
 
 /// A configuration and its generation. Connections of other generations are not reused.
 #[derive(Clone, Debug)]

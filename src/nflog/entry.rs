@@ -9,6 +9,7 @@ use std::{collections::HashSet, fmt, sync::Arc, time::Duration};
 use xxhash_rust::xxh64::{Xxh64, xxh64};
 
 use super::notified::ToldList;
+pub use crate::integrations::{Memory, MemoryValue};
 use crate::{
     alert::{Alert, Labels},
     clock::{Time, delta},
@@ -227,16 +228,6 @@ fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> Word<'a> {
     }
     // One writer, or far apart: the clock decides, and "firing" is the safer of two equals.
     if fired.done >= resolved.done { Word::Fired(fired) } else { Word::Resolved(resolved) }
-}
-
-/// Receiver data of a log entry: text, integer or float by key (`receiver_data`).
-pub type Memory = std::collections::BTreeMap<String, MemoryValue>;
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum MemoryValue {
-    Text(String),
-    Int(i64),
-    Double(f64),
 }
 
 /// The notification history of one key.

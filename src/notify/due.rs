@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use super::types::Reason;
+use super::Reason;
 use crate::{
     alert::Alert,
     clock::{Time, delta},

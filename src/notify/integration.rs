@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prometheus::{Histogram, IntCounter};
 
-use super::types::{FailureReason, Notifier};
+use super::{FailureReason, Notifier};
 use crate::metrics::Metrics;
 
 /// One integration of a receiver, as the application built it.

@@ -11,8 +11,7 @@
 //! * [`retry`]: back-off, time limits and the accounting of failures;
 //! * [`lanes`]: how many attempts may be under way, for all and for one integration.
 //!
-//! [`peer`] is the seam to the cluster; [`receivers`] holds one file an integration; [`trial`] makes one notification
-//! beside all this, for tests of receivers. Groups and their timers are `dispatch`'s, which drives all this. Nothing here
+//! [`peer`] is the seam to the cluster. Groups and their timers are `dispatch`'s, which drives all this. Nothing here
 //! knows gossip, HTTP routes or disks.
 
 pub mod decide;
@@ -21,14 +20,11 @@ pub mod integration;
 pub mod lanes;
 pub mod mute;
 pub mod peer;
-pub mod receivers;
 pub mod retry;
-pub mod trial;
-pub mod types;
 
-pub use integration::Integration;
-pub use peer::Peer;
-pub use types::{
+pub use crate::integrations::{
     FailureReason, Faults, HandedOver, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
     Progress, Reason, Receipt,
 };
+pub use integration::Integration;
+pub use peer::Peer;

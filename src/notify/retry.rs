@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::types::{FailureReason, NotifyError, Progress};
+use super::{FailureReason, NotifyError, Progress};
 
 const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
 const BACK_OFF_MAX: Duration = Duration::from_secs(60);

@@ -16,8 +16,9 @@ use hyper::body::Incoming;
 use percent_encoding::percent_decode_str;
 
 use crate::{
-    config::model::{HeaderValueSource, HttpConfig, ProxyConfig, TlsConfig, TracingClient, TracingConfig},
+    config::model::{TracingClient, TracingConfig},
     http_client::{Channel, Client, ClientOptions, ErrorKind, HttpConfigError, HttpError, Request},
+    settings::{HeaderValueSource, HttpConfig, ProxyConfig, TlsConfig},
     trace::wire::{self, PartialSuccess},
 };
 

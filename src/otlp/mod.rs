@@ -23,9 +23,10 @@ use self::{
 };
 use crate::{
     clock::Clock,
-    config::model::{TlsConfig, TracingConfig},
+    config::model::TracingConfig,
     http_client::ClientOptions,
     random::Random,
+    settings::TlsConfig,
     trace::{
         Queue, Tracer,
         wire::{KeyValue, Resource, Scope},

@@ -8,7 +8,7 @@ use super::{Data, Templates, check_builtin_syntax};
 use crate::{
     alert::{Alert, Labels},
     clock::Time,
-    notify::types::{Notification, Reason},
+    integrations::{Notification, Reason},
 };
 
 fn time(text: &str) -> Time {

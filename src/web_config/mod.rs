@@ -21,7 +21,7 @@ pub(crate) use server_section::{ServerSection, ServerTls};
 pub(crate) use settings::{Settings, TlsSettings};
 pub(crate) use tls::Acceptor;
 
-use crate::config::encoding;
+use crate::settings::encoding;
 
 /// The web configuration file, or a file that it names, is unreadable or invalid.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -11,7 +11,7 @@ use http::{HeaderName, HeaderValue, header};
 use serde::Deserialize;
 
 use super::WebFileError;
-use crate::{alert::text::parse_go_duration, config::TlsVersion};
+use crate::{alert::text::parse_go_duration, settings::TlsVersion};
 
 /// The whole file.
 #[derive(Debug, Default)]

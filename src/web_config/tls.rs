@@ -24,7 +24,7 @@ use super::{
     san::alternative_names,
     settings::{ClientAuth, Pem},
 };
-use crate::config::TlsVersion;
+use crate::settings::TlsVersion;
 
 /// Provides each new connection with the current TLS configuration.
 #[derive(Debug)]

@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 
 use carillon::{
     clock::Clock,
-    config::model::{EmailConfig, TlsConfig},
+    integrations::{BuildContext, Notification, configs::EmailConfig, email},
     metrics::{Metrics, MetricsOptions},
-    notify::{
-        receivers::{BuildContext, email},
-        types::Notification,
-    },
     random::Random,
+    settings::TlsConfig,
     template::Templates,
 };
 use tokio::runtime::Runtime;

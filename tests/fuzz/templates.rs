@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use carillon::{
     alert::{Alert, Labels, text::parse_time},
     clock::Time,
-    notify::types::{Notification, Reason},
+    integrations::{Notification, Reason},
     template::{Data, Templates, check_builtin_syntax},
 };
 

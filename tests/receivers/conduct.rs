@@ -8,7 +8,7 @@ use std::{
 
 use carillon::{
     clock::Clock,
-    notify::types::{FailureReason, Notification, Notifier, NotifyError, Progress},
+    integrations::{FailureReason, Notification, Notifier, NotifyError, Progress},
 };
 use tokio::time::timeout;
 use tracing_subscriber::fmt::MakeWriter;

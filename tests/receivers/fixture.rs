@@ -7,10 +7,7 @@ use carillon::{
     clock::{Clock, Time},
     config::{self, LoadOptions},
     http_client::{ClientOptions, DialMetrics, ProxyEnvironment},
-    notify::{
-        receivers::{self, BuildContext, BuildError},
-        types::{Notification, Notifier, Reason},
-    },
+    integrations::{self, BuildContext, BuildError, Notification, Notifier, Reason},
     random::Random,
     template::Templates,
 };
@@ -41,7 +38,7 @@ pub fn try_build(list: &str) -> Result<Box<dyn Notifier>, BuildError> {
         clock,
         random: Random::seeded(1),
     };
-    receivers::build(&loaded.config.receivers[0].integrations[0], &context)
+    integrations::build(&loaded.config.receivers[0].integrations[0], &context)
 }
 
 pub fn build(list: &str) -> Box<dyn Notifier> {

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use carillon::{
     alert::{Alert, Labels},
-    notify::types::{Notification, Notifier, NotifyError},
+    integrations::{Notification, Notifier, NotifyError},
 };
 
 use crate::{

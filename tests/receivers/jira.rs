@@ -1,6 +1,6 @@
 use std::sync::{Arc, Mutex};
 
-use carillon::notify::types::{FailureReason, Notification, Progress};
+use carillon::integrations::{FailureReason, Notification, Progress};
 use serde_json::{Value, json};
 
 use crate::{

@@ -1,4 +1,4 @@
-use carillon::notify::types::Progress;
+use carillon::integrations::Progress;
 use serde_json::json;
 
 use crate::{

@@ -1,4 +1,4 @@
-use carillon::notify::types::{FailureReason, Progress};
+use carillon::integrations::{FailureReason, Progress};
 use serde_json::json;
 
 use crate::{

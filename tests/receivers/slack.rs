@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use carillon::notify::types::{FailureReason, MemoryValue, Progress};
+use carillon::integrations::{FailureReason, MemoryValue, Progress};
 use serde_json::json;
 
 use crate::{

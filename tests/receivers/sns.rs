@@ -2,7 +2,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use carillon::{
     clock::Clock,
-    notify::types::{FailureReason, Progress},
+    integrations::{FailureReason, Progress},
 };
 
 use crate::{

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use carillon::notify::types::{FailureReason, Progress};
+use carillon::integrations::{FailureReason, Progress};
 use serde_json::json;
 
 use crate::{

@@ -2,25 +2,30 @@
 
 use std::collections::BTreeMap;
 
-use super::{file_first, http_config, inline_first, oauth2_config, path, tls_config};
-use crate::config::{
-    model::{
-        DiscordConfig, EmailConfig, EmailThreading, GoDuration, HttpConfig, IncidentIoConfig, IntegrationConfig,
-        JiraApi, JiraConfig, JiraText, MattermostAttachment, MattermostConfig, MattermostField, MattermostPriority,
-        MsTeamsConfig, MsTeamsV2Config, OpsGenieConfig, OpsGenieResponder, PagerDutyConfig, PagerDutyImage,
-        PagerDutyLink, Payload, PushoverConfig, RocketChatAction, RocketChatConfig, RocketChatField, Secret,
-        SecretSource, Settings, SigV4Config, SlackAction, SlackConfig, SlackConfirmation, SlackField, SnsConfig,
-        TelegramChat, TelegramConfig, VictorOpsConfig, WeChatConfig, WebexConfig, WebhookConfig,
-    },
-    schema::{
-        chat,
-        http::Http,
-        mail, paging,
+use crate::settings::client::{file_first, http_config, inline_first, oauth2_config, path, tls_config};
+use crate::{
+    config::schema::{
+        chat, mail, paging,
         top::{List, Receiver},
     },
-    url::Url,
-    values::{HttpUrl, SecretUrl},
-    yaml::{self, decode::Structure as _, emit::Doc},
+    go_url::Url,
+    integrations::{
+        IntegrationConfig,
+        configs::{
+            DiscordConfig, EmailConfig, EmailThreading, IncidentIoConfig, JiraApi, JiraConfig, JiraText,
+            MattermostAttachment, MattermostConfig, MattermostField, MattermostPriority, MsTeamsConfig,
+            MsTeamsV2Config, OpsGenieConfig, OpsGenieResponder, PagerDutyConfig, PagerDutyImage, PagerDutyLink,
+            PushoverConfig, RocketChatAction, RocketChatConfig, RocketChatField, Settings, SigV4Config, SlackAction,
+            SlackConfig, SlackConfirmation, SlackField, SnsConfig, TelegramChat, TelegramConfig, VictorOpsConfig,
+            WeChatConfig, WebexConfig, WebhookConfig,
+        },
+    },
+    settings::{
+        HttpConfig, Secret, SecretSource,
+        http::Http,
+        values::{GoDuration, HttpUrl, SecretUrl},
+    },
+    yaml::{self, Payload, decode::Structure as _, emit::Doc},
 };
 
 /// In the order of a dump.

@@ -2,9 +2,8 @@
 
 use super::{at_most_one, exactly_one, http::Http, required, shipped};
 use crate::alert::text::quote;
-use crate::config::{
-    model::GoDuration,
-    values::{HttpUrl, SecretText, SecretUrl},
+use crate::{
+    settings::values::{GoDuration, HttpUrl, SecretText, SecretUrl},
     yaml::{
         decode::{Decoder, Stop},
         structure::structure,

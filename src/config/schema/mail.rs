@@ -8,12 +8,10 @@ use super::{
 };
 use crate::{
     alert::text::quote,
-    config::{
-        values::{HostPort, SecretText},
-        yaml::{
-            decode::{Decoder, Stop},
-            structure::structure,
-        },
+    settings::values::{HostPort, SecretText},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
     },
 };
 

@@ -4,8 +4,8 @@ use super::{
     http::{Headers, Http, Tls},
     required,
 };
-use crate::config::{
-    values::{PromDuration, SecretUrl},
+use crate::{
+    settings::values::{PromDuration, SecretUrl},
     yaml::{
         NodeId,
         decode::{Decode, Decoder, Dump, Stop, Structure},

@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::{at_most_one, exactly_one, http::Http, required, shipped};
-use crate::config::{
-    model::GoDuration,
-    url::Url,
-    values::{self, HttpUrl, PromDuration, PushoverDuration, SecretText},
+use crate::{
+    go_url::Url,
+    settings::values::{self, GoDuration, HttpUrl, PromDuration, PushoverDuration, SecretText},
     yaml::{
         NodeId,
         decode::{Decode, Decoder, Dump, Stop, View},

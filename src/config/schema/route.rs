@@ -8,16 +8,14 @@ use crate::{
         matcher::{ParseMode, valid_label_name},
         text::quote,
     },
-    config::{
-        values::{MatcherList, Pattern, PromDuration},
-        yaml::{
-            NodeId,
-            decode::{Decode, Decoder, Dump, Stop},
-            emit::Doc,
-            structure::structure,
-        },
-    },
+    settings::values::{MatcherList, Pattern, PromDuration},
     timeinterval::{self, Field, Location, TimeRange},
+    yaml::{
+        NodeId,
+        decode::{Decode, Decoder, Dump, Stop},
+        emit::Doc,
+        structure::structure,
+    },
 };
 
 /// In `group_by`: all labels.

@@ -10,12 +10,10 @@ use super::{
 };
 use crate::{
     alert::text::quote,
-    config::{
-        values::{HostPort, HttpUrl, PromDuration, SecretText, SecretUrl},
-        yaml::{
-            decode::{Decoder, Stop},
-            structure::structure,
-        },
+    settings::values::{HostPort, HttpUrl, PromDuration, SecretText, SecretUrl},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
     },
 };
 

@@ -12,10 +12,9 @@ use rustls::pki_types::{PrivatePkcs8KeyDer, pem::PemObject};
 
 use super::support::{Answer, Server, client, options, plain, post, secret};
 use crate::{
-    config::model::{
-        Authorization, BasicAuth, HttpConfig, OAuth2, OAuth2Jwt, Payload, ProxyConfig, SecretSource, TlsConfig,
-    },
     http_client::{Client, ErrorKind, HttpConfigError},
+    settings::{Authorization, BasicAuth, HttpConfig, OAuth2, OAuth2Jwt, ProxyConfig, SecretSource, TlsConfig},
+    yaml::Payload,
 };
 
 fn basic(username: &str, password: Option<SecretSource>) -> HttpConfig {

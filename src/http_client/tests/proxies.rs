@@ -8,8 +8,8 @@ use tokio::{
 
 use super::support::{Answer, Authority, Server, client, options, plain, post, secret, server_config, through};
 use crate::{
-    config::model::{HttpConfig, ProxyConfig},
     http_client::{Client, ErrorKind, ProxyEnvironment},
+    settings::{HttpConfig, ProxyConfig},
 };
 
 fn via(proxy: ProxyConfig) -> HttpConfig {

@@ -4,8 +4,8 @@ use http::HeaderValue;
 
 use super::support::{Answer, REDIRECTS_END, Server, client, plain, post, secret};
 use crate::{
-    config::model::{BasicAuth, HeaderValueSource, SecretSource},
     http_client::{ErrorKind, Request},
+    settings::{BasicAuth, HeaderValueSource, SecretSource},
 };
 
 async fn redirecting(status: u16) -> Server {

@@ -6,8 +6,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::support::{options, plain, post, through};
 use crate::{
-    config::model::HttpConfig,
     http_client::{Client, ErrorKind, HttpError, Request},
+    settings::HttpConfig,
 };
 
 /// An address that drops connection attempts while this value exists.

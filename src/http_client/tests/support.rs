@@ -26,9 +26,9 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::{
     clock::Clock,
-    config::model::{HttpConfig, ProxyConfig, Secret, TextSource, TlsConfig},
     http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request, client::REQUESTS_MAX},
     random::Random,
+    settings::{HttpConfig, ProxyConfig, Secret, TextSource, TlsConfig},
 };
 
 pub(crate) const REDIRECTS_END: usize = REQUESTS_MAX;

@@ -8,8 +8,8 @@ use tokio::{
 
 use super::support::{Answer, Authority, Identity, Server, client, plain, post, secret, self_signed_ca, server_config};
 use crate::{
-    config::model::{HttpConfig, SecretSource, TextSource, TlsConfig, TlsVersion},
     http_client::ErrorKind,
+    settings::{HttpConfig, SecretSource, TextSource, TlsConfig, TlsVersion},
 };
 
 fn with(tls: TlsConfig) -> HttpConfig {

@@ -7,10 +7,11 @@ use prometheus::Registry;
 use super::collector::{Mock, Reply};
 use crate::{
     clock::Clock,
-    config::model::{HeaderValueSource, Secret, TlsConfig, TracingClient, TracingConfig},
+    config::model::{TracingClient, TracingConfig},
     http_client::tests::support::{Authority, options, server_config},
     otlp::{Service, TraceExport},
     random::Random,
+    settings::{HeaderValueSource, Secret, TlsConfig},
     trace::{QUEUE_MAX, Tracer},
 };
 
@@ -100,8 +101,8 @@ async fn tls_config_provides_the_ca_and_the_client_certificate() {
         let mock = Mock::with_tls(Some(server_config(&identity, Some(&authority)))).await;
         let tls = TlsConfig {
             server_name: "collector.example".to_owned(),
-            cert: Some(crate::config::model::TextSource::Inline(client.cert.clone())),
-            key: Some(crate::config::model::SecretSource::Inline(Secret(client.key.as_str().into()))),
+            cert: Some(crate::settings::TextSource::Inline(client.cert.clone())),
+            key: Some(crate::settings::SecretSource::Inline(Secret(client.key.as_str().into()))),
             ..authority.tls()
         };
         let (export, _) = applied(&TracingConfig { insecure: false, tls, ..section(kind, &mock) });

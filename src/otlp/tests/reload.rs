@@ -8,8 +8,9 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    config::model::{HeaderValueSource, TextSource, TlsConfig, TracingClient, TracingConfig},
+    config::model::{TracingClient, TracingConfig},
     http_client::tests::support::options,
+    settings::{HeaderValueSource, TextSource, TlsConfig},
 };
 
 #[tokio::test]

@@ -1,0 +1,246 @@
+//! Writes the mail: headers and parts from templates, and the envelope that goes with them.
+//!
+//! The form is the reference's (docs/alertmanager/receivers.md), down to the two spaces before `boundary`: filters
+//! and threads at the receiving end go by it. Everything that can be wrong with a template or an address is
+//! found here, before a server is bothered. Nothing here reads a clock: time and randomness are handed in.
+
+use std::{borrow::Cow, fmt::Write};
+
+use chrono::{DateTime, FixedOffset, Offset as _, Utc};
+use sha2::{Digest, Sha256};
+
+use super::{
+    super::{room::largest, sender::ALERTS_URL, stand_in::StandIn},
+    address::{Address, AddressError, parse_list},
+    encode::{address_value, header_value, hex, push_header, push_quoted_printable},
+};
+use crate::{
+    clock::Time,
+    integrations::{
+        Notification,
+        configs::{EmailConfig, EmailThreading},
+    },
+    random::Random,
+    template::{Data, TemplateError, Templates, html_escaped},
+    time_zones,
+};
+
+/// A mail, ready to be handed over.
+#[derive(Debug)]
+pub(super) struct Message {
+    pub from: Address,
+    pub to: Vec<Address>,
+    /// Headers and body, lines ending in `\r\n`, without the last line break: the transfer adds it.
+    pub text: String,
+}
+
+/// Why a mail cannot be written. Trying again would not help.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum MessageError {
+    #[error("execute {what} template: {source}")]
+    Template { what: String, source: TemplateError },
+    #[error("parse '{what}' addresses: {source}")]
+    Address { what: &'static str, source: AddressError },
+    #[error("must be exactly one 'from' address (got: {0})")]
+    Senders(usize),
+}
+
+/// What a mail is made from, besides its settings.
+pub(super) struct Occasion<'a> {
+    pub templates: &'a Templates,
+    pub notification: &'a Notification,
+    pub now: Time,
+    pub random: &'a Random,
+    pub hostname: &'a str,
+}
+
+/// Writes the mail, whole if `bytes_max` allows it; else its parts tell of as many alerts as there is room for.
+pub(super) fn compose(
+    config: &EmailConfig,
+    occasion: &Occasion<'_>,
+    bytes_max: Option<usize>,
+) -> Result<Message, MessageError> {
+    let alerts = occasion.notification.alerts.len();
+    let whole = compose_of(config, occasion, alerts)?;
+    let Some(limit) = bytes_max.filter(|limit| whole.text.len() > *limit) else { return Ok(whole) };
+    let fits = |count| compose_of(config, occasion, count).ok().filter(|message| message.text.len() <= limit);
+    let found = largest(alerts.saturating_sub(1), fits);
+    let Some((message, told)) = found else { return Ok(whole) };
+    tracing::warn!(
+        integration = "email",
+        limit,
+        alerts,
+        told,
+        "the mail was too large for the server: it names fewer alerts"
+    );
+    Ok(message)
+}
+
+fn compose_of(config: &EmailConfig, occasion: &Occasion<'_>, alerts: usize) -> Result<Message, MessageError> {
+    let data = occasion.notification.template_data();
+    let left_out = occasion.notification.alerts.len() - alerts;
+    let shown = if left_out == 0 { data.clone() } else { data.with_first(alerts) };
+    let writer = Writer { config, occasion, data, shown, left_out };
+    let from = writer.addresses("from", &config.from)?;
+    let to = writer.addresses("to", &config.to)?;
+    let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
+
+    let mut text = String::new();
+    writer.headers(&mut text)?;
+    writer.parts(&mut text);
+    Ok(Message { from, to, text })
+}
+
+struct Writer<'a> {
+    config: &'a EmailConfig,
+    occasion: &'a Occasion<'a>,
+    data: Data,
+    /// For the parts: with fewer alerts where there is no room for all.
+    shown: Data,
+    left_out: usize,
+}
+
+/// Headers that hold addresses: of these only the names may be encoded.
+const ADDRESS_HEADERS: [&str; 6] = ["From", "To", "Cc", "Bcc", "Reply-To", "Sender"];
+
+impl Writer<'_> {
+    fn text(&self, what: &str, template: &str) -> Result<String, MessageError> {
+        let text = self.occasion.templates.text(template, &self.data);
+        text.map_err(|source| MessageError::Template { what: what.to_owned(), source })
+    }
+
+    /// The text, or what stands in for it if its template fails.
+    fn text_or(&self, stand_in: StandIn, field: &str, template: &str, data: &Data) -> String {
+        let text = self.occasion.templates.text(template, data);
+        text.unwrap_or_else(|error| self.instead(stand_in, field, &error))
+    }
+
+    fn instead(&self, stand_in: StandIn, field: &str, error: &TemplateError) -> String {
+        let notification = self.occasion.notification;
+        stand_in.note(notification, "email", field, error);
+        stand_in.text(notification, field, error)
+    }
+
+    fn addresses(&self, what: &'static str, template: &str) -> Result<Vec<Address>, MessageError> {
+        let text = self.text(&format!("'{what}'"), template)?;
+        // A template often ends with a line break.
+        parse_list(text.trim()).map_err(|source| MessageError::Address { what, source })
+    }
+
+    /// Those of the settings, then those that the settings leave to us.
+    fn headers(&self, out: &mut String) -> Result<(), MessageError> {
+        let configured = |name: &str| self.config.headers.contains_key(name);
+        let missing = [
+            ("Subject", r#"{{ template "email.default.subject" . }}"#),
+            ("To", self.config.to.as_str()),
+            ("From", self.config.from.as_str()),
+        ];
+        let missing = missing.into_iter().filter(|(name, _)| !configured(name));
+        let headers = self.config.headers.iter().map(|(name, template)| (name.as_str(), template.as_str()));
+        for (name, template) in headers.chain(missing) {
+            if ADDRESS_HEADERS.contains(&name) {
+                let value = self.text(&format!("{name:?} header"), template)?;
+                push_header(out, name, &address_value(&one_line(&value)));
+                continue;
+            }
+            let stand_in = if name == "Subject" { StandIn::Subject } else { StandIn::Nothing };
+            let value = self.text_or(stand_in, &format!("{name:?} header"), template, &self.data);
+            push_header(out, name, &header_value(&one_line(&value)));
+        }
+        if !configured("Message-Id") {
+            push_header(out, "Message-Id", &self.message_id());
+        }
+        if let Some(root) = self.thread_root() {
+            push_header(out, "References", &root);
+            push_header(out, "In-Reply-To", &root);
+        }
+        push_header(out, "Date", &self.local_now().format("%a, %d %b %Y %H:%M:%S %z").to_string());
+        Ok(())
+    }
+
+    fn message_id(&self) -> String {
+        let Occasion { now, random, hostname, .. } = self.occasion;
+        format!("<{}.{}@{hostname}>", now.timestamp_nanos_opt().unwrap_or_default(), random.next_u64())
+    }
+
+    /// The message that all mails of a group claim to answer. Nobody ever sent it: mail programs make up an
+    /// empty one to hang the thread on.
+    fn thread_root(&self) -> Option<String> {
+        let day = match self.config.threading? {
+            EmailThreading::Daily => self.local_now().format("%Y-%m-%d").to_string(),
+            EmailThreading::None => String::new(),
+        };
+        let digest = Sha256::digest(self.occasion.notification.group_key.as_bytes());
+        let group = hex(digest.first_chunk::<8>().map_or(&[], |start| start.as_slice()));
+        Some(format!("<alert-{group}-{day}@alertmanager>"))
+    }
+
+    fn local_now(&self) -> DateTime<FixedOffset> {
+        let zone = FixedOffset::east_opt(time_zones::local_seconds(self.occasion.now));
+        self.occasion.now.with_timezone(&zone.unwrap_or(Utc.fix()))
+    }
+
+    /// The rest of the headers and the body: always multipart, the text first.
+    fn parts(&self, out: &mut String) {
+        let boundary = boundary(self.occasion.random);
+        let content_type = format!("multipart/alternative;  boundary={boundary}");
+        push_header(out, "Content-Type", &content_type);
+        push_header(out, "MIME-Version", "1.0");
+        out.push_str("\r\n");
+
+        let mut opening = format!("--{boundary}\r\n");
+        if !self.config.text.is_empty() {
+            let mut body = self.text_or(StandIn::Alerts, "text", &self.config.text, &self.shown);
+            if self.left_out > 0 {
+                body = format!("{}\n… and {} more: {}", body.trim_end(), self.left_out, self.more_at());
+            }
+            push_part(out, &opening, "text/plain", &body);
+            opening = format!("\r\n--{boundary}\r\n");
+        }
+        if !self.config.html.is_empty() {
+            let html = self.occasion.templates.html(&self.config.html, &self.shown);
+            let mut body = html.unwrap_or_else(|error| {
+                html_escaped(&self.instead(StandIn::Alerts, "html", &error)).replace('\n', "<br>\n")
+            });
+            if self.left_out > 0 {
+                let at = html_escaped(&self.more_at());
+                let more = format!("<p>… and {} more: <a href=\"{at}\">{at}</a></p>", self.left_out);
+                body.insert_str(body.rfind("</body>").unwrap_or(body.len()), &more);
+            }
+            push_part(out, &opening, "text/html", &body);
+        }
+        // Writing to a String does not fail.
+        let _ = write!(out, "\r\n--{boundary}--");
+    }
+
+    /// The page that has all alerts.
+    fn more_at(&self) -> String {
+        self.occasion.templates.text(ALERTS_URL, &self.data).unwrap_or_default()
+    }
+}
+
+/// Templates of several lines leave line breaks and blanks around the value.
+fn one_line(value: &str) -> Cow<'_, str> {
+    match value.contains(['\r', '\n']) {
+        true => Cow::Owned(
+            value.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" "),
+        ),
+        false => Cow::Borrowed(value),
+    }
+}
+
+fn push_part(out: &mut String, opening: &str, content_type: &str, body: &str) {
+    out.push_str(opening);
+    push_header(out, "Content-Transfer-Encoding", "quoted-printable");
+    push_header(out, "Content-Type", &format!("{content_type}; charset=UTF-8"));
+    out.push_str("\r\n");
+    push_quoted_printable(out, body);
+}
+
+/// 60 hex digits: no body contains them by chance.
+fn boundary(random: &Random) -> String {
+    let words = [random.next_u64(), random.next_u64(), random.next_u64(), random.next_u64()];
+    let mut digits: String = words.map(|word| hex(&word.to_be_bytes())).concat();
+    digits.truncate(60);
+    digits
+}

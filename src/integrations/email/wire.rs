@@ -1,0 +1,177 @@
+//! The byte stream under an SMTP connection, and how lettre is made to leave the dialogue to us.
+//!
+//! lettre's connection reads the greeting and sends EHLO by itself as soon as it exists, keeps of the answer
+//! only what it knows (no order of AUTH mechanisms, no CRAM-MD5) and has no HELO. So a [`Wire`] first plays a
+//! short prologue: lettre gets a greeting and an EHLO answer from here, and what it writes meanwhile goes
+//! nowhere. From then on every byte is the server's, and every command ours, through `command()`.
+//!
+//! TLS is ours as well: lettre's parameters know neither a highest version nor the certificates and rules of
+//! `tls_config` that all integrations share; and its own STARTTLS keeps what it had read before the handshake,
+//! so that somebody in between could put replies into the protected part. Here a new connection, with empty
+//! buffers, begins after the handshake.
+//!
+//! What a server says goes through [`Replies`]: neither an unusual form of a reply nor a hostile peer stop a mail or fill
+//! the memory.
+
+use std::{
+    io,
+    net::SocketAddr,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Context, Poll, ready},
+};
+
+use lettre::transport::smtp::{
+    Error,
+    client::{AsyncSmtpConnection, AsyncTokioStream},
+    extension::ClientId,
+};
+use parking_lot::{Mutex, MutexGuard};
+use rustls::{ClientConfig, pki_types::ServerName};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::TcpStream,
+};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use super::replies::Replies;
+use crate::integrations::HandedOver;
+
+/// What lettre reads instead of a server's first words: one entry a read.
+const PROLOGUE: &[&str] = &["220 here\r\n", "250 here\r\n"];
+
+/// Read from the server at once.
+const READ_BYTES: usize = 2 * 1024;
+
+/// A connection to a server, in the clear or not. Cloned into the [`Wire`] that lettre owns.
+#[derive(Clone, Debug)]
+pub(super) struct Line {
+    socket: Arc<Mutex<Socket>>,
+    /// The next reply is the one to the message.
+    is_last: Arc<AtomicBool>,
+    handed_over: HandedOver,
+}
+
+#[derive(Debug)]
+enum Socket {
+    Clear(TcpStream),
+    Encrypted(Box<TlsStream<TcpStream>>),
+    /// During a handshake, and for ever after one that failed.
+    Gone,
+}
+
+impl Line {
+    pub(super) fn new(stream: TcpStream, handed_over: &HandedOver) -> Self {
+        let socket = Arc::new(Mutex::new(Socket::Clear(stream)));
+        Line { socket, is_last: Arc::default(), handed_over: handed_over.clone() }
+    }
+
+    /// The message comes now. As soon as somebody waits for the reply, all of it has been written.
+    pub(super) fn sends_message(&self) {
+        self.is_last.store(true, Ordering::Relaxed);
+    }
+
+    fn socket(&self) -> MutexGuard<'_, Socket> {
+        self.socket.lock()
+    }
+
+    /// Turns the line into an encrypted one.
+    pub(super) async fn encrypt(&self, config: Arc<ClientConfig>, name: ServerName<'static>) -> io::Result<()> {
+        let socket = std::mem::replace(&mut *self.socket(), Socket::Gone);
+        let Socket::Clear(stream) = socket else { return Err(io::ErrorKind::NotConnected.into()) };
+        let stream = TlsConnector::from(config).connect(name, stream).await?;
+        *self.socket() = Socket::Encrypted(Box::new(stream));
+        Ok(())
+    }
+
+    pub(super) fn is_encrypted(&self) -> bool {
+        matches!(*self.socket(), Socket::Encrypted(_))
+    }
+
+    /// lettre's connection over this line, with nothing said yet and nothing read.
+    pub(super) async fn connection(&self) -> Result<AsyncSmtpConnection, Error> {
+        let wire = Wire { line: self.clone(), prologue: PROLOGUE, replies: Replies::default() };
+        AsyncSmtpConnection::connect_with_transport(Box::new(wire), &ClientId::Domain(String::new())).await
+    }
+}
+
+/// A [`Line`] as lettre sees it.
+#[derive(Debug)]
+struct Wire {
+    line: Line,
+    /// What is left of [`PROLOGUE`].
+    prologue: &'static [&'static str],
+    replies: Replies,
+}
+
+impl AsyncRead for Wire {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if let Some((words, rest)) = self.prologue.split_first() {
+            buffer.put_slice(words.as_bytes());
+            self.prologue = rest;
+            return Poll::Ready(Ok(()));
+        }
+        if self.line.is_last.load(Ordering::Relaxed) {
+            self.line.handed_over.set();
+        }
+        while self.replies.is_empty() {
+            let mut space = [0; READ_BYTES];
+            let mut received = ReadBuf::new(&mut space);
+            ready!(match &mut *self.line.socket() {
+                Socket::Clear(stream) => Pin::new(stream).poll_read(cx, &mut received),
+                Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_read(cx, &mut received),
+                Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
+            })?;
+            if received.filled().is_empty() {
+                let closed = io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection");
+                return Poll::Ready(Err(closed));
+            }
+            self.replies.take(received.filled())?;
+        }
+        let room = buffer.remaining();
+        self.replies.give(room).for_each(|byte| buffer.put_slice(&[byte]));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Wire {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        if !self.prologue.is_empty() {
+            return Poll::Ready(Ok(bytes.len()));
+        }
+        match &mut *self.line.socket() {
+            Socket::Clear(stream) => Pin::new(stream).poll_write(cx, bytes),
+            Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_write(cx, bytes),
+            Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut *self.line.socket() {
+            Socket::Clear(stream) => Pin::new(stream).poll_flush(cx),
+            Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_flush(cx),
+            Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut *self.line.socket() {
+            Socket::Clear(stream) => Pin::new(stream).poll_shutdown(cx),
+            Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_shutdown(cx),
+            Socket::Gone => Poll::Ready(Ok(())),
+        }
+    }
+}
+
+impl AsyncTokioStream for Wire {
+    fn peer_addr(&self) -> io::Result<SocketAddr> {
+        match &*self.line.socket() {
+            Socket::Clear(stream) => stream.peer_addr(),
+            Socket::Encrypted(stream) => stream.get_ref().0.peer_addr(),
+            Socket::Gone => Err(io::ErrorKind::NotConnected.into()),
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! Writing JSON as Go's encoder does, straight into one buffer: fields in the order they are written, HTML-safe
+//! escapes, a newline at the end (docs/alertmanager/receivers.md).
+//!
+//! ```ignore
+//! let mut out = String::new();
+//! let mut object = json::object(&mut out);
+//! object.text("summary", summary);
+//! object.text_unless_empty("class", class);
+//! let mut links = object.array("links");
+//! links.object().text("href", href);
+//! drop(links);
+//! object.end();
+//! ```
+//!
+//! An object or array that is dropped is closed.
+
+use std::fmt::Write as _;
+
+pub use crate::go_json::{is_plain, push_embedded, push_float, push_inner, push_text};
+use crate::{alert::Labels, yaml::Payload};
+
+/// Opens an object in `out`.
+#[must_use]
+pub fn object(out: &mut String) -> Object<'_> {
+    out.push('{');
+    Object { out, first: true }
+}
+
+/// Opens an array in `out`.
+#[must_use]
+pub fn array(out: &mut String) -> Array<'_> {
+    out.push('[');
+    Array { out, first: true }
+}
+
+/// The body of a request: what `write` writes, and the newline that Go's encoder puts at the end.
+pub fn body(capacity: usize, write: impl FnOnce(&mut String)) -> String {
+    let mut out = String::with_capacity(capacity);
+    write(&mut out);
+    out.push('\n');
+    out
+}
+
+/// As [`body`], where writing can fail.
+///
+/// # Errors
+/// Those of `write`.
+pub fn try_body<E>(capacity: usize, write: impl FnOnce(&mut String) -> Result<(), E>) -> Result<String, E> {
+    let mut written = Ok(());
+    let body = body(capacity, |out| written = write(out));
+    written.map(|()| body)
+}
+
+/// An open object. Values of any other kind are written after [`Object::key`].
+pub struct Object<'a> {
+    out: &'a mut String,
+    first: bool,
+}
+
+impl Object<'_> {
+    /// Writes the name; the value is for the caller to write, once.
+    pub fn key(&mut self, name: &str) -> &mut String {
+        self.out.push_str(if std::mem::replace(&mut self.first, false) { "\"" } else { ",\"" });
+        push_inner(self.out, name);
+        self.out.push_str("\":");
+        self.out
+    }
+
+    pub fn text(&mut self, name: &str, value: &str) {
+        push_text(self.key(name), value);
+    }
+
+    /// Go's `omitempty`.
+    pub fn text_unless_empty(&mut self, name: &str, value: &str) {
+        if !value.is_empty() {
+            self.text(name, value);
+        }
+    }
+
+    pub fn integer(&mut self, name: &str, value: impl Into<i128>) {
+        let value = value.into();
+        // Writing to a String cannot fail.
+        let _ = write!(self.key(name), "{value}");
+    }
+
+    pub fn boolean(&mut self, name: &str, value: bool) {
+        self.key(name).push_str(if value { "true" } else { "false" });
+    }
+
+    pub fn null(&mut self, name: &str) {
+        self.key(name).push_str("null");
+    }
+
+    pub fn labels(&mut self, name: &str, labels: &Labels) {
+        push_pairs(self.key(name), labels.iter());
+    }
+
+    pub fn object(&mut self, name: &str) -> Object<'_> {
+        object(self.key(name))
+    }
+
+    pub fn array(&mut self, name: &str) -> Array<'_> {
+        array(self.key(name))
+    }
+
+    /// Closes it, as dropping does; reads better at the end of a function.
+    pub fn end(self) {}
+}
+
+impl Drop for Object<'_> {
+    fn drop(&mut self) {
+        self.out.push('}');
+    }
+}
+
+/// An open array.
+pub struct Array<'a> {
+    out: &'a mut String,
+    first: bool,
+}
+
+impl Array<'_> {
+    /// The place of the next element, for the caller to write, once.
+    pub fn element(&mut self) -> &mut String {
+        separate(self.out, &mut self.first);
+        self.out
+    }
+
+    pub fn text(&mut self, value: &str) {
+        push_text(self.element(), value);
+    }
+
+    pub fn object(&mut self) -> Object<'_> {
+        object(self.element())
+    }
+
+    /// Closes it, as dropping does.
+    pub fn end(self) {}
+}
+
+impl Drop for Array<'_> {
+    fn drop(&mut self) {
+        self.out.push(']');
+    }
+}
+
+fn separate(out: &mut String, first: &mut bool) {
+    if !std::mem::replace(first, false) {
+        out.push(',');
+    }
+}
+
+/// An object of texts, in the order given.
+pub fn push_pairs<'p>(out: &mut String, pairs: impl Iterator<Item = (&'p str, &'p str)>) {
+    let mut object = object(out);
+    for (name, value) in pairs {
+        object.text(name, value);
+    }
+}
+
+/// A free-form value; keys of maps sorted, of a repeated key the last entry.
+///
+/// # Errors
+/// A number that JSON does not have.
+pub fn push_payload(out: &mut String, value: &Payload) -> Result<(), String> {
+    let written = match value {
+        Payload::Null => out.write_str("null"),
+        Payload::Bool(value) => write!(out, "{value}"),
+        Payload::Int(value) => write!(out, "{value}"),
+        Payload::UInt(value) => write!(out, "{value}"),
+        Payload::Float(value) => return push_float(out, *value),
+        Payload::Text(text) => {
+            push_text(out, text);
+            return Ok(());
+        }
+        Payload::List(items) => {
+            let mut list = array(out);
+            return items.iter().try_for_each(|item| push_payload(list.element(), item));
+        }
+        Payload::Map(entries) => {
+            let sorted: std::collections::BTreeMap<&str, &Payload> =
+                entries.iter().map(|(key, value)| (key.as_str(), value)).collect();
+            let mut map = object(out);
+            return sorted.into_iter().try_for_each(|(key, value)| push_payload(map.key(key), value));
+        }
+    };
+    let _ = written;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_keep_their_order_and_scopes_close_themselves() {
+        let mut out = String::new();
+        let mut root = object(&mut out);
+        root.text("b", "1");
+        root.text_unless_empty("gone", "");
+        let mut list = root.array("a");
+        list.text("x");
+        list.object().integer("n", 3);
+        list.end();
+        root.object("empty").end();
+        root.boolean("yes", true);
+        root.null("none");
+        root.end();
+        assert_eq!(out, r#"{"b":"1","a":["x",{"n":3}],"empty":{},"yes":true,"none":null}"#);
+    }
+
+    #[test]
+    fn a_payload_has_sorted_keys_and_the_last_of_a_repeated_one() {
+        let map = Payload::Map(vec![
+            ("b".into(), Payload::Int(1)),
+            ("a".into(), Payload::List(vec![Payload::Null, Payload::Float(1.5)])),
+            ("b".into(), Payload::Bool(true)),
+        ]);
+        let mut out = String::new();
+        push_payload(&mut out, &map).unwrap();
+        assert_eq!(out, r#"{"a":[null,1.5],"b":true}"#);
+    }
+}

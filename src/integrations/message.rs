@@ -1,0 +1,277 @@
+//! The generic message: what a webhook without a `payload` sends (docs/alertmanager/receivers.md).
+//! Written field by field into one buffer; nothing is copied first.
+
+use std::{ops::Range, sync::Arc};
+
+use crate::{
+    alert::{Alert, Fingerprint, Labels, PREFETCH_BATCH, text::push_rfc3339_nano},
+    clock::Time,
+    integrations::{
+        Notification,
+        json::{self, push_pairs, push_text},
+        text::quote_meta,
+    },
+};
+
+const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
+
+/// The message about the first `max_alerts` alerts (all if 0), as a request body. What is cut counts as
+/// truncated and shows nowhere else: status and common labels are those of the alerts that are left.
+#[must_use]
+pub fn generic(notification: &Notification, max_alerts: u64, version: &str) -> String {
+    generic_listing(notification, max_alerts, usize::MAX, version)
+}
+
+/// The same message, of whose alerts only the first `listed` are in the list; all else is as if they all were.
+#[must_use]
+pub fn generic_listing(notification: &Notification, max_alerts: u64, listed: usize, version: &str) -> String {
+    let (alerts, truncated) = first_alerts(&notification.alerts, max_alerts);
+    let listed = alerts.len().min(listed);
+    let size: usize = alerts.iter().take(listed).map(size_of).sum();
+    json::body(2048 + size, |out| {
+        let mut root = json::object(out);
+        root.text("receiver", &quote_meta(&notification.receiver));
+        root.text("status", status(alerts, notification.now));
+        let mut list = root.array("alerts");
+        let mut writer = AlertWriter::default();
+        for (place, (fingerprint, alert)) in notification.fingerprinted().take(listed).enumerate() {
+            if place % PREFETCH_BATCH == 0 {
+                read_ahead(&alerts[place..listed]);
+            }
+            writer.push(list.element(), alert, fingerprint, notification.now);
+        }
+        list.end();
+        root.text("notification_reason", notification.reason.as_str());
+        root.labels("groupLabels", &notification.group_labels);
+        push_common(root.key("commonLabels"), alerts, |alert| &alert.labels);
+        push_common(root.key("commonAnnotations"), alerts, |alert| &alert.annotations);
+        root.labels("routeLabels", &notification.route_labels);
+        root.text("externalURL", &notification.external_url);
+        root.text("version", version);
+        root.text("groupKey", &notification.group_key);
+        root.integer("truncatedAlerts", truncated as u64);
+        root.end();
+    })
+}
+
+/// Looks at the texts of the next alerts: memory answers many questions at once as fast as one.
+fn read_ahead(alerts: &[Alert]) {
+    let sum = |sum, alert: &Alert| sum ^ alert.labels.touch() ^ alert.annotations.touch();
+    std::hint::black_box(alerts.iter().take(PREFETCH_BATCH).fold(0, sum));
+}
+
+/// The alerts that are kept, and how many are not.
+#[must_use]
+pub fn first_alerts(alerts: &[Alert], max: u64) -> (&[Alert], usize) {
+    match usize::try_from(max) {
+        Ok(max) if max > 0 && max < alerts.len() => (alerts.get(..max).unwrap_or(alerts), alerts.len() - max),
+        _ => (alerts, 0),
+    }
+}
+
+fn status(alerts: &[Alert], now: Time) -> &'static str {
+    if alerts.iter().any(|alert| !alert.resolved_at(now)) { "firing" } else { "resolved" }
+}
+
+/// Bytes that the alert takes, about: rather too many, so that the buffer need not grow.
+fn size_of(alert: &Alert) -> usize {
+    const FRAME: usize = 224;
+    const QUOTES: usize = 8;
+    let pairs = |labels: &Labels| labels.size() + QUOTES * labels.len();
+    FRAME + pairs(&alert.labels) + pairs(&alert.annotations) + alert.generator_url.len() * 9 / 8
+}
+
+/// Writes alerts one after the other. Those of one rule have names, link and mostly the start in common: what is as it was
+/// in the alert before is copied.
+#[derive(Default)]
+struct AlertWriter<'a> {
+    labels: Pairs<'a>,
+    annotations: Pairs<'a>,
+    origin: Option<Origin<'a>>,
+}
+
+/// When and where an alert began, and where that was written.
+struct Origin<'a> {
+    starts_at: Time,
+    ends_at: Option<Time>,
+    generator_url: &'a Arc<str>,
+    written: Range<usize>,
+}
+
+impl<'a> AlertWriter<'a> {
+    fn push(&mut self, out: &mut String, alert: &'a Alert, fingerprint: Fingerprint, now: Time) {
+        let ends_at = alert.ends_at.filter(|_| alert.resolved_at(now));
+        let is_over = ends_at.is_some();
+        out.push_str(if is_over { r#"{"status":"resolved","labels":"# } else { r#"{"status":"firing","labels":"# });
+        self.labels.push(out, &alert.labels);
+        out.push_str(r#","annotations":"#);
+        self.annotations.push(out, &alert.annotations);
+        self.push_origin(out, alert, ends_at);
+        push_fingerprint(out, fingerprint);
+        out.push('}');
+    }
+
+    fn push_origin(&mut self, out: &mut String, alert: &'a Alert, ends_at: Option<Time>) {
+        let (starts_at, generator_url) = (alert.starts_at, &alert.generator_url);
+        let is_same = |origin: &&Origin<'_>| {
+            origin.starts_at == starts_at
+                && origin.ends_at == ends_at
+                && Arc::ptr_eq(origin.generator_url, generator_url)
+        };
+        if let Some(origin) = self.origin.as_ref().filter(is_same) {
+            out.extend_from_within(origin.written.clone());
+            return;
+        }
+        let start = out.len();
+        out.push_str(r#","startsAt":"#);
+        push_time(out, Some(starts_at));
+        out.push_str(r#","endsAt":"#);
+        push_time(out, ends_at);
+        out.push_str(r#","generatorURL":"#);
+        push_text(out, generator_url);
+        out.push_str(r#","fingerprint":"#);
+        self.origin = Some(Origin { starts_at, ends_at, generator_url, written: start..out.len() });
+    }
+}
+
+/// Writes sets of labels that mostly have the same names.
+#[derive(Default)]
+struct Pairs<'a> {
+    known: Option<&'a Labels>,
+    /// What stands before each value of such a set: the end of the one before, and the name.
+    heads: Vec<String>,
+}
+
+impl<'a> Pairs<'a> {
+    fn push(&mut self, out: &mut String, labels: &'a Labels) {
+        if labels.is_empty() {
+            out.push_str("{}");
+            return;
+        }
+        if !self.known.is_some_and(|known| known.shares_names(labels)) {
+            self.known = Some(labels);
+            self.heads = labels.names().enumerate().map(|(place, name)| head(place, name)).collect();
+        }
+        // All at once: most values are too short to be looked at in blocks.
+        let is_plain = json::is_plain(labels.joined_values().as_bytes());
+        for (head, value) in self.heads.iter().zip(labels.values()) {
+            out.push_str(head);
+            if is_plain {
+                out.push_str(value);
+            } else {
+                json::push_inner(out, value);
+            }
+        }
+        out.push_str("\"}");
+    }
+}
+
+fn head(place: usize, name: &str) -> String {
+    let mut head = String::from(if place == 0 { "{" } else { "\"," });
+    push_text(&mut head, name);
+    head.push_str(":\"");
+    head
+}
+
+fn push_time(out: &mut String, time: Option<Time>) {
+    match time {
+        Some(time) => {
+            out.push('"');
+            push_rfc3339_nano(out, time);
+            out.push('"');
+        }
+        None => push_text(out, ZERO_TIME),
+    }
+}
+
+fn push_fingerprint(out: &mut String, fingerprint: Fingerprint) {
+    let digit = |place: usize| b"0123456789abcdef"[(fingerprint.0 >> (60 - 4 * place)) as usize & 0xF];
+    let digits: [u8; 16] = std::array::from_fn(digit);
+    push_text(out, std::str::from_utf8(&digits).unwrap_or_default());
+}
+
+/// What all alerts have alike. A missing name is as good as an empty value, as in Go's maps.
+fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Labels) {
+    let Some((first, others)) = alerts.split_first() else {
+        out.push_str("{}");
+        return;
+    };
+    let labels = of(first);
+    let mut common: Vec<(usize, (&str, &str))> = labels.iter().enumerate().collect();
+    for other in others.iter().map(of) {
+        // Alerts of a group nearly always have the same names.
+        let is_alike = other.shares_names(labels);
+        common.retain(|(place, (name, value))| {
+            let theirs = if is_alike { other.value_at(*place) } else { other.get(name) };
+            theirs.unwrap_or("") == *value
+        });
+    }
+    push_pairs(out, common.into_iter().map(|(_, pair)| pair));
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+    use crate::{alert::Interner, integrations::Reason};
+
+    /// Alerts of one rule share names and link.
+    fn alert(texts: &mut Interner, labels: &[(&str, &str)], url: &str, ends_at: Option<&str>) -> Alert {
+        let at = |text: &str| text.parse().unwrap();
+        Alert {
+            labels: texts.labels(labels),
+            annotations: texts.labels(&labels[1..]),
+            generator_url: texts.share(url),
+            starts_at: at("2024-05-06T07:08:09.120Z"),
+            ends_at: ends_at.map(at),
+            updated_at: at("2024-05-06T07:08:09Z"),
+            timeout: false,
+            period: 1,
+            accepted_at: at("2024-05-06T07:08:09Z"),
+            explicit: false,
+            bounds: None,
+        }
+    }
+
+    fn listed(alerts: &[Alert]) -> Vec<Value> {
+        let notification = Notification {
+            group_key: "{}:{}".into(),
+            receiver: "r".into(),
+            group_labels: Labels::default(),
+            route_labels: Labels::default(),
+            alerts: alerts.to_vec(),
+            fingerprints: Vec::new(),
+            reason: Reason::FirstNotification,
+            now: "2024-05-06T09:00:00Z".parse().unwrap(),
+            external_url: "http://am".into(),
+            memory: Default::default(),
+            handed_over: Default::default(),
+            faults: Default::default(),
+        };
+        let message: Value = serde_json::from_str(&generic(&notification, 0, "4")).unwrap();
+        message["alerts"].as_array().unwrap().clone()
+    }
+
+    #[test]
+    fn an_alert_looks_the_same_whatever_was_written_before_it() {
+        let mut texts = Interner::default();
+        let (here, there) = ("http://p/?a&b", "http://q/");
+        let alerts = [
+            (&[("a", "\"1\""), ("b", "<3>")][..], here, None),
+            (&[("a", "1"), ("b", "2")], here, None),
+            (&[("a", "1"), ("b", "2")], there, None),
+            (&[("c", ""), ("d", "ü")], there, Some("2024-05-06T08:00:00Z")),
+            (&[("a", "1")], there, Some("2024-05-06T10:00:00Z")),
+            (&[("a", "1"), ("b", "2")], here, None),
+        ];
+        let alerts = alerts.map(|(labels, url, ends_at)| alert(&mut texts, labels, url, ends_at));
+        let alone: Vec<Value> = alerts.iter().flat_map(|alert| listed(std::slice::from_ref(alert))).collect();
+        assert_eq!(listed(&alerts), alone);
+        assert_eq!((&alone[0]["labels"]["a"], &alone[0]["generatorURL"]), (&"\"1\"".into(), &"http://p/?a&b".into()));
+        // A sender has ended it whose clock is a little ahead.
+        let ended = Alert { explicit: true, ..alerts[4].clone() };
+        assert_eq!(listed(&[ended])[0]["status"], "resolved");
+        assert_eq!((&alone[3]["status"], &alone[4]["annotations"]), (&"resolved".into(), &serde_json::json!({})));
+    }
+}

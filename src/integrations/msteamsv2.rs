@@ -1,0 +1,92 @@
+//! The Microsoft Teams integration of workflows: an adaptive card (docs/alertmanager/receivers.md).
+
+use super::{
+    BuildContext, BuildError, json,
+    room::Room,
+    sender::{Render, Sender},
+};
+use crate::{
+    http_client::Request,
+    integrations::{Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::MsTeamsV2Config},
+};
+
+/// Of the texts, as they are written in the request. A workflow answers 202 at once and fails afterwards: at 28 kB by its
+/// documentation, at 24 kB in practice.
+const TEXTS_BYTES_MAX: usize = 20_000;
+const TITLE_RUNES_MAX: usize = 1000;
+const CARD_TYPE: &str = "application/vnd.microsoft.card.adaptive";
+const CARD_SCHEMA: &str = "http://adaptivecards.io/schemas/adaptive-card.json";
+const CARD_VERSION: &str = "1.2";
+/// Names of colours in adaptive cards.
+const RED: &str = "Attention";
+const GREEN: &str = "Good";
+
+/// One workflow that posts to Teams.
+pub struct MsTeamsV2 {
+    sender: Sender,
+    config: MsTeamsV2Config,
+}
+
+impl MsTeamsV2 {
+    /// # Errors
+    /// An `http_config` that cannot be used.
+    pub fn new(config: &MsTeamsV2Config, context: &BuildContext) -> Result<Self, BuildError> {
+        Ok(MsTeamsV2 { sender: Sender::new(&config.http, "msteamsv2", context)?, config: config.clone() })
+    }
+
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        self.post(&mut render, notification).await.map_err(|error| render.hide(error))
+    }
+
+    async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let url = render.url("webhook_url_file", &self.config.webhook_url).await?;
+        self.sender.deliver(Request::post_json(url, self.message(render, notification)?), &[]).await
+    }
+
+    fn message(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
+        let title = render.runes("title", &self.config.title, TITLE_RUNES_MAX)?;
+        // Teams shows a title that begins with a line break as code.
+        let title = title.trim_start_matches(['\r', '\n']);
+        let room = Room::JsonBytes(TEXTS_BYTES_MAX).beside(title);
+        let text = render.fitted("text", &self.config.text, room)?;
+        Ok(json::body(1024, |out| {
+            let mut root = json::object(out);
+            root.text("type", "message");
+            let mut attachments = root.array("attachments");
+            let mut attachment = attachments.object();
+            attachment.text("contentType", CARD_TYPE);
+            attachment.null("contentUrl");
+            push_card(attachment.object("content"), title, &text, notification.is_firing());
+        }))
+    }
+}
+
+fn push_card(mut card: json::Object<'_>, title: &str, text: &str, firing: bool) {
+    card.text("$schema", CARD_SCHEMA);
+    card.text("type", "AdaptiveCard");
+    card.text("version", CARD_VERSION);
+    let mut body = card.array("body");
+    let mut block = body.object();
+    block.text("type", "TextBlock");
+    block.text("text", title);
+    block.text("weight", "Bolder");
+    block.text("size", "Medium");
+    block.boolean("wrap", true);
+    block.text("style", "heading");
+    block.text("color", if firing { RED } else { GREEN });
+    block.end();
+    let mut block = body.object();
+    block.text("type", "TextBlock");
+    block.text("text", text);
+    block.boolean("wrap", true);
+    block.end();
+    body.end();
+    card.object("msteams").text("width", "full");
+}
+
+impl Notifier for MsTeamsV2 {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}

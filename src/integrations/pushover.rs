@@ -1,0 +1,129 @@
+//! The Pushover integration: everything in the query of one request to a fixed address
+//! (docs/alertmanager/receivers.md).
+
+use std::borrow::Cow;
+
+use http::{HeaderMap, HeaderValue, Method, header};
+use url::form_urlencoded::Serializer;
+
+use super::{
+    BuildContext, BuildError, http_status,
+    room::Room,
+    sender::{Render, Sender},
+};
+use crate::{
+    http_client::Request,
+    integrations::{
+        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::PushoverConfig,
+    },
+};
+
+const URL: &str = "https://api.pushover.net/1/messages.json";
+const TITLE_RUNES_MAX: usize = 250;
+const MESSAGE_RUNES_MAX: usize = 1024;
+const URL_RUNES_MAX: usize = 512;
+const URL_TITLE_RUNES_MAX: usize = 100;
+const URL_TOO_LONG: u16 = 414;
+/// The API refuses an empty message.
+const NO_MESSAGE: &str = "(no details)";
+
+/// One Pushover user or group.
+pub struct Pushover {
+    sender: Sender,
+    config: PushoverConfig,
+    url: Cow<'static, str>,
+}
+
+impl Pushover {
+    /// # Errors
+    /// An `http_config` that cannot be used.
+    pub fn new(config: &PushoverConfig, context: &BuildContext) -> Result<Self, BuildError> {
+        let sender = Sender::new(&config.http, "pushover", context)?;
+        Ok(Pushover { sender, config: config.clone(), url: Cow::Borrowed(URL) })
+    }
+
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        self.post(&mut render).await.map_err(|error| render.hide(error))
+    }
+
+    async fn post(&self, render: &mut Render<'_>) -> Result<Receipt, NotifyError> {
+        let query = self.query(render).await?;
+        let mut response = self.sender.exchange(self.request(&query)).await?;
+        if response.status == URL_TOO_LONG {
+            response = self.sender.exchange(self.form(query)).await?;
+        }
+        // 429 is the quota of a month.
+        let outcome = http_status::check(&response, &[], self.sender.now());
+        let is_final = |error: &NotifyError| error.reason == FailureReason::RateLimited;
+        outcome.map_err(|error| NotifyError { retry: error.retry && !is_final(&error), ..error })?;
+        Ok(Receipt::default())
+    }
+
+    /// Texts of many bytes a letter make long URLs.
+    fn form(&self, query: String) -> Request {
+        let form = HeaderValue::from_static("application/x-www-form-urlencoded");
+        let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, form)]);
+        Request { url: self.url.clone().into_owned(), headers, body: query.into(), ..self.request("") }
+    }
+
+    fn request(&self, query: &str) -> Request {
+        let mut headers = HeaderMap::with_capacity(4);
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+        Request {
+            method: Method::POST,
+            url: format!("{}?{query}", self.url),
+            headers,
+            body: bytes::Bytes::new(),
+            timeout: None,
+            body_wanted: false,
+        }
+    }
+
+    /// Parameters in order of their names.
+    async fn query(&self, render: &mut Render<'_>) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let user = render.untrimmed_secret("user_key", &config.user_key).await?;
+        let token = render.untrimmed_secret("token", &config.token).await?;
+        let mut query = Serializer::new(String::new());
+        query.append_pair("device", &render.text("device", &config.device)?);
+        query.append_pair("expire", &config.expire.whole_seconds().to_string());
+        if config.html {
+            query.append_pair("html", "1");
+        }
+        query.append_pair("message", &self.message(render)?);
+        if config.monospace {
+            query.append_pair("monospace", "1");
+        }
+        query.append_pair("priority", &render.text("priority", &config.priority)?);
+        query.append_pair("retry", &config.retry.whole_seconds().to_string());
+        query.append_pair("sound", &render.text("sound", &config.sound)?);
+        query.append_pair("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);
+        query.append_pair("token", &token);
+        let ttl = config.ttl.whole_seconds();
+        if ttl > 0 {
+            query.append_pair("ttl", &ttl.to_string());
+        }
+        query.append_pair("url", &render.runes("url", &config.url, URL_RUNES_MAX)?);
+        query.append_pair("url_title", &render.runes("url_title", &config.url_title, URL_TITLE_RUNES_MAX)?);
+        query.append_pair("user", &user);
+        Ok(query.finish())
+    }
+
+    fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
+        let text = match self.config.html {
+            true => render.fitted_html("message", &self.config.message, Room::Html(MESSAGE_RUNES_MAX))?,
+            false => render.fitted("message", &self.config.message, Room::Runes(MESSAGE_RUNES_MAX))?,
+        };
+        match text.trim() {
+            "" => Ok(NO_MESSAGE.to_owned()),
+            trimmed => Ok(trimmed.to_owned()),
+        }
+    }
+}
+
+impl Notifier for Pushover {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}

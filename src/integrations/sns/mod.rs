@@ -1,0 +1,307 @@
+//! The SNS integration: a signed `Publish` to a topic, a target or a phone (docs/alertmanager/receivers.md).
+//!
+//! This file writes the message and judges the answer; [`sign`] signs, [`credentials`] finds out with what, with
+//! the help of [`sts`] (roles), [`profile`] (shared files) and [`place`] (container, machine). [`environment`]
+//! holds what the process was started with. Like the SDK this asks again by itself, twice, when AWS says that it is busy.
+
+mod answer;
+mod credentials;
+mod environment;
+mod place;
+mod profile;
+mod sign;
+mod sts;
+
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, fmt::Write as _, path::PathBuf, time::Duration};
+
+use url::form_urlencoded::Serializer;
+
+use super::{
+    BuildContext, BuildError, http_status,
+    room::Room,
+    sender::{Render, Sender},
+    text::key_hash,
+};
+use crate::{
+    http_client::Response,
+    integrations::{
+        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt, configs::SnsConfig,
+    },
+    random::Random,
+    settings::{HttpConfig, ProxyConfig, TextSource, TlsConfig},
+};
+use credentials::{Credentials, Kept, Shop, unavailable};
+use environment::Environment;
+use profile::Profiles;
+use sign::{Endpoint, Scope};
+
+const VERSION: &str = "2010-03-31";
+const MESSAGE_BYTES_MAX: usize = 262_144;
+const SMS_BYTES_MAX: usize = 1600;
+const SUBJECT_RUNES_MAX: usize = 99;
+/// Of an attribute, beside its name and value: the type.
+const TYPE_BYTES: usize = "String".len();
+/// `truncated`, `String` and `true`.
+const TRUNCATED_BYTES: usize = 19;
+const FIFO: &str = ".fifo";
+const TRIES_MAX: u32 = 3;
+/// The pause before the second try, at most; it doubles.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// Error codes that ask for patience.
+const BUSY: [&str; 7] = [
+    "Throttling",
+    "ThrottlingException",
+    "ThrottledException",
+    "Throttled",
+    "RequestThrottled",
+    "RequestLimitExceeded",
+    "TooManyRequestsException",
+];
+
+/// One SNS topic, target or phone.
+pub struct Sns {
+    sender: Sender,
+    local: Sender,
+    config: SnsConfig,
+    environment: Environment,
+    random: Random,
+    kept: Kept,
+}
+
+impl Sns {
+    /// The environment is read here.
+    ///
+    /// # Errors
+    /// An `http_config` or CA bundle that cannot be used.
+    pub fn new(config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
+        Self::within(Environment::from_process(), config, context)
+    }
+
+    fn within(environment: Environment, config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
+        let bundle = environment.get("AWS_CA_BUNDLE").map(PathBuf::from);
+        let http = match config.use_aws_http_client || bundle.is_some() {
+            true => aws_http(&config.http, bundle),
+            false => config.http.clone(),
+        };
+        Ok(Sns {
+            sender: Sender::new(&http, "sns", context)?,
+            local: Sender::new(&direct(), "sns", context)?,
+            config: config.clone(),
+            environment,
+            random: context.random.clone(),
+            kept: Kept::default(),
+        })
+    }
+
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        let outcome = self.publish(&mut render, notification).await;
+        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
+    }
+
+    async fn publish(&self, render: &mut Render<'_>, notification: &Notification) -> Result<(), NotifyError> {
+        let subject = self.subject(render).map_err(template_error)?;
+        let form = self.form(render, notification).map_err(template_error)?;
+        let endpoint = render.text("api_url", &self.config.api_url).map_err(template_error)?;
+        let profiles = Profiles::load(&self.environment).await;
+        let region = self.region(&profiles).ok_or_else(|| {
+            unavailable("missing region: set sigv4.region, AWS_REGION, or a region in the shared config profile")
+        })?;
+        let endpoint = match endpoint.as_str() {
+            "" => self.environment.sns_endpoint(&region),
+            own => own.to_owned(),
+        };
+        let endpoint = Endpoint::parse(&endpoint).ok_or_else(|| http_status::unsendable("api_url is no URL"))?;
+        let shop = Shop {
+            sender: &self.sender,
+            local: &self.local,
+            settings: &self.config.sigv4,
+            environment: &self.environment,
+            profiles: &profiles,
+            region: &region,
+        };
+        let credentials = self.kept.or_from(&shop).await?;
+        render.keep_all([credentials.secret_key.clone(), credentials.session_token.clone()]);
+        let with = |subject: &str| {
+            if subject.is_empty() { form.clone() } else { format!("{form}&{}", pair("Subject", subject)) }
+        };
+        match self.post(&endpoint, &with(&subject), &region, &credentials).await {
+            // The documentation of `Publish` asks for ASCII; not every place of AWS does.
+            Err(error) if error.message.contains("Subject") && !subject.is_ascii() => {
+                let subject: String = subject.chars().map(|c| if c.is_ascii() { c } else { '?' }).collect();
+                self.post(&endpoint, &with(&subject), &region, &credentials).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// What SNS takes: one line of less than 100 characters. A longer one would be refused with the whole message.
+    fn subject(&self, render: &Render<'_>) -> Result<String, NotifyError> {
+        let subject = render.text("subject", &self.config.subject)?;
+        let one_line: String = subject.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+        // As it is, a blank at the end included, wherever that is good.
+        let fits = one_line == subject && !subject.starts_with(' ') && subject.chars().count() <= SUBJECT_RUNES_MAX;
+        Ok(if fits { subject } else { render.cut("subject", one_line.trim(), SUBJECT_RUNES_MAX) })
+    }
+
+    fn region(&self, profiles: &Profiles) -> Option<String> {
+        let sigv4 = &self.config.sigv4;
+        let configured = Some(sigv4.region.as_str()).filter(|region| !region.is_empty());
+        let get = |name| self.environment.get(name);
+        let of_profile = || {
+            let named = Some(sigv4.profile.as_str()).filter(|name| !name.is_empty());
+            profiles.get(named.or_else(|| get("AWS_PROFILE")).unwrap_or("default"))?.get("region")
+        };
+        let region = configured.or_else(|| get("AWS_REGION")).or_else(|| get("AWS_DEFAULT_REGION")).or_else(of_profile);
+        region.map(str::to_owned)
+    }
+
+    async fn post(
+        &self,
+        endpoint: &Endpoint,
+        form: &str,
+        region: &str,
+        credentials: &Credentials,
+    ) -> Result<(), NotifyError> {
+        let scope = Scope { service: "sns", region };
+        let mut tries = 1;
+        loop {
+            let request = endpoint.post_signed(form.to_owned(), scope, credentials, self.sender.now());
+            let request = request.ok_or_else(|| {
+                http_status::unsendable("the AWS credentials hold characters that no HTTP header may have")
+            })?;
+            let response = self.sender.exchange(request).await?;
+            if tries < TRIES_MAX && is_busy(&response) {
+                let pause = FIRST_PAUSE * 2u32.pow(tries - 1);
+                tokio::time::sleep(pause.mul_f64(self.random.unit_f64())).await;
+                tries += 1;
+                continue;
+            }
+            if response.status == 403 {
+                self.kept.forget().await;
+            }
+            return http_status::check_with(&response, &[], self.sender.now(), answer::complaint);
+        }
+    }
+
+    fn form(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let text = |name: &str, source: &str| render.text(name, source);
+        let mut attributes = BTreeMap::new();
+        for (name, value) in &config.attributes {
+            let (name, value) = (text("attributes", name)?, text("attributes", value)?);
+            // SNS refuses a message with an empty one.
+            if !name.is_empty() && !value.is_empty() {
+                attributes.insert(name, value);
+            }
+        }
+        let mut message = text("message", &config.message)?;
+        let attributes_bytes: usize =
+            attributes.iter().map(|(name, value)| name.len() + value.len() + TYPE_BYTES).sum();
+        let (limit, reserved) = match config.phone_number.is_empty() {
+            true => (MESSAGE_BYTES_MAX.saturating_sub(attributes_bytes), TRUNCATED_BYTES),
+            false => (SMS_BYTES_MAX, 0),
+        };
+        if message.len() > limit {
+            let room = limit.saturating_sub(reserved);
+            match notification.alerts.len() {
+                1 => message.truncate(message.floor_char_boundary(room)),
+                _ => message = render.fitted("message", &config.message, Room::Bytes(room))?,
+            }
+            attributes.insert("truncated".to_owned(), "true".to_owned());
+        }
+        let mut form = Serializer::new(String::new());
+        form.append_pair("Action", "Publish").append_pair("Version", VERSION);
+        for (index, (name, value)) in (1..).zip(&attributes) {
+            let key = |part: &str| format!("MessageAttributes.entry.{index}.{part}");
+            form.append_pair(&key("Name"), name);
+            form.append_pair(&key("Value.DataType"), "String").append_pair(&key("Value.StringValue"), value);
+        }
+        if !config.topic_arn.is_empty() {
+            let topic = text("topic_arn", &config.topic_arn)?;
+            form.append_pair("TopicArn", &topic);
+            if topic.ends_with(FIFO) {
+                form.append_pair("MessageDeduplicationId", &key_hash(&content_key(notification)));
+                form.append_pair("MessageGroupId", &key_hash(&notification.group_key));
+            }
+        }
+        if !config.phone_number.is_empty() {
+            form.append_pair("PhoneNumber", &text("phone_number", &config.phone_number)?);
+        }
+        if !config.target_arn.is_empty() {
+            form.append_pair("TargetArn", &text("target_arn", &config.target_arn)?);
+        }
+        form.append_pair("Message", &message);
+        Ok(form.finish())
+    }
+}
+
+impl Notifier for Sns {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}
+
+fn pair(name: &str, value: &str) -> String {
+    Serializer::new(String::new()).append_pair(name, value).finish()
+}
+
+/// Of the same message, however often it is sent. For five minutes SNS drops messages whose id it has seen.
+fn content_key(notification: &Notification) -> String {
+    let mut key = notification.group_key.to_string();
+    for (fingerprint, alert) in notification.fingerprinted() {
+        // Writing to a String does not fail.
+        let _ = write!(key, "\n{fingerprint} {} {:?}", alert.starts_at, alert.ends_at);
+    }
+    key
+}
+
+fn is_busy(response: &Response) -> bool {
+    matches!(response.status, 500 | 502 | 503 | 504)
+        || (response.status >= 400 && answer::code(response).is_some_and(|code| BUSY.contains(&code.as_str())))
+}
+
+/// The reference counts these as the client's fault, and tries them again.
+fn template_error(error: NotifyError) -> NotifyError {
+    NotifyError { retry: true, reason: FailureReason::ClientError, progress: Progress::NotSent, ..error }
+}
+
+/// Of an `http_config`, what AWS's own client takes: TLS and proxy. The bundle is trusted beside a configured CA.
+fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
+    let ca = match (&config.tls.ca, bundle) {
+        (None, Some(bundle)) => Some(TextSource::File(bundle)),
+        (Some(TextSource::Inline(ca)), Some(bundle)) => Some(joined(ca, &bundle)),
+        (Some(TextSource::File(ca)), Some(bundle)) => match std::fs::read_to_string(ca) {
+            Ok(ca) => Some(joined(&ca, &bundle)),
+            Err(_) => config.tls.ca.clone(),
+        },
+        (ca, None) => ca.clone(),
+    };
+    HttpConfig { tls: TlsConfig { ca, ..config.tls.clone() }, proxy: config.proxy.clone(), ..direct() }
+}
+
+fn joined(ca: &str, bundle: &std::path::Path) -> TextSource {
+    // A bundle that cannot be read shows when the client is built: without it nothing would be trusted more.
+    match std::fs::read_to_string(bundle) {
+        Ok(bundle) => TextSource::Inline(format!("{ca}\n{bundle}")),
+        Err(_) => TextSource::File(bundle.to_owned()),
+    }
+}
+
+/// No authentication, no proxy, no settings at all.
+fn direct() -> HttpConfig {
+    HttpConfig {
+        basic_auth: None,
+        authorization: None,
+        oauth2: None,
+        tls: TlsConfig::default(),
+        follow_redirects: true,
+        enable_http2: true,
+        proxy: ProxyConfig::default(),
+        headers: Vec::new(),
+        has_secret_ref: false,
+    }
+}

@@ -1,0 +1,88 @@
+//! What is said where a template fails for this notification: that something burns matters more than the words.
+
+use std::fmt::Write as _;
+
+use crate::{alert::Alert, integrations::Notification, template::TemplateError};
+
+/// Alerts that are named; nobody reads more.
+const ALERTS_MAX: usize = 20;
+/// Annotations that say in a sentence what is wrong.
+const SENTENCES: [&str; 3] = ["summary", "description", "message"];
+
+/// What takes the place of a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StandIn {
+    /// One line that names the group.
+    Subject,
+    /// A line for each alert, then the fault.
+    Alerts,
+    /// An ornament is left out.
+    Nothing,
+}
+
+impl StandIn {
+    /// `None`: without this field nobody knows where to send the notification, or the receiver could not read it.
+    #[must_use]
+    pub fn of(integration: &str, field: &str) -> Option<Self> {
+        Some(match (integration, field) {
+            ("pagerduty", "description") | ("opsgenie", "message") => StandIn::Subject,
+            (_, "title" | "summary" | "subject" | "entity_display_name" | "fallback") => StandIn::Subject,
+            (_, "text" | "message" | "html" | "state_message" | "description") => StandIn::Alerts,
+            ("webhook", "payload") | ("jira", "fields" | "project" | "issue_type") | ("mattermost", "type") => {
+                return None;
+            }
+            (_, "channel" | "room_id" | "to_user" | "to_party" | "to_tag" | "agent_id" | "corp_id") => return None,
+            (_, "topic_arn" | "phone_number" | "target_arn" | "api_url" | "routing_key") => return None,
+            _ => StandIn::Nothing,
+        })
+    }
+
+    /// For the log and the page "Why": the notification goes out, but not as it was meant.
+    pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
+        if notification.faults.note(format!("the template of {integration} {field} fails: {error}")) {
+            tracing::warn!(component = "dispatcher", receiver = &*notification.receiver, integration, field, err = %error,
+                "a template fails: plain words are sent instead");
+        }
+    }
+
+    /// The text itself. `field` and `error` say what is to be mended.
+    #[must_use]
+    pub fn text(self, notification: &Notification, field: &str, error: &TemplateError) -> String {
+        match self {
+            StandIn::Subject => format!("{} (the template of {field} fails)", subject(notification)),
+            StandIn::Alerts => format!("{}\nThe template of {field} fails: {error}", alerts(notification)),
+            StandIn::Nothing => String::new(),
+        }
+    }
+}
+
+/// `[FIRING:2] DiskFull eu-1`.
+#[must_use]
+pub fn subject(notification: &Notification) -> String {
+    let firing = notification.alerts.iter().filter(|alert| !alert.resolved_at(notification.now)).count();
+    let mut out = if firing == 0 { "[RESOLVED]".to_owned() } else { format!("[FIRING:{firing}]") };
+    let group = notification.group_labels.iter().map(|(_, value)| value);
+    let name = notification.alerts.first().map(Alert::name).filter(|_| notification.group_labels.is_empty());
+    group.chain(name).for_each(|value| out.extend([" ", value]));
+    out
+}
+
+fn alerts(notification: &Notification) -> String {
+    let mut out = String::new();
+    for alert in notification.alerts.iter().take(ALERTS_MAX) {
+        out.push_str(if alert.resolved_at(notification.now) { "RESOLVED " } else { "FIRING " });
+        out.push_str(alert.name());
+        for (name, value) in alert.labels.iter().filter(|(name, _)| *name != "alertname") {
+            // Writing to a String does not fail.
+            let _ = write!(out, " {name}={value}");
+        }
+        if let Some(sentence) = SENTENCES.iter().find_map(|name| alert.annotations.get(name)) {
+            out.extend([": ", sentence]);
+        }
+        out.push('\n');
+    }
+    if notification.alerts.len() > ALERTS_MAX {
+        let _ = writeln!(out, "and {} more", notification.alerts.len() - ALERTS_MAX);
+    }
+    out
+}

@@ -1,0 +1,81 @@
+//! One notification beside the pipeline: to test a receiver, or to see what its templates make of an alert.
+
+use std::sync::Arc;
+
+use super::{BuildContext, Notification, Notifier, Reason};
+use crate::{
+    alert::{Alert, Labels},
+    clock::{Clock, Time},
+    http_client::{ClientOptions, DialMetrics, ProxyEnvironment, Rehearsal},
+    integrations::IntegrationConfig,
+    random::Random,
+    template::Templates,
+};
+
+/// One alert that says of itself what it is.
+pub struct Trial<'a> {
+    pub receiver: &'a str,
+    /// With `alertname`, by which it is grouped.
+    pub labels: Labels,
+    pub annotations: Labels,
+    pub generator_url: Arc<str>,
+    pub external_url: Arc<str>,
+    pub is_resolved: bool,
+}
+
+impl Trial<'_> {
+    #[must_use]
+    pub fn notification(self, now: Time) -> Notification {
+        let name = self.labels.get("alertname").unwrap_or_default().to_owned();
+        let alert = Alert {
+            labels: self.labels,
+            annotations: self.annotations,
+            generator_url: self.generator_url,
+            starts_at: now,
+            ends_at: self.is_resolved.then_some(now),
+            updated_at: now,
+            timeout: false,
+            period: 1,
+            accepted_at: now,
+            explicit: self.is_resolved,
+            bounds: None,
+        };
+        Notification {
+            group_key: format!("{{}}:{{alertname={name:?}}}").into(),
+            receiver: self.receiver.into(),
+            group_labels: Labels::from_pairs([("alertname", name)]),
+            route_labels: Labels::default(),
+            alerts: vec![alert],
+            fingerprints: Vec::new(),
+            reason: if self.is_resolved { Reason::AllAlertsResolved } else { Reason::FirstNotification },
+            now,
+            external_url: self.external_url,
+            memory: Default::default(),
+            handed_over: Default::default(),
+            faults: Default::default(),
+        }
+    }
+}
+
+/// An integration that no metric knows; with `rehearsal` it sends nothing.
+///
+/// # Errors
+/// Its settings cannot be used.
+pub fn integration(
+    config: &IntegrationConfig,
+    templates: &Arc<Templates>,
+    (clock, random): (&Clock, &Random),
+    user_agent: String,
+    rehearsal: Option<Rehearsal>,
+) -> Result<Box<dyn Notifier>, String> {
+    let http = ClientOptions {
+        user_agent,
+        clock: clock.clone(),
+        random: random.clone(),
+        dials: DialMetrics::unregistered().map_err(|error| error.to_string())?,
+        proxy_environment: ProxyEnvironment::from_process(),
+        rehearsal,
+    };
+    let context = BuildContext { templates: Arc::clone(templates), http, clock: clock.clone(), random: random.clone() };
+    super::build(config, &context).map_err(|error| error.to_string())
+}

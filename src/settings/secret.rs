@@ -1,0 +1,20 @@
+//! Secrets, given inline or in a file.
+
+use std::{fmt, path::PathBuf, sync::Arc};
+
+/// Text that must never be shown. `Debug`, and any dump, print `<secret>`.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct Secret(pub Arc<str>);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<secret>")
+    }
+}
+
+/// A secret given in the file, or in a file of its own that is read at each use.
+#[derive(Clone, Debug, PartialEq)]
+pub enum SecretSource {
+    Inline(Secret),
+    File(PathBuf),
+}

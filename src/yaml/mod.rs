@@ -1,0 +1,73 @@
+//! YAML as Alertmanager's parser reads it: version 1.1 scalars over a tree of nodes that remember
+//! line, style and tag.
+//!
+//! [`Tree`] holds the first document of a text. [`decode`] reads typed structures from it, strictly;
+//! [`emit`] writes a [`emit::Doc`] back. Text comes from operators and may be hostile in size and depth only
+//! by accident, but nothing here may overflow a stack or run away over aliases because of it.
+
+pub mod decode;
+pub mod emit;
+mod kinds;
+pub mod scalar;
+pub mod structure;
+mod tree;
+
+pub use tree::{Kind, NodeId, SyntaxError, Tag, Tree};
+
+use decode::{Context, Decode, Decoder};
+use emit::Doc;
+
+/// A free-form YAML value (webhook `payload`, PagerDuty `details`, Jira `fields`).
+/// Map entries whose key is not a string have been dropped, as the reference drops them at rendering.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Payload {
+    Null,
+    Bool(bool),
+    Int(i64),
+    UInt(u64),
+    Float(f64),
+    /// A template.
+    Text(String),
+    List(Vec<Payload>),
+    Map(Vec<(String, Payload)>),
+}
+
+/// Reads one text as a free-form value, as the reference reads a rendered payload string.
+/// `None` if it is no YAML. Map entries whose key is not a string are dropped.
+#[must_use]
+pub fn value(text: &str) -> Option<Payload> {
+    document(text).map(|doc| payload(&doc))
+}
+
+/// One text as it is. `None` if it is no YAML.
+#[must_use]
+pub fn document(text: &str) -> Option<Doc> {
+    let tree = Tree::parse(text).ok()?;
+    let Some(root) = tree.root() else { return Some(Doc::Null) };
+    let mut decoder = Decoder::new(&tree, Context::default());
+    let mut doc = Doc::Null;
+    matches!(doc.decode(&mut decoder, root), Ok(true)).then_some(doc)
+}
+
+/// What is left of a free-form value when it is rendered for sending.
+#[must_use]
+pub fn payload(doc: &Doc) -> Payload {
+    match doc {
+        Doc::Null => Payload::Null,
+        Doc::Bool(value) => Payload::Bool(*value),
+        Doc::Int(value) => Payload::Int(*value),
+        Doc::UInt(value) => Payload::UInt(*value),
+        Doc::Float(value) => Payload::Float(*value),
+        Doc::Text(value) => Payload::Text(value.clone()),
+        Doc::List(items) | Doc::FlowList(items) => Payload::List(items.iter().map(payload).collect()),
+        Doc::Map(entries) => Payload::Map(
+            entries
+                .iter()
+                .filter_map(|(key, value)| match key {
+                    Doc::Text(key) => Some((key.clone(), payload(value))),
+                    _ => None,
+                })
+                .collect(),
+        ),
+    }
+}
