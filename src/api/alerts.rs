@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    Api,
+    Handles,
     answer::Answer,
     filter::{AlertFilter, BadParameter, WantedReceivers},
     json::{push_array, push_html_safe, push_labels, push_time},
@@ -13,6 +13,7 @@ use super::{
 use crate::{
     alert::{Alert, Entry, Fingerprint, Lookahead, prefetch, prefetch_annotations, prefetch_labels},
     clock::Time,
+    dispatch::Dispatcher,
     inhibit::Inhibitor,
     silence::{SilenceId, Silences},
 };
@@ -43,69 +44,68 @@ impl Muted {
     }
 }
 
-impl Api {
-    pub(super) async fn alerts(self: &Arc<Self>, query: &Query<'_>) -> Result<Answer, BadParameter> {
-        let filter = AlertFilter::parse(query, self.mode)?;
-        let now = self.clock.now();
-        let wanted = filter.receivers().map(|receivers| receivers.select(&self.config.load().config.receivers));
-        let mut entries = Vec::new();
-        let all = Lookahead::new(self.alerts.fingerprinted()).prefetching(|few| {
-            if filter.has_matchers() {
-                prefetch(few.iter().map(|(_, entry)| &**entry));
-                prefetch_labels(few.iter().map(|(_, entry)| &**entry));
-            }
-        });
-        for (index, (fingerprint, entry)) in all.enumerate() {
-            if self.may_be_listed(fingerprint, &entry, &filter, wanted.as_ref()) {
-                entries.push((fingerprint, entry));
-            }
-            if index % BETWEEN_YIELDS == BETWEEN_YIELDS - 1 {
-                tokio::task::yield_now().await;
-            }
+pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadParameter> {
+    let filter = AlertFilter::parse(query, handles.mode)?;
+    let now = handles.clock.now();
+    let wanted = filter.receivers().map(|receivers| receivers.select(&handles.config.load().config.receivers));
+    let mut entries = Vec::new();
+    let all = Lookahead::new(handles.alerts.fingerprinted()).prefetching(|few| {
+        if filter.has_matchers() {
+            prefetch(few.iter().map(|(_, entry)| &**entry));
+            prefetch_labels(few.iter().map(|(_, entry)| &**entry));
         }
-        entries.sort_unstable_by_key(|(fingerprint, _)| *fingerprint);
-        let (api, reader) = (Arc::clone(self), Arc::clone(self));
-        let inhibitor = self.dispatcher.inhibitor();
-        let entries = Lookahead::new(entries).prefetching(move |few| {
-            reader.prefetch(few.iter().map(|(_, entry)| &**entry));
-            reader.dispatcher.prefetch(few.iter().map(|(fingerprint, _)| *fingerprint));
-        });
-        Ok(list(entries, move |out, (_, entry)| {
-            if has_ended(&entry.lock(), now) {
-                return false;
-            }
-            let muted = Muted::of(&entry, &api.silences, &inhibitor, now);
-            if !muted.is_wanted(&filter) {
-                return false;
-            }
-            let receivers = api.dispatcher.receivers_of(entry.fingerprint(), entry.labels());
-            push_alert(out, &entry, &entry.lock(), receivers.iter().map(|name| &**name), &muted, &[]);
-            true
-        }))
+    });
+    for (index, (fingerprint, entry)) in all.enumerate() {
+        if may_be_listed(&handles.dispatcher, fingerprint, &entry, &filter, wanted.as_ref()) {
+            entries.push((fingerprint, entry));
+        }
+        if index % BETWEEN_YIELDS == BETWEEN_YIELDS - 1 {
+            tokio::task::yield_now().await;
+        }
     }
+    entries.sort_unstable_by_key(|(fingerprint, _)| *fingerprint);
+    let (silences, dispatcher) = (Arc::clone(&handles.silences), handles.dispatcher.clone());
+    let inhibitor = handles.dispatcher.inhibitor();
+    let entries = Lookahead::new(entries).prefetching(move |few| {
+        prefetch_listed(&silences, few.iter().map(|(_, entry)| &**entry));
+        dispatcher.prefetch(few.iter().map(|(fingerprint, _)| *fingerprint));
+    });
+    let (silences, dispatcher) = (Arc::clone(&handles.silences), handles.dispatcher.clone());
+    Ok(list(entries, move |out, (_, entry)| {
+        if has_ended(&entry.lock(), now) {
+            return false;
+        }
+        let muted = Muted::of(&entry, &silences, &inhibitor, now);
+        if !muted.is_wanted(&filter) {
+            return false;
+        }
+        let receivers = dispatcher.receivers_of(entry.fingerprint(), entry.labels());
+        push_alert(out, &entry, &entry.lock(), receivers.iter().map(|name| &**name), &muted, &[]);
+        true
+    }))
+}
 
-    /// Prefetches into the CPU's cache what a list shows of these alerts.
-    pub(super) fn prefetch<'a>(&self, entries: impl Iterator<Item = &'a Entry> + Clone) {
-        prefetch(entries.clone());
-        prefetch_labels(entries.clone());
-        prefetch_annotations(entries.clone());
-        self.silences.prefetch(entries.map(Entry::fingerprint));
-    }
+/// Prefetches into the CPU's cache what a list shows of these alerts.
+pub(super) fn prefetch_listed<'a>(silences: &Silences, entries: impl Iterator<Item = &'a Entry> + Clone) {
+    prefetch(entries.clone());
+    prefetch_labels(entries.clone());
+    prefetch_annotations(entries.clone());
+    silences.prefetch(entries.map(Entry::fingerprint));
+}
 
-    /// Whether the alert's labels and receivers fit. Labels never change, so this takes no lock.
-    fn may_be_listed(
-        &self,
-        fingerprint: Fingerprint,
-        entry: &Entry,
-        filter: &AlertFilter,
-        wanted: Option<&WantedReceivers>,
-    ) -> bool {
-        filter.accepts_labels(entry.labels())
-            && wanted.is_none_or(|wanted| {
-                let receivers = self.dispatcher.receivers_of(fingerprint, entry.labels());
-                wanted.any_of(receivers.iter().map(|name| &**name))
-            })
-    }
+/// Whether the alert's labels and receivers fit. Labels never change, so this takes no lock.
+fn may_be_listed(
+    dispatcher: &Dispatcher,
+    fingerprint: Fingerprint,
+    entry: &Entry,
+    filter: &AlertFilter,
+    wanted: Option<&WantedReceivers>,
+) -> bool {
+    filter.accepts_labels(entry.labels())
+        && wanted.is_none_or(|wanted| {
+            let receivers = dispatcher.receivers_of(fingerprint, entry.labels());
+            wanted.any_of(receivers.iter().map(|name| &**name))
+        })
 }
 
 /// Alerts that have ended are not listed. At the exact time of its end an alert still is.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::{
-    Api,
     answer::{Answer, Body, json_body},
     filter::{BadParameter, matchers},
     json::{push_array, push_labels, push_string, push_time},
@@ -14,50 +13,57 @@ use super::{
 use crate::{
     alert::{
         Fingerprint, Labels,
+        matcher::ParseMode,
         text::{parse_prometheus_duration, parse_time},
     },
+    alert_store::Alerts,
     clock::{Time, delta},
-    decision_log::{Alert, Attempt, Decision, LIMIT_MAX, Muted, NodeAnswer, Page, Pattern, Query},
+    decision_log::{Alert, Attempt, Decision, LIMIT_MAX, Muted, NodeAnswer, Page, Pattern, Query, Reader},
 };
 
-impl Api {
-    pub(super) async fn decisions(self: &Arc<Self>, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {
-        let query = self.decision_query(parameters)?;
-        let page = if parameters.flag("local", false) {
-            self.handles.decisions.local(&query).await
-        } else {
-            self.handles.decisions.everywhere(&query).await
-        };
-        let mut out = Vec::with_capacity(1024 * (1 + page.decisions.len()));
-        push_page(&mut out, &page);
-        Ok(json_body(StatusCode::OK, Body::whole(out)))
-    }
+pub(super) async fn get(
+    reader: &Reader,
+    alerts: &Alerts,
+    mode: ParseMode,
+    now: Time,
+    parameters: &Parameters<'_>,
+) -> Result<Answer, BadParameter> {
+    let query = parse_query(alerts, mode, now, parameters)?;
+    let page =
+        if parameters.flag("local", false) { reader.local(&query).await } else { reader.everywhere(&query).await };
+    let mut out = Vec::with_capacity(1024 * (1 + page.decisions.len()));
+    push_page(&mut out, &page);
+    Ok(json_body(StatusCode::OK, Body::whole(out)))
+}
 
-    fn decision_query(&self, parameters: &Parameters<'_>) -> Result<Query, BadParameter> {
-        let bad = |name: &str, error: &dyn std::fmt::Display| BadParameter(format!("bad parameter {name}: {error}"));
-        let fingerprint = parameters.last("fingerprint").map(fingerprint).transpose();
-        let fingerprint = fingerprint.map_err(|error| bad("fingerprint", &error))?;
-        let labels = fingerprint.and_then(|of| self.alerts.get(of)).map(|entry| entry.labels().clone());
-        let receiver = parameters.last("receiver").map(Pattern::new).transpose();
-        let outcomes =
-            parameters.all("outcome").filter(|text| !text.is_empty()).map(str::parse).collect::<Result<_, _>>();
-        let now = self.clock.now();
-        let time_or_age = |name: &str| {
-            let text = parameters.last(name);
-            text.map(|text| time_or_age(text, now)).transpose().map_err(|error| bad(name, &error))
-        };
-        Ok(Query {
-            matchers: matchers(parameters, "filter", self.mode).map_err(BadParameter)?,
-            fingerprint,
-            labels,
-            receiver: receiver.map_err(|error| bad("receiver", &error))?,
-            outcomes: outcomes.map_err(|error| bad("outcome", &error))?,
-            since: time_or_age("since")?,
-            until: time_or_age("until")?,
-            limit: limit(parameters.last("limit")).map_err(|error| bad("limit", &error))?,
-            cursor: parameters.last("cursor").map(str::parse).transpose().map_err(|error| bad("cursor", &error))?,
-        })
-    }
+fn parse_query(
+    alerts: &Alerts,
+    mode: ParseMode,
+    now: Time,
+    parameters: &Parameters<'_>,
+) -> Result<Query, BadParameter> {
+    let bad = |name: &str, error: &dyn std::fmt::Display| BadParameter(format!("bad parameter {name}: {error}"));
+    let fingerprint = parameters.last("fingerprint").map(fingerprint).transpose();
+    let fingerprint = fingerprint.map_err(|error| bad("fingerprint", &error))?;
+    let labels = fingerprint.and_then(|of| alerts.get(of)).map(|entry| entry.labels().clone());
+    let receiver = parameters.last("receiver").map(Pattern::new).transpose();
+    let outcomes = parameters.all("outcome").filter(|text| !text.is_empty()).map(str::parse).collect::<Result<_, _>>();
+
+    let time_or_age = |name: &str| {
+        let text = parameters.last(name);
+        text.map(|text| time_or_age(text, now)).transpose().map_err(|error| bad(name, &error))
+    };
+    Ok(Query {
+        matchers: matchers(parameters, "filter", mode).map_err(BadParameter)?,
+        fingerprint,
+        labels,
+        receiver: receiver.map_err(|error| bad("receiver", &error))?,
+        outcomes: outcomes.map_err(|error| bad("outcome", &error))?,
+        since: time_or_age("since")?,
+        until: time_or_age("until")?,
+        limit: limit(parameters.last("limit")).map_err(|error| bad("limit", &error))?,
+        cursor: parameters.last("cursor").map(str::parse).transpose().map_err(|error| bad("cursor", &error))?,
+    })
 }
 
 fn fingerprint(text: &str) -> Result<Fingerprint, &'static str> {

@@ -3,8 +3,8 @@
 use std::{mem, sync::Arc};
 
 use super::{
-    Api,
-    alerts::{Muted, has_ended, push_alert},
+    Handles,
+    alerts::{Muted, has_ended, prefetch_listed, push_alert},
     answer::Answer,
     filter::{AlertFilter, BadParameter},
     json::{push_labels, push_string},
@@ -16,32 +16,31 @@ use crate::{
     clock::Time,
     dispatch::{GroupView, Selection},
     inhibit::Inhibitor,
+    silence::Silences,
 };
 
-impl Api {
-    pub(super) async fn groups(self: &Arc<Self>, query: &Query<'_>) -> Result<Answer, BadParameter> {
-        let filter = AlertFilter::parse(query, self.mode)?;
-        let show_muted = query.flag("muted", true);
-        let now = self.clock.now();
-        let wanted = filter.receivers().map(|receivers| receivers.select(&self.config.load().config.receivers));
-        let mut groups = self.dispatcher.groups(|labels, receiver| {
-            let is_wanted = wanted.as_ref().is_none_or(|wanted| wanted.has(&receiver.name));
-            if is_wanted { filter.among(labels) } else { Selection::None }
-        });
-        let receivers = Receivers::of(&groups);
-        groups.retain(|group| show_muted || group.muted_by.is_empty());
-        let writer = Writer {
-            api: Arc::clone(self),
-            inhibitor: self.dispatcher.inhibitor(),
-            filter,
-            receivers,
-            now,
-            groups: Lookahead::new(groups),
-            open: None,
-            wrote_group: false,
-        };
-        Ok(stream(writer, Writer::step))
-    }
+pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadParameter> {
+    let filter = AlertFilter::parse(query, handles.mode)?;
+    let show_muted = query.flag("muted", true);
+    let now = handles.clock.now();
+    let wanted = filter.receivers().map(|receivers| receivers.select(&handles.config.load().config.receivers));
+    let mut groups = handles.dispatcher.groups(|labels, receiver| {
+        let is_wanted = wanted.as_ref().is_none_or(|wanted| wanted.has(&receiver.name));
+        if is_wanted { filter.among(labels) } else { Selection::None }
+    });
+    let receivers = Receivers::of(&groups);
+    groups.retain(|group| show_muted || group.muted_by.is_empty());
+    let writer = Writer {
+        silences: Arc::clone(&handles.silences),
+        inhibitor: handles.dispatcher.inhibitor(),
+        filter,
+        receivers,
+        now,
+        groups: Lookahead::new(groups),
+        open: None,
+        wrote_group: false,
+    };
+    Ok(stream(writer, Writer::step))
 }
 
 /// The receivers shown with each alert: those of all groups that contain it, sorted.
@@ -74,7 +73,7 @@ impl Receivers {
 
 /// Writes the groups, one alert per step.
 struct Writer {
-    api: Arc<Api>,
+    silences: Arc<Silences>,
     inhibitor: Arc<Inhibitor>,
     filter: AlertFilter,
     receivers: Receivers,
@@ -95,15 +94,17 @@ impl Writer {
     /// Whether there is more to write.
     fn step(&mut self, out: &mut Vec<u8>) -> bool {
         let Some(mut open) = self.open.take() else {
-            let firsts =
-                |few: &[GroupView]| self.api.prefetch(few.iter().filter_map(|group| Some(&*group.alerts.first()?.1)));
+            let firsts = |few: &[GroupView]| {
+                prefetch_listed(&self.silences, few.iter().filter_map(|group| Some(&*group.alerts.first()?.1)))
+            };
             let Some(mut view) = self.groups.next(firsts) else { return false };
             let entries = Lookahead::new(mem::take(&mut view.alerts));
             self.open = Some(Open { view, entries, wrote_alert: false });
             return true;
         };
         // The first alert is not prefetched here, because it was together with its group.
-        let rest = |few: &[(_, Arc<Entry>)]| self.api.prefetch(few.iter().skip(1).map(|(_, entry)| &**entry));
+        let rest =
+            |few: &[(_, Arc<Entry>)]| prefetch_listed(&self.silences, few.iter().skip(1).map(|(_, entry)| &**entry));
         match open.entries.next(rest) {
             Some((_, entry)) => {
                 self.alert(out, &mut open, &entry);
@@ -118,7 +119,7 @@ impl Writer {
         if has_ended(&entry.lock(), self.now) {
             return;
         }
-        let muted = Muted::of(entry, &self.api.silences, &self.inhibitor, self.now);
+        let muted = Muted::of(entry, &self.silences, &self.inhibitor, self.now);
         if !muted.is_wanted(&self.filter) {
             return;
         }

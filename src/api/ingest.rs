@@ -1,7 +1,10 @@
 //! `POST /alerts`, and how posted alerts reach the other modules.
 
 use std::{
-    sync::atomic::{AtomicI64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
     time::Duration,
 };
 
@@ -9,16 +12,19 @@ use http::{HeaderValue, StatusCode, header};
 use prometheus::IntCounter;
 
 use super::{
-    Api, alerts_body,
+    Handles, alerts_body,
     answer::{self, Answer, Fault, refused},
     body::ReadBody,
     body_text,
 };
 use crate::{
-    alert::{Change, Posted},
-    clock::Time,
-    event_recorder::Event,
+    alert::{Change, Posted, matcher::ParseMode},
+    alert_store::Alerts,
+    clock::{Clock, Time},
+    dispatch::Dispatcher,
+    event_recorder::{Event, Events},
     metrics::Metrics,
+    replication::AlertKeeper,
 };
 
 /// At level `debug`, in Alertmanager's form: `alert=Hello[d2c6efc][active]`.
@@ -34,7 +40,7 @@ fn log_received(batch: &[Posted<'_>], now: Time) {
 }
 
 /// Counters for each request, looked up once.
-pub(super) struct Counters {
+struct Counters {
     firing: IntCounter,
     resolved: IntCounter,
     invalid: IntCounter,
@@ -58,7 +64,7 @@ impl Counters {
         }
     }
 
-    pub fn new(metrics: &Metrics) -> Self {
+    fn new(metrics: &Metrics) -> Self {
         let received = |status| metrics.alerts_received_total.with_label_values(&[status, "v2"]);
         Counters {
             firing: received("firing"),
@@ -74,16 +80,40 @@ impl Counters {
 const NOT_STORED: HeaderValue =
     HeaderValue::from_static("199 - \"alerts are held in memory only: the disk cannot be written\"");
 
-impl Api {
-    pub(super) fn post_alerts(&self, body: &ReadBody) -> Result<Answer, Fault> {
+/// Validates posted alerts and passes them to the store, the disk and the dispatcher.
+pub(super) struct Ingest {
+    clock: Clock,
+    mode: ParseMode,
+    metrics: Arc<Metrics>,
+    alerts: Arc<Alerts>,
+    records: AlertKeeper,
+    dispatcher: Dispatcher,
+    events: Events,
+    counters: Counters,
+}
+
+impl Ingest {
+    pub fn new(handles: &Handles) -> Self {
+        Ingest {
+            clock: handles.clock.clone(),
+            mode: handles.mode,
+            metrics: Arc::clone(&handles.metrics),
+            alerts: Arc::clone(&handles.alerts),
+            records: handles.records.clone(),
+            dispatcher: handles.dispatcher.clone(),
+            events: handles.events.clone(),
+            counters: Counters::new(&handles.metrics),
+        }
+    }
+
+    pub fn post(&self, body: &ReadBody, resolve_timeout: Duration) -> Result<Answer, Fault> {
         let text = body_text(body);
         let (drafts, bad_link) = alerts_body::read(&text).inspect_err(|fault| log_invalid(&fault.message))?;
         let now = self.clock.now();
         let warning = drafts.iter().find_map(|draft| draft.warning(now));
         self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
-        let resolve_timeout = self.config.load().config.global.resolve_timeout;
         let (batch, errors) = self.validate(drafts, now, resolve_timeout);
-        self.ingest(&batch, now);
+        self.accept(&batch, now);
         if let Some(fault) = bad_link {
             // The alerts were accepted without the invalid links.
             log_invalid(&fault.message);
@@ -140,7 +170,7 @@ impl Api {
 
     /// Accepts posted alerts. Refreshes change only the times in the shared entry. Other changes are also written to
     /// disk (in the background) and passed to inhibition and the dispatcher.
-    pub fn ingest(&self, batch: &[Posted<'_>], now: Time) {
+    pub fn accept(&self, batch: &[Posted<'_>], now: Time) {
         log_received(batch, now);
         let outcome = self.alerts.put(batch, now);
         self.report_limited(&outcome.limited);

@@ -55,13 +55,12 @@ pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus
 use self::{
     answer::Fault,
     body::{BodyBudget, ReadBody},
-    ingest::Counters,
+    ingest::Ingest,
     query::Query,
-    reachability::Reachability,
     status::StatusText,
 };
 use crate::{
-    alert::matcher::ParseMode,
+    alert::{Posted, matcher::ParseMode},
     alert_store::Alerts,
     clock::{Clock, Time},
     config::Loaded,
@@ -94,14 +93,14 @@ pub struct Handles {
     pub cluster: Arc<dyn Fn() -> ClusterStatus + Send + Sync>,
 }
 
-/// The API and its state.
+/// Routes requests to the handlers, one file for each resource.
 pub struct Api {
     handles: Handles,
     budget: BodyBudget,
-    counters: Counters,
+    ingest: Ingest,
     status_text: StatusText,
     receiver_tests: OnceLock<ReceiverTests>,
-    reachability: Reachability,
+    reachability: OnceLock<ReachabilitySource>,
 }
 
 impl std::ops::Deref for Api {
@@ -203,19 +202,47 @@ impl Api {
     #[must_use]
     pub fn new(handles: Handles) -> Arc<Self> {
         let budget = BodyBudget::new(&handles.metrics);
-        let counters = Counters::new(&handles.metrics);
+        let ingest = Ingest::new(&handles);
         Arc::new(Api {
             handles,
             budget,
-            counters,
+            ingest,
             status_text: StatusText::default(),
             receiver_tests: OnceLock::new(),
-            reachability: Reachability::default(),
+            reachability: OnceLock::new(),
         })
     }
 
+    /// Enables receiver tests. Later calls have no effect.
+    pub fn enable_receiver_tests(&self, tests: ReceiverTests) {
+        let _ = self.receiver_tests.set(tests);
+    }
+
+    /// Sets how the nodes are asked for their reports. Later calls have no effect.
+    pub fn set_reachability_source(&self, source: ReachabilitySource) {
+        let _ = self.reachability.set(source);
+    }
+
+    /// The reports of all nodes that answer within a second. Empty without a cluster.
+    pub async fn reachability_reports(&self) -> Vec<ReachabilityReport> {
+        match self.reachability.get() {
+            Some(ask) => ask().await,
+            None => Vec::new(),
+        }
+    }
+
+    /// Accepts alerts that are already parsed and valid, as `POST /alerts` does.
+    pub fn ingest(&self, batch: &[Posted<'_>], now: Time) {
+        self.ingest.accept(batch, now);
+    }
+
+    /// When alerts were last posted to this node since its start.
+    pub fn last_received_at(&self) -> Option<Time> {
+        self.ingest.last_received_at()
+    }
+
     /// Answers a request. `path` is the part after `/api/v2`, `full_path` the whole path, for error texts.
-    pub async fn handle<B>(self: &Arc<Self>, path: &str, full_path: &str, request: Request<B>) -> Answer
+    pub async fn handle<B>(&self, path: &str, full_path: &str, request: Request<B>) -> Answer
     where
         B: HttpBody<Data = Bytes>,
     {
@@ -235,7 +262,7 @@ impl Api {
         answer
     }
 
-    async fn answer<B>(self: &Arc<Self>, path: &str, full_path: &str, parts: &Parts, body: B) -> Result<Answer, Fault>
+    async fn answer<B>(&self, path: &str, full_path: &str, parts: &Parts, body: B) -> Result<Answer, Fault>
     where
         B: HttpBody<Data = Bytes>,
     {
@@ -250,22 +277,28 @@ impl Api {
         }
         let query = parts.uri.query().unwrap_or_default();
         let query = || Query::parse(query);
-        Ok(match (endpoint, &parts.method) {
-            (Endpoint::Status, _) => self.status(),
-            (Endpoint::Receivers, _) => self.receivers(&query()).unwrap_or_else(|bad| bad.answer()),
-            (Endpoint::Groups, _) => self.groups(&query()).await.unwrap_or_else(|bad| bad.answer()),
-            (Endpoint::Alerts, &Method::POST) => self.post_alerts(&self.budget.read(body).await?)?,
-            (Endpoint::Alerts, _) => self.alerts(&query()).await.unwrap_or_else(|bad| bad.answer()),
-            (Endpoint::Silences, &Method::POST) => self.post_silence(&self.budget.read(body).await?).await?,
-            (Endpoint::Silences, _) => self.silences(&query()).unwrap_or_else(|bad| bad.answer()),
-            (Endpoint::Decisions, _) => self.decisions(&query()).await.unwrap_or_else(|bad| bad.answer()),
-            (Endpoint::Reachability, _) => self.reachability().await,
-            (Endpoint::ReceiverTest(name), _) => {
-                self.test_receiver(name, parts, &self.budget.read(body).await?).await?
+        let Handles { clock, mode, config, alerts, silences, decisions, .. } = &self.handles;
+        let answer = match (endpoint, &parts.method) {
+            (Endpoint::Status, _) => Ok(status::get(&self.handles, &self.status_text)),
+            (Endpoint::Receivers, _) => receivers::get(Arc::clone(&config.load().config), *mode, &query()),
+            (Endpoint::Groups, _) => groups::get(&self.handles, &query()),
+            (Endpoint::Alerts, &Method::POST) => {
+                let body = self.budget.read(body).await?;
+                let resolve_timeout = config.load().config.global.resolve_timeout;
+                Ok(self.ingest.post(&body, resolve_timeout)?)
             }
-            (Endpoint::Silence(id), &Method::DELETE) => self.delete_silence(&silence_id(id)?).await,
-            (Endpoint::Silence(id), _) => self.silence(&silence_id(id)?),
-        })
+            (Endpoint::Alerts, _) => alerts::get(&self.handles, &query()).await,
+            (Endpoint::Silences, &Method::POST) => Ok(silences::post(silences, &self.budget.read(body).await?).await?),
+            (Endpoint::Silences, _) => silences::get_all(silences, *mode, &query()),
+            (Endpoint::Decisions, _) => decisions::get(decisions, alerts, *mode, clock.now(), &query()).await,
+            (Endpoint::Reachability, _) => Ok(reachability::get(&self.reachability_reports().await)),
+            (Endpoint::ReceiverTest(name), _) => {
+                Ok(receiver_test::post(self.receiver_tests.get(), name, parts, &self.budget.read(body).await?).await?)
+            }
+            (Endpoint::Silence(id), &Method::DELETE) => Ok(silences::delete(silences, &silence_id(id)?).await),
+            (Endpoint::Silence(id), _) => Ok(silences::get(silences, &silence_id(id)?)),
+        };
+        Ok(answer.unwrap_or_else(|bad| bad.answer()))
     }
 }
 

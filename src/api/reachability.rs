@@ -1,15 +1,11 @@
 //! `GET /carillon/reachability`: which nodes reach which others, as reported by each node.
 
-use std::{
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 
 use super::{
-    Api,
     answer::{Answer, Body, json_body},
     json::{push_array, push_string},
 };
@@ -38,10 +34,6 @@ pub struct SeenPeer {
 
 /// Asks all known nodes for their reports, this one included.
 pub type ReachabilitySource = Arc<dyn Fn() -> BoxFuture<'static, Vec<ReachabilityReport>> + Send + Sync>;
-
-/// Empty without a cluster.
-#[derive(Default)]
-pub(super) struct Reachability(OnceLock<ReachabilitySource>);
 
 impl ReachabilityReport {
     fn push(&self, out: &mut Vec<u8>) {
@@ -77,27 +69,11 @@ impl SeenPeer {
     }
 }
 
-impl Api {
-    /// Sets how the nodes are asked for their reports. Later calls have no effect.
-    pub fn set_reachability_source(&self, source: ReachabilitySource) {
-        let _ = self.reachability.0.set(source);
-    }
-
-    /// The reports of all nodes that answer within a second. Empty without a cluster.
-    pub async fn reachability_reports(&self) -> Vec<ReachabilityReport> {
-        match self.reachability.0.get() {
-            Some(ask) => ask().await,
-            None => Vec::new(),
-        }
-    }
-
-    pub(super) async fn reachability(&self) -> Answer {
-        let nodes = self.reachability_reports().await;
-        let mut out = b"{\"nodes\":".to_vec();
-        push_array(&mut out, &nodes, |out, report| report.push(out));
-        out.extend_from_slice(b"}\n");
-        json_body(StatusCode::OK, Body::whole(out))
-    }
+pub(super) fn get(nodes: &[ReachabilityReport]) -> Answer {
+    let mut out = b"{\"nodes\":".to_vec();
+    push_array(&mut out, nodes, |out, report| report.push(out));
+    out.extend_from_slice(b"}\n");
+    json_body(StatusCode::OK, Body::whole(out))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Api, ReadBody,
+    ReadBody,
     answer::{Answer, Body, Fault, json_body, refused},
 };
 
@@ -92,35 +92,32 @@ pub struct ReceiverTests {
 /// Limit of the time for all attempts together, because a person waits for the response.
 pub const TEST_TIME_MAX: Duration = Duration::from_secs(25);
 
-impl Api {
-    /// Enables receiver tests. Later calls have no effect.
-    pub fn enable_receiver_tests(&self, tests: ReceiverTests) {
-        let _ = self.receiver_tests.set(tests);
+pub(super) async fn post(
+    tests: Option<&ReceiverTests>,
+    name: &str,
+    parts: &Parts,
+    body: &ReadBody,
+) -> Result<Answer, Fault> {
+    let is_authenticated = parts.extensions.get::<Authenticated>().is_some();
+    if parts.headers.contains_key(ORIGIN) {
+        return Ok(refused(StatusCode::FORBIDDEN, "receiver tests are not for browsers"));
     }
-
-    pub(super) async fn test_receiver(&self, name: &str, parts: &Parts, body: &ReadBody) -> Result<Answer, Fault> {
-        let is_authenticated = parts.extensions.get::<Authenticated>().is_some();
-        if parts.headers.contains_key(ORIGIN) {
-            return Ok(refused(StatusCode::FORBIDDEN, "receiver tests are not for browsers"));
+    let tests = tests.filter(|tests| tests.open || is_authenticated);
+    let Some(tests) = tests else { return Ok(refused(StatusCode::FORBIDDEN, DISABLED)) };
+    let request = if body.bytes.is_empty() { Ok(TestRequest::default()) } else { serde_json::from_slice(&body.bytes) };
+    let request = match request {
+        Ok(request) => request,
+        Err(error) => return Ok(refused(StatusCode::BAD_REQUEST, &error.to_string())),
+    };
+    let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
+    Ok(match (tests.run)(name, request).await {
+        Ok(report) => {
+            let text = serde_json::to_vec(&report).map_err(|error| Fault::new(500, error.to_string()))?;
+            json_body(StatusCode::OK, Body::whole(text))
         }
-        let tests = self.receiver_tests.get().filter(|tests| tests.open || is_authenticated);
-        let Some(tests) = tests else { return Ok(refused(StatusCode::FORBIDDEN, DISABLED)) };
-        let request =
-            if body.bytes.is_empty() { Ok(TestRequest::default()) } else { serde_json::from_slice(&body.bytes) };
-        let request = match request {
-            Ok(request) => request,
-            Err(error) => return Ok(refused(StatusCode::BAD_REQUEST, &error.to_string())),
-        };
-        let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
-        Ok(match (tests.run)(name, request).await {
-            Ok(report) => {
-                let text = serde_json::to_vec(&report).map_err(|error| Fault::new(500, error.to_string()))?;
-                json_body(StatusCode::OK, Body::whole(text))
-            }
-            Err(error @ TestError::NoSuchReceiver(_)) => refused(StatusCode::NOT_FOUND, &error.to_string()),
-            Err(error @ TestError::Unusable(_)) => refused(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
-        })
-    }
+        Err(error @ TestError::NoSuchReceiver(_)) => refused(StatusCode::NOT_FOUND, &error.to_string()),
+        Err(error @ TestError::Unusable(_)) => refused(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
+    })
 }
 
 #[cfg(test)]
@@ -130,7 +127,7 @@ mod tests {
     use http_body_util::Full;
 
     use super::*;
-    use crate::api::testing;
+    use crate::api::{Api, testing};
 
     const CONFIG: &str = "route: {receiver: r}\nreceivers: [{name: r}]\n";
 

@@ -3,7 +3,6 @@
 use http::StatusCode;
 
 use super::{
-    Api,
     answer::{self, Answer, Body, Fault, empty, json_body, refused},
     body::ReadBody,
     body_text,
@@ -14,59 +13,60 @@ use super::{
     silence_body::{self, SilenceBody},
 };
 use crate::{
-    alert::{matcher::Matcher, text::is_go_zero},
-    silence::{self, Draft, ExpireError, MatcherText, NotDurable, SetError, Silence, State},
+    alert::{
+        matcher::{Matcher, ParseMode},
+        text::is_go_zero,
+    },
+    silence::{self, Draft, ExpireError, MatcherText, NotDurable, SetError, Silence, Silences, State},
 };
 
-impl Api {
-    pub(super) fn silences(&self, query: &Query<'_>) -> Result<Answer, BadParameter> {
-        let filters = matchers(query, "filter", self.mode).map_err(BadParameter)?;
-        let wanted = silence::Query {
-            filters,
-            active: query.flag("active", true),
-            pending: query.flag("pending", true),
-            expired: query.flag("expired", true),
-        };
-        let found = self.silences.query(&wanted);
-        if let Some((silence, _)) = found.iter().find(|(silence, _)| silence.matchers().is_none()) {
-            return Ok(several_sets(silence));
-        }
-        Ok(list(found.into_iter(), |out, (silence, state)| push_silence(out, &silence, state)))
+pub(super) fn get_all(silences: &Silences, mode: ParseMode, query: &Query<'_>) -> Result<Answer, BadParameter> {
+    let filters = matchers(query, "filter", mode).map_err(BadParameter)?;
+    let wanted = silence::Query {
+        filters,
+        active: query.flag("active", true),
+        pending: query.flag("pending", true),
+        expired: query.flag("expired", true),
+    };
+    let found = silences.query(&wanted);
+    if let Some((silence, _)) = found.iter().find(|(silence, _)| silence.matchers().is_none()) {
+        return Ok(several_sets(silence));
     }
+    Ok(list(found.into_iter(), |out, (silence, state)| push_silence(out, &silence, state)))
+}
 
-    pub(super) fn silence(&self, id: &str) -> Answer {
-        let Some((silence, state)) = self.silences.get(id) else { return empty(StatusCode::NOT_FOUND) };
-        let mut out = Vec::with_capacity(512);
-        if !push_silence(&mut out, &silence, state) {
-            return several_sets(&silence);
-        }
-        out.push(b'\n');
-        json_body(StatusCode::OK, Body::whole(out))
+pub(super) fn get(silences: &Silences, id: &str) -> Answer {
+    let Some((silence, state)) = silences.get(id) else { return empty(StatusCode::NOT_FOUND) };
+    let mut out = Vec::with_capacity(512);
+    if !push_silence(&mut out, &silence, state) {
+        return several_sets(&silence);
     }
+    out.push(b'\n');
+    json_body(StatusCode::OK, Body::whole(out))
+}
 
-    /// Responds when the silence is on disk.
-    pub(super) async fn post_silence(&self, body: &ReadBody) -> Result<Answer, Fault> {
-        let draft = draft(silence_body::read(&body_text(body))?);
-        Ok(match self.silences.set(draft).await {
-            Ok(id) => {
-                let mut out = b"{\"silenceID\":".to_vec();
-                push_string(&mut out, id.as_str());
-                out.extend_from_slice(b"}\n");
-                json_body(StatusCode::OK, Body::whole(out))
-            }
-            Err(SetError::NotFound) => refused(StatusCode::NOT_FOUND, &SetError::NotFound.to_string()),
-            Err(SetError::NotDurable(error)) => not_durable("Failed to create silence", &error),
-            Err(error) => refused(StatusCode::BAD_REQUEST, &error.to_string()),
-        })
-    }
-
-    /// Responds when the end of the silence is on disk.
-    pub(super) async fn delete_silence(&self, id: &str) -> Answer {
-        match self.silences.expire(id).await {
-            Ok(()) => answer::ok(),
-            Err(ExpireError::NotFound) => empty(StatusCode::NOT_FOUND),
-            Err(ExpireError::NotDurable(error)) => not_durable("Failed to expire silence", &error),
+/// Responds when the silence is on disk.
+pub(super) async fn post(silences: &Silences, body: &ReadBody) -> Result<Answer, Fault> {
+    let draft = draft(silence_body::read(&body_text(body))?);
+    Ok(match silences.set(draft).await {
+        Ok(id) => {
+            let mut out = b"{\"silenceID\":".to_vec();
+            push_string(&mut out, id.as_str());
+            out.extend_from_slice(b"}\n");
+            json_body(StatusCode::OK, Body::whole(out))
         }
+        Err(SetError::NotFound) => refused(StatusCode::NOT_FOUND, &SetError::NotFound.to_string()),
+        Err(SetError::NotDurable(error)) => not_durable("Failed to create silence", &error),
+        Err(error) => refused(StatusCode::BAD_REQUEST, &error.to_string()),
+    })
+}
+
+/// Responds when the end of the silence is on disk.
+pub(super) async fn delete(silences: &Silences, id: &str) -> Answer {
+    match silences.expire(id).await {
+        Ok(()) => answer::ok(),
+        Err(ExpireError::NotFound) => empty(StatusCode::NOT_FOUND),
+        Err(ExpireError::NotDurable(error)) => not_durable("Failed to expire silence", &error),
     }
 }
 

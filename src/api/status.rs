@@ -7,7 +7,7 @@ use http::StatusCode;
 use parking_lot::Mutex;
 
 use super::{
-    Api,
+    Handles,
     answer::{Answer, Body, json_body},
     json::{push_array, push_string, push_time},
 };
@@ -211,17 +211,15 @@ fn rest(original: &str, started_at: Time, build: BuildInfo) -> Vec<u8> {
     out
 }
 
-impl Api {
-    pub(super) fn status(&self) -> Answer {
-        let loaded = self.config.load();
-        let rest = self.status_text.get(&loaded.original, || rest(&loaded.original, self.started_at, self.build));
-        let mut out = Vec::with_capacity(rest.len() + 128);
-        out.extend_from_slice(b"{\"cluster\":");
-        let held_ends = self.dispatcher.held_ends(self.clock.now());
-        ClusterStatus { held_ends, ..(self.cluster)() }.push(&mut out);
-        out.extend_from_slice(&rest);
-        json_body(StatusCode::OK, Body::whole(out))
-    }
+pub(super) fn get(handles: &Handles, cache: &StatusText) -> Answer {
+    let loaded = handles.config.load();
+    let rest = cache.get(&loaded.original, || rest(&loaded.original, handles.started_at, handles.build));
+    let mut out = Vec::with_capacity(rest.len() + 128);
+    out.extend_from_slice(b"{\"cluster\":");
+    let held_ends = handles.dispatcher.held_ends(handles.clock.now());
+    ClusterStatus { held_ends, ..(handles.cluster)() }.push(&mut out);
+    out.extend_from_slice(&rest);
+    json_body(StatusCode::OK, Body::whole(out))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
 
-use super::BUILD;
+use super::{BUILD, Env, Telemetry};
 use crate::{
     alert::text::format_go_duration,
     alert_store::Alerts,
@@ -21,7 +21,6 @@ use crate::{
     notify::Integration,
     otlp::{self, TraceExport},
     random::Random,
-    server_flags::Options,
     template::{TemplateError, Templates},
 };
 
@@ -46,7 +45,7 @@ pub enum ReloadError {
 }
 
 /// What is needed to make a configuration ready.
-pub(super) struct Tools {
+pub(super) struct Planner {
     path: PathBuf,
     retention: std::time::Duration,
     events: Events,
@@ -56,16 +55,11 @@ pub(super) struct Tools {
     metrics: Arc<Metrics>,
 }
 
-impl Tools {
-    pub fn new(
-        options: &Options,
-        clock: &Clock,
-        random: &Random,
-        metrics: &Arc<Metrics>,
-        events: &Events,
-        traces: &Arc<TraceExport>,
-    ) -> Self {
-        Tools {
+impl Planner {
+    pub fn new(env: &Env, telemetry: &Telemetry) -> Self {
+        let Env { options, clock, random, metrics, .. } = env;
+        let Telemetry { events, traces, .. } = telemetry;
+        Planner {
             path: options.config_file.clone(),
             retention: options.retention,
             events: events.clone(),
@@ -176,30 +170,30 @@ fn build(receiver: &Receiver, context: &BuildContext) -> Result<Vec<Integration>
 
 /// Replaces the running configuration.
 pub(super) struct Reloader {
-    tools: Tools,
+    planner: Planner,
     options: LoadOptions,
     current: Arc<ArcSwap<Loaded>>,
     alerts: Arc<Alerts>,
     dispatcher: Dispatcher,
     /// One reload at a time.
-    turn: Mutex<()>,
+    reloading: Mutex<()>,
 }
 
 impl Reloader {
     pub fn new(
-        tools: Tools,
+        planner: Planner,
         loaded: Loaded,
         options: LoadOptions,
         alerts: &Arc<Alerts>,
         dispatcher: &Dispatcher,
     ) -> Self {
         Reloader {
-            tools,
+            planner,
             options,
             current: Arc::new(ArcSwap::from_pointee(loaded)),
             alerts: Arc::clone(alerts),
             dispatcher: dispatcher.clone(),
-            turn: Mutex::default(),
+            reloading: Mutex::default(),
         }
     }
 
@@ -209,17 +203,17 @@ impl Reloader {
 
     /// Reads the file again and, if all is well, runs it from now on.
     pub async fn reload(&self) -> Result<(), ReloadError> {
-        let _turn = self.turn.lock().await;
-        let file = self.tools.path.display().to_string();
+        let _reloading = self.reloading.lock().await;
+        let file = self.planner.path.display().to_string();
         tracing::info!(component = "configuration", file, "Loading configuration file");
         let outcome = self.replace();
         if outcome.is_ok() {
-            self.tools.apply_events(&self.current.load_full()).await;
+            self.planner.apply_events(&self.current.load_full()).await;
         }
         match &outcome {
             Ok(()) => tracing::info!(component = "configuration", file, "Completed loading of configuration file"),
             Err(error) => {
-                self.tools.metrics.config_last_reload_successful.set(0);
+                self.planner.metrics.config_last_reload_successful.set(0);
                 tracing::error!(component = "configuration", file, err = %error, "Loading configuration file failed");
             }
         }
@@ -227,8 +221,8 @@ impl Reloader {
     }
 
     fn replace(&self) -> Result<(), ReloadError> {
-        let loaded = config::load(&self.tools.path, &self.options)?;
-        let plan = self.tools.plan(&loaded)?;
+        let loaded = config::load(&self.planner.path, &self.options)?;
+        let plan = self.planner.plan(&loaded)?;
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());
         Ok(())

@@ -4,28 +4,28 @@
 //! and sends 50 groups (or rows); numbers are exact, whatever is shown. What is quiet is folded at the foot of the page
 //! and never left out silently.
 
-use std::sync::Arc;
-
 use askama::Template;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::{Quiet, Scene},
-    ask::Ask,
+    context::Context,
     empty_lists,
     html::{self, Html, Icon, Shown, count, cut_link, number, shown_text, tinted},
-    list_query::{Place, Sort, View, Wish, page_of},
-    page,
+    layout::{Layout, Tab},
+    list_query::{ListQuery, Sort, SortKey, View, page_of},
     receivers::Receivers,
-    rows::{GroupView, Members, RowView, Writing},
+    request::PageRequest,
+    response::{plain, render},
+    rows::{GroupView, Members, RowView, RowWriter},
     severities::SEVERITY_FILTERS,
-    shell::{Shell, Tab},
+    snapshot::{AlertState, Snapshot},
     title::Title,
 };
 use crate::{
     alert::{Fingerprint, Labels},
     api::Answer,
+    clock::Time,
+    dispatch::Dispatcher,
 };
 
 /// Groups of a page, and rows of the table.
@@ -33,15 +33,15 @@ const PAGE: usize = 50;
 /// Rows that are opened from the start.
 const OPEN_ROWS: usize = 50;
 /// Quiet groups at the foot.
-const QUIET_GROUPS: usize = 20;
+const SUPPRESSED_GROUPS: usize = 20;
 
 /// What stands above the list.
-pub struct Sum {
+pub struct Totals {
     pub title: String,
     /// Link, icon, number, word.
     pub severities: Vec<(String, Html, String, &'static str)>,
-    pub quiet: Vec<(String, Html, String, &'static str)>,
-    pub quiet_total: usize,
+    pub suppressed: Vec<(String, Html, String, &'static str)>,
+    pub suppressed_total: usize,
 }
 
 /// The filter bar.
@@ -61,14 +61,14 @@ pub struct Bar {
 #[derive(Template)]
 #[template(path = "alerts.html")]
 struct AlertsPage {
-    shell: Shell,
-    sum: Sum,
+    layout: Layout,
+    sum: Totals,
     bar: Bar,
     notes: Vec<Html>,
     verdict: Option<Html>,
     groups: Vec<GroupView>,
-    quiet: Vec<GroupView>,
-    quiet_more: Option<(String, String)>,
+    suppressed: Vec<GroupView>,
+    suppressed_more: Option<(String, String)>,
     flat: Option<FlatView>,
     foot: String,
     next: Option<String>,
@@ -88,152 +88,156 @@ pub struct FlatRow {
     pub row: RowView,
     pub name: Html,
     pub number: usize,
-    pub fate: Html,
+    pub delivery: Html,
     pub more: usize,
 }
 
 #[derive(Template)]
 #[template(path = "group_rows.html")]
-struct RowsPiece {
+struct RowsFragment {
     rows: Vec<RowView>,
     more: Option<(String, String)>,
 }
 
-impl Ui {
-    pub(super) fn alerts_page(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let wish = Wish::read(ask, self.api.mode);
-        let custom = (wish.view == View::Custom).then(|| regrouped(scene, &wish.group_by));
-        let shown = custom.as_ref().unwrap_or(scene);
-        let writing = Writing { api: &self.api, ask, wish: &wish, scene: shown, nodes: self.node_names() };
-        let mut notes = empty_lists::mistakes(&wish);
-        notes.extend(empty_lists::not_yet(&self.api, ask));
-        let counted = Counted::of(shown, &wish);
-        let mut page_ = AlertsPage {
-            sum: counted.sum(ask, &wish),
-            bar: self.bar(ask, &wish),
-            shell: self.shell(scene, ask, Tab::Alerts, format!("{} firing", number(counted.loud()))),
-            verdict: None,
-            groups: Vec::new(),
-            quiet: Vec::new(),
-            quiet_more: None,
-            flat: None,
-            foot: String::new(),
-            next: None,
-            first: wish.after.is_some().then(|| wish.here(ask).done()),
-            live: match &wish.after {
-                Some(after) => wish.piece(ask, "ui/live").with("after", &after.text()).done(),
-                None => wish.piece(ask, "ui/live").done(),
-            },
-            may_write: ask.may_write(),
-            notes: Vec::new(),
-        };
-        if wish.view == View::Flat {
-            fill_table(&mut page_, &writing);
-        } else {
-            fill_groups(&mut page_, &writing, &counted, &mut notes);
-        }
-        if counted.shown == 0 {
-            match empty_lists::nothing(&self.api, &writing) {
-                empty_lists::Nothing::Verdict(html) => page_.verdict = Some(html),
-                empty_lists::Nothing::Note(html) => notes.push(html),
-            }
-        } else if counted.loud() == 0 && wish.filter.is_empty() && wish.view != View::Flat {
-            page_.verdict = Some(empty_lists::all_quiet(&writing, counted.quiet.iter().sum()));
-        }
-        page_.notes = notes;
-        page(StatusCode::OK, &page_)
+pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Option<Time>) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let query = ListQuery::read(request, cx.mode);
+    let custom = (query.view == View::Custom).then(|| regrouped(snapshot, &query.group_by));
+    let shown = custom.as_ref().unwrap_or(snapshot);
+    let writer =
+        RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot: shown, nodes: cx.node_names() };
+    let mut notes = empty_lists::mistakes(&query);
+    notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
+    let counted = Counts::of(shown, &query);
+    let mut page = AlertsPage {
+        sum: counted.sum(request, &query),
+        bar: filter_bar(cx, &query),
+        layout: cx.layout(Tab::Alerts, format!("{} firing", number(counted.active()))),
+        verdict: None,
+        groups: Vec::new(),
+        suppressed: Vec::new(),
+        suppressed_more: None,
+        flat: None,
+        foot: String::new(),
+        next: None,
+        first: query.after.is_some().then(|| query.here(request).done()),
+        live: match &query.after {
+            Some(after) => query.fragment(request, "ui/live").with("after", &after.text()).done(),
+            None => query.fragment(request, "ui/live").done(),
+        },
+        may_write: request.may_write(),
+        notes: Vec::new(),
+    };
+    if query.view == View::Flat {
+        fill_table(&mut page, &writer);
+    } else {
+        fill_groups(&mut page, &writer, &counted, &mut notes);
     }
-
-    /// The rows of one group, for the script.
-    pub(super) fn group_rows(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let wish = Wish::read(ask, self.api.mode);
-        let custom = (wish.view == View::Custom).then(|| regrouped(scene, &wish.group_by));
-        let shown = custom.as_ref().unwrap_or(scene);
-        let writing = Writing { api: &self.api, ask, wish: &wish, scene: shown, nodes: Vec::new() };
-        let id = ask.query.text("g").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
-        let members = id.and_then(|id| shown.group(id)).and_then(|group| Members::of(&wish, shown, group));
-        match members {
-            Some(members) => {
-                let view = writing.group(members, true);
-                page(StatusCode::OK, &RowsPiece { rows: view.rows, more: view.more })
-            }
-            None => super::plain(StatusCode::NOT_FOUND, "The group is gone."),
+    if counted.shown == 0 {
+        match empty_lists::nothing(last_received_at, &writer) {
+            empty_lists::Nothing::Verdict(html) => page.verdict = Some(html),
+            empty_lists::Nothing::Note(html) => notes.push(html),
         }
+    } else if counted.active() == 0 && query.filter.is_empty() && query.view != View::Flat {
+        page.verdict = Some(empty_lists::all_suppressed(&writer, counted.suppressed.iter().sum()));
     }
+    page.notes = notes;
+    render(StatusCode::OK, &page)
+}
 
-    fn bar(&self, ask: &Ask, wish: &Wish) -> Bar {
-        let receiver = wish.filter.receiver.as_ref().map(|(text, _)| text.clone()).unwrap_or_default();
-        let chips = wish.filter.items.iter().enumerate();
-        let chips = chips.map(|(index, (text, _))| (shown_text(text), wish.without_filter(ask, index))).collect();
-        let mut kept: Vec<(&'static str, String)> =
-            wish.filter.items.iter().map(|(text, _)| ("filter", text.clone())).collect();
-        kept.extend(wish.filter.states.iter().map(|state| ("state", state.id().to_owned())));
-        match wish.view {
-            View::Groups => {}
-            View::Flat => kept.push(("view", "flat".into())),
-            View::Custom => kept.extend([("view", "custom".to_owned())]),
+/// The rows of one group, for the script.
+pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let query = ListQuery::read(request, cx.mode);
+    let custom = (query.view == View::Custom).then(|| regrouped(snapshot, &query.group_by));
+    let shown = custom.as_ref().unwrap_or(snapshot);
+    let writer =
+        RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot: shown, nodes: Vec::new() };
+    let id = request.query.text("g").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
+    let members = id.and_then(|id| shown.group(id)).and_then(|group| Members::of(&query, shown, group));
+    match members {
+        Some(members) => {
+            let view = writer.group(members, true);
+            render(StatusCode::OK, &RowsFragment { rows: view.rows, more: view.more })
         }
-        match wish.sort {
-            Sort::Severity => {}
-            Sort::Since => kept.push(("sort", "since".into())),
-            Sort::Name => kept.push(("sort", "name".into())),
-        }
-        let views = [("Groups", View::Groups), ("Flat", View::Flat), ("Custom", View::Custom)];
-        let silence = (ask.may_write() && wish.filter.matchers().next().is_some()).then(|| {
-            let matchers = wish.filter.matchers();
-            matchers.fold(ask.to("silences/new"), |to, matcher| to.with("filter", &matcher.to_string())).done()
-        });
-        Bar {
-            chips,
-            receivers: self.receivers(ask, &receiver),
-            kept,
-            views: views.into_iter().map(|(word, view)| (word, wish.in_view(ask, view), wish.view == view)).collect(),
-            silence,
-            suggest: wish.piece(ask, "ui/suggest").done(),
-            custom: (wish.view == View::Custom).then(|| wish.group_by.join(",")),
-        }
+        None => plain(StatusCode::NOT_FOUND, "The group is gone."),
+    }
+}
+
+fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
+    let request = cx.request;
+    let receiver = query.filter.receiver.as_ref().map(|(text, _)| text.clone()).unwrap_or_default();
+    let chips = query.filter.items.iter().enumerate();
+    let chips = chips.map(|(index, (text, _))| (shown_text(text), query.without_filter(request, index))).collect();
+    let mut kept: Vec<(&'static str, String)> =
+        query.filter.items.iter().map(|(text, _)| ("filter", text.clone())).collect();
+    kept.extend(query.filter.states.iter().map(|state| ("state", state.id().to_owned())));
+    match query.view {
+        View::Groups => {}
+        View::Flat => kept.push(("view", "flat".into())),
+        View::Custom => kept.extend([("view", "custom".to_owned())]),
+    }
+    match query.sort {
+        Sort::Severity => {}
+        Sort::Since => kept.push(("sort", "since".into())),
+        Sort::Name => kept.push(("sort", "name".into())),
+    }
+    let views = [("Groups", View::Groups), ("Flat", View::Flat), ("Custom", View::Custom)];
+    let silence = (request.may_write() && query.filter.matchers().next().is_some()).then(|| {
+        let matchers = query.filter.matchers();
+        matchers.fold(request.to("silences/new"), |to, matcher| to.with("filter", &matcher.to_string())).done()
+    });
+    Bar {
+        chips,
+        receivers: Receivers::of(cx.config, request, &receiver),
+        kept,
+        views: views.into_iter().map(|(word, view)| (word, query.in_view(request, view), query.view == view)).collect(),
+        silence,
+        suggest: query.fragment(request, "ui/suggest").done(),
+        custom: (query.view == View::Custom).then(|| query.group_by.join(",")),
     }
 }
 
 /// What there is under a filter, whatever is shown of it.
-pub struct Counted {
+pub struct Counts {
     by_severity: [usize; 4],
     /// Silenced, inhibited, muted by time; each alert once.
-    quiet: [usize; 3],
+    suppressed: [usize; 3],
     /// Under the wanted states.
     pub shown: usize,
 }
 
-impl Counted {
-    pub fn of(scene: &Scene, wish: &Wish) -> Self {
-        let mut counted = Counted { by_severity: [0; 4], quiet: [0; 3], shown: 0 };
-        let receiver_fits: Vec<bool> = scene.groups.iter().map(|group| wish.filter.fits_group(group)).collect();
-        let mut by_receiver = vec![false; scene.alerts.len()];
-        if wish.filter.receiver.is_some() {
-            for (group, _) in scene.groups.iter().zip(&receiver_fits).filter(|(_, fits)| **fits) {
+impl Counts {
+    pub fn of(snapshot: &Snapshot, query: &ListQuery) -> Self {
+        let mut counted = Counts { by_severity: [0; 4], suppressed: [0; 3], shown: 0 };
+        let receiver_matches: Vec<bool> =
+            snapshot.groups.iter().map(|group| query.filter.matches_group(group)).collect();
+        let mut by_receiver = vec![false; snapshot.alerts.len()];
+        if query.filter.receiver.is_some() {
+            for (group, _) in snapshot.groups.iter().zip(&receiver_matches).filter(|(_, matches)| **matches) {
                 group.members.iter().for_each(|at| by_receiver[*at] = true);
             }
         }
-        for (at, seen) in scene.alerts.iter().enumerate() {
-            if (wish.filter.receiver.is_some() && !by_receiver[at]) || !wish.filter.fits(seen) {
+        for (at, alert) in snapshot.alerts.iter().enumerate() {
+            if (query.filter.receiver.is_some() && !by_receiver[at]) || !query.filter.matches(alert) {
                 continue;
             }
-            counted.shown += usize::from(wish.filter.wants(seen, !seen.is_awake));
-            match seen.quiet() {
-                Quiet::No => counted.by_severity[usize::from(seen.severity.rank())] += 1,
-                Quiet::Silenced => counted.quiet[0] += 1,
-                Quiet::Inhibited => counted.quiet[1] += 1,
-                Quiet::Muted => counted.quiet[2] += 1,
+            counted.shown += usize::from(query.filter.wants(alert, !alert.is_unmuted));
+            match alert.state() {
+                AlertState::Active => counted.by_severity[usize::from(alert.severity.rank())] += 1,
+                AlertState::Silenced => counted.suppressed[0] += 1,
+                AlertState::Inhibited => counted.suppressed[1] += 1,
+                AlertState::Muted => counted.suppressed[2] += 1,
             }
         }
         counted
     }
 
-    pub fn loud(&self) -> usize {
+    pub fn active(&self) -> usize {
         self.by_severity.iter().sum()
     }
 
-    pub fn sum(&self, ask: &Ask, wish: &Wish) -> Sum {
+    pub fn sum(&self, request: &PageRequest, query: &ListQuery) -> Totals {
         let marks =
             [tinted("crit", "f crit"), tinted("warn", "f warn"), tinted("info", "f info"), tinted("none", "dim")];
         let words = ["critical", "warning", "info", "other"];
@@ -247,73 +251,74 @@ impl Counted {
             .zip(SEVERITY_FILTERS)
             .filter(|(((n, _), _), _)| **n > 0 && has_severities);
         let severities = severities
-            .map(|(((n, mark), word), filter)| (wish.with_filter(ask, filter), Html::of(mark), number(*n), word))
+            .map(|(((n, mark), word), filter)| (query.with_filter(request, filter), Html::of(mark), number(*n), word))
             .collect();
-        let states = [Quiet::Silenced, Quiet::Inhibited, Quiet::Muted];
-        let quiet = self.quiet.iter().zip(states).filter(|(n, _)| **n > 0);
-        let quiet = quiet
+        let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
+        let suppressed = self.suppressed.iter().zip(states).filter(|(n, _)| **n > 0);
+        let suppressed = suppressed
             .map(|(n, state)| {
-                (wish.in_states(ask, &[state]), Html::of(Icon(state.id(), "quiet")), number(*n), state.word())
+                (query.in_states(request, &[state]), Html::of(Icon(state.id(), "quiet")), number(*n), state.word())
             })
             .collect();
-        let title = match *wish.filter.states {
-            [] | [Quiet::No] => format!("{} firing", number(self.loud())),
+        let title = match *query.filter.states {
+            [] | [AlertState::Active] => format!("{} firing", number(self.active())),
             [state] => format!("{} {}", number(self.shown), state.word()),
             _ => count(self.shown, "alert", "alerts"),
         };
-        Sum { title, severities, quiet, quiet_total: self.quiet.iter().sum() }
+        Totals { title, severities, suppressed, suppressed_total: self.suppressed.iter().sum() }
     }
 }
 
 /// The groups of a page.
 pub struct Listed<'s> {
-    pub loud: Placed<'s>,
-    pub quiet: Placed<'s>,
+    pub active: KeyedGroups<'s>,
+    pub suppressed: KeyedGroups<'s>,
     /// Of all pages.
-    loud_total: usize,
-    quiet_total: usize,
+    active_total: usize,
+    suppressed_total: usize,
     has_more: bool,
 }
 
 /// Those of the page that is asked for, and on the first page the quiet ones.
-pub fn page_groups<'s>(writing: &Writing<'s>) -> Listed<'s> {
-    let wish = writing.wish;
-    let (mut loud, mut quiet) = chosen(wish, writing.scene);
-    let (loud_total, quiet_total) = (loud.len(), quiet.len());
-    let has_more = page_of(&mut loud, wish.after.as_ref(), PAGE);
-    page_of(&mut quiet, None, if wish.after.is_some() { 0 } else { QUIET_GROUPS });
-    Listed { loud, quiet, loud_total, quiet_total, has_more }
+pub fn page_groups<'s>(writer: &RowWriter<'s>) -> Listed<'s> {
+    let query = writer.query;
+    let (mut active, mut suppressed) = chosen(query, writer.snapshot);
+    let (active_total, suppressed_total) = (active.len(), suppressed.len());
+    let has_more = page_of(&mut active, query.after.as_ref(), PAGE);
+    page_of(&mut suppressed, None, if query.after.is_some() { 0 } else { SUPPRESSED_GROUPS });
+    Listed { active, suppressed, active_total, suppressed_total, has_more }
 }
 
 /// The groups of a page, and the quiet ones at its foot.
-fn fill_groups(page: &mut AlertsPage, writing: &Writing<'_>, counted: &Counted, notes: &mut Vec<Html>) {
-    let (wish, ask) = (writing.wish, writing.ask);
-    let listed = page_groups(writing);
-    let total = listed.loud_total;
-    if listed.has_more && wish.after.is_none() {
-        notes.push(empty_lists::too_many(writing, counted.loud(), total, listed.loud.len()));
+fn fill_groups(page: &mut AlertsPage, writer: &RowWriter<'_>, counted: &Counts, notes: &mut Vec<Html>) {
+    let (query, request) = (writer.query, writer.request);
+    let listed = page_groups(writer);
+    let total = listed.active_total;
+    if listed.has_more && query.after.is_none() {
+        notes.push(empty_lists::too_many(writer, counted.active(), total, listed.active.len()));
     }
-    let last = listed.loud.last().filter(|_| listed.has_more);
-    page.next = last.map(|(place, _)| wish.here(ask).with("after", &place.text()).done());
-    let shown = listed.loud.len();
+    let last = listed.active.last().filter(|_| listed.has_more);
+    page.next = last.map(|(key, _)| query.here(request).with("after", &key.text()).done());
+    let shown = listed.active.len();
     let mut room = OPEN_ROWS;
-    for (_, members) in listed.loud {
-        let wanted = wish.open.contains(&members.group.id);
-        let open = wanted || members.seen.len() <= room || (room == OPEN_ROWS && total == 1);
+    for (_, members) in listed.active {
+        let wanted = query.open.contains(&members.group.id);
+        let open = wanted || members.alerts.len() <= room || (room == OPEN_ROWS && total == 1);
         // Once one does not fit, only what was asked for is opened: the rest would jump about.
-        room = if open { room.saturating_sub(members.seen.len()) } else { 0 };
-        page.groups.push(writing.group(members, open));
+        room = if open { room.saturating_sub(members.alerts.len()) } else { 0 };
+        page.groups.push(writer.group(members, open));
     }
-    page.quiet_more = (!listed.quiet.is_empty() && listed.quiet_total > listed.quiet.len()).then(|| {
-        let states = [Quiet::Silenced, Quiet::Inhibited, Quiet::Muted];
-        let words = format!("{} more quiet groups", number(listed.quiet_total - listed.quiet.len()));
-        (wish.in_states(ask, &states), words)
-    });
-    for (_, members) in listed.quiet {
-        let open = wish.open.contains(&members.group.id);
-        page.quiet.push(writing.group(members, open));
+    page.suppressed_more =
+        (!listed.suppressed.is_empty() && listed.suppressed_total > listed.suppressed.len()).then(|| {
+            let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
+            let words = format!("{} more quiet groups", number(listed.suppressed_total - listed.suppressed.len()));
+            (query.in_states(request, &states), words)
+        });
+    for (_, members) in listed.suppressed {
+        let open = query.open.contains(&members.group.id);
+        page.suppressed.push(writer.group(members, open));
     }
-    let order = match wish.sort {
+    let order = match query.sort {
         Sort::Severity => "most severe first, then newest",
         Sort::Since => "newest first",
         Sort::Name => "by name",
@@ -321,72 +326,72 @@ fn fill_groups(page: &mut AlertsPage, writing: &Writing<'_>, counted: &Counted, 
     page.foot = format!("{} of {}, {order}.", number(shown), count(total, "group", "groups"));
 }
 
-pub type Placed<'s> = Vec<(Place, Members<'s>)>;
+pub type KeyedGroups<'s> = Vec<(SortKey, Members<'s>)>;
 
 /// All groups that are wanted: those with loud alerts, and the others. With states asked for, all are in the first.
-pub fn chosen<'s>(wish: &'s Wish, scene: &'s Scene) -> (Placed<'s>, Placed<'s>) {
-    let (mut loud, mut quiet) = (Vec::new(), Vec::new());
-    for group in &scene.groups {
-        let Some(members) = Members::of(wish, scene, group) else { continue };
+pub fn chosen<'s>(query: &'s ListQuery, snapshot: &'s Snapshot) -> (KeyedGroups<'s>, KeyedGroups<'s>) {
+    let (mut active, mut suppressed) = (Vec::new(), Vec::new());
+    for group in &snapshot.groups {
+        let Some(members) = Members::of(query, snapshot, group) else { continue };
         let name = group.name().unwrap_or_default();
-        let place = Place::new(wish.sort, members.worst.rank(), members.newest, name, group.id);
-        let list = if members.loud > 0 || !wish.filter.states.is_empty() { &mut loud } else { &mut quiet };
-        list.push((place, members));
+        let key = SortKey::new(query.sort, members.worst.rank(), members.newest, name, group.id);
+        let list = if members.active > 0 || !query.filter.states.is_empty() { &mut active } else { &mut suppressed };
+        list.push((key, members));
     }
-    (loud, quiet)
+    (active, suppressed)
 }
 
 /// The rows of a page of the table: indices of alerts.
 pub struct ListedRows {
-    pub items: Vec<(Place, usize)>,
+    pub items: Vec<(SortKey, usize)>,
     total: usize,
     has_more: bool,
 }
 
 /// Those of the page that is asked for.
-pub fn page_rows(writing: &Writing<'_>) -> ListedRows {
-    let (wish, scene) = (writing.wish, writing.scene);
-    let fits: Vec<bool> = scene.groups.iter().map(|group| wish.filter.fits_group(group)).collect();
-    let is_wanted = |index: usize| fits.get(index) == Some(&true);
-    let mut taken = vec![false; scene.alerts.len()];
-    let mut items: Vec<(Place, usize)> = Vec::new();
-    for (_, group) in scene.groups.iter().enumerate().filter(|(index, _)| is_wanted(*index)) {
+pub fn page_rows(writer: &RowWriter<'_>) -> ListedRows {
+    let (query, snapshot) = (writer.query, writer.snapshot);
+    let matches: Vec<bool> = snapshot.groups.iter().map(|group| query.filter.matches_group(group)).collect();
+    let is_wanted = |index: usize| matches.get(index) == Some(&true);
+    let mut taken = vec![false; snapshot.alerts.len()];
+    let mut items: Vec<(SortKey, usize)> = Vec::new();
+    for (_, group) in snapshot.groups.iter().enumerate().filter(|(index, _)| is_wanted(*index)) {
         for at in &group.members {
             // An alert of several groups is one row.
-            let (Some(seen), Some(taken)) = (scene.alerts.get(*at), taken.get_mut(*at)) else { continue };
-            if *taken || !wish.filter.fits(seen) || !wish.filter.wants(seen, !seen.is_awake) {
+            let (Some(alert), Some(taken)) = (snapshot.alerts.get(*at), taken.get_mut(*at)) else { continue };
+            if *taken || !query.filter.matches(alert) || !query.filter.wants(alert, !alert.is_unmuted) {
                 continue;
             }
             *taken = true;
-            let quiet = seen.quiet() != Quiet::No && wish.filter.states.is_empty();
-            let rank = seen.severity.rank() + if quiet { 10 } else { 0 };
-            let since = seen.starts_at.timestamp_millis();
-            items.push((Place::new(wish.sort, rank, since, seen.name(), seen.entry.fingerprint()), *at));
+            let suppressed = alert.state() != AlertState::Active && query.filter.states.is_empty();
+            let rank = alert.severity.rank() + if suppressed { 10 } else { 0 };
+            let since = alert.starts_at.timestamp_millis();
+            items.push((SortKey::new(query.sort, rank, since, alert.name(), alert.entry.fingerprint()), *at));
         }
     }
     let total = items.len();
-    let has_more = page_of(&mut items, wish.after.as_ref(), PAGE);
+    let has_more = page_of(&mut items, query.after.as_ref(), PAGE);
     ListedRows { items, total, has_more }
 }
 
-fn fill_table(page: &mut AlertsPage, writing: &Writing<'_>) {
-    let (wish, scene, ask) = (writing.wish, writing.scene, writing.ask);
-    let ListedRows { items, total, has_more } = page_rows(writing);
-    page.next = items.last().filter(|_| has_more).map(|(place, _)| wish.here(ask).with("after", &place.text()).done());
+fn fill_table(page: &mut AlertsPage, writer: &RowWriter<'_>) {
+    let (query, snapshot, request) = (writer.query, writer.snapshot, writer.request);
+    let ListedRows { items, total, has_more } = page_rows(writer);
+    page.next = items.last().filter(|_| has_more).map(|(key, _)| query.here(request).with("after", &key.text()).done());
     page.foot = format!("{} of {}.", number(items.len()), count(total, "alert", "alerts"));
-    let rows: Vec<_> = items.iter().filter_map(|(_, at)| scene.alerts.get(*at)).collect();
+    let rows: Vec<_> = items.iter().filter_map(|(_, at)| snapshot.alerts.get(*at)).collect();
     let title = Title::without(&["alertname", "severity"]);
     let mut view = FlatView {
         rows: Vec::new(),
-        by_name: (wish.sorted(ask, Sort::Name), wish.sort == Sort::Name),
-        by_since: (wish.sorted(ask, Sort::Since), wish.sort == Sort::Since),
+        by_name: (query.sorted(request, Sort::Name), query.sort == Sort::Name),
+        by_since: (query.sorted(request, Sort::Since), query.sort == Sort::Since),
     };
-    for (index, seen) in rows.iter().enumerate() {
-        let Some(group) = scene.groups.get(seen.group) else { continue };
-        let mut row = writing.row(seen, group, seen.quiet(), &title);
+    for (index, alert) in rows.iter().enumerate() {
+        let Some(group) = snapshot.groups.get(alert.group) else { continue };
+        let mut row = writer.row(alert, group, alert.state(), &title);
         let rare =
             |name: &str, value: &str| rows.iter().filter(|other| other.labels().get(name) == Some(value)).count();
-        let mut pairs: Vec<(usize, &str, &str)> = seen
+        let mut pairs: Vec<(usize, &str, &str)> = alert
             .labels()
             .iter()
             .filter(|(name, _)| !matches!(*name, "alertname" | "severity"))
@@ -398,17 +403,18 @@ fn fill_table(page: &mut AlertsPage, writing: &Writing<'_>) {
         row.labels = pairs
             .iter()
             .take(4)
-            .map(|(_, name, value)| cut_link(name, value, &wish.with_label(ask, name, value)))
+            .map(|(_, name, value)| cut_link(name, value, &query.with_label(request, name, value)))
             .collect();
-        let name = Html(format!("<bdi>{}</bdi>", Shown(if seen.name().is_empty() { "no name" } else { seen.name() })));
-        view.rows.push(FlatRow { row, name, number: index + 1, fate: writing.told_or_quiet(seen, group), more });
+        let name =
+            Html(format!("<bdi>{}</bdi>", Shown(if alert.name().is_empty() { "no name" } else { alert.name() })));
+        view.rows.push(FlatRow { row, name, number: index + 1, delivery: writer.status_cell(alert, group), more });
     }
     page.flat = Some(view);
 }
 
 /// The same alerts in groups of the reader's choice.
-pub fn regrouped(scene: &Arc<Scene>, by: &[String]) -> Arc<Scene> {
-    Arc::new(scene.regrouped(|labels: &Labels| labels.restricted(|name| by.iter().any(|by| by == name))))
+pub fn regrouped(snapshot: &Snapshot, by: &[String]) -> Snapshot {
+    snapshot.regrouped(|labels: &Labels| labels.restricted(|name| by.iter().any(|by| by == name)))
 }
 
 impl FlatView {

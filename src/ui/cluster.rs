@@ -1,27 +1,25 @@
 //! Cluster: is everybody there, who reaches whom, who tells next, and whether this node is ready, in words.
 
-use std::sync::Arc;
-
 use askama::Template;
 use chrono::TimeDelta;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::{Group, Scene},
-    ask::Ask,
+    context::Context,
     html::{self, Html, Icon, Shown, count, cut},
-    page,
+    layout::{Layout, Tab},
     reachability::{Matrix, round_trip},
     ready::readiness,
-    shell::{Shell, Tab},
-    times::{When, span},
+    request::PageRequest,
+    response::render,
+    snapshot::Group,
+    times::{LocalTime, span},
 };
 use crate::{
     alert::Fingerprint,
-    api::{Answer, ClusterStatus, MemberStatus},
+    api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
     clock::delta,
-    dispatch::Hearing,
+    dispatch::{Dispatcher, Hearing},
     notify::peer::claims::Phase,
 };
 
@@ -32,7 +30,7 @@ const GROUPS_MAX: usize = 200;
 
 struct NodeView {
     name: Html,
-    place: String,
+    position: String,
     tag: Html,
     is_bad: bool,
     /// The same ones of every node; `None`: does not apply, or is not known.
@@ -42,13 +40,13 @@ struct NodeView {
 #[derive(Template)]
 #[template(path = "cluster.html")]
 struct ClusterPage {
-    shell: Shell,
+    layout: Layout,
     verdict: Verdict,
     nodes: Vec<NodeView>,
     as_table: bool,
     matrix: Matrix,
     groups: Vec<(String, String, bool)>,
-    turns: Vec<(String, Html)>,
+    orders: Vec<(String, Html)>,
     ready: Vec<(&'static str, Html)>,
     is_alone: bool,
 }
@@ -60,54 +58,53 @@ struct Verdict {
     texts: Vec<Html>,
 }
 
-impl Ui {
-    pub(super) async fn cluster_page(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let reports = self.api.reachability_reports().await;
-        let cluster = (self.api.cluster)();
-        let chosen = ask.query.text("group").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
-        let mut groups: Vec<&Group> = scene.groups.iter().collect();
-        groups.sort_by(|a, b| {
-            (a.name(), &a.look.labels, &a.look.receiver.name).cmp(&(b.name(), &b.look.labels, &b.look.receiver.name))
-        });
-        let chosen = chosen.and_then(|id| scene.group(id)).or_else(|| groups.first().copied());
-        let offered = groups.iter().take(GROUPS_MAX).map(|group| {
-            let is_chosen = chosen.is_some_and(|chosen| chosen.id == group.id);
-            (group.id.to_string(), group_words(group), is_chosen)
-        });
-        let page_ = ClusterPage {
-            shell: self.shell(scene, ask, Tab::Cluster, "Cluster"),
-            verdict: verdict(&cluster),
-            as_table: cluster.members.len() >= TABLE_FROM,
-            nodes: cluster.members.iter().map(|member| node(member, &ask.when)).collect(),
-            matrix: Matrix::of(&reports, &cluster, cluster.members.len() >= TABLE_FROM),
-            groups: offered.collect(),
-            turns: chosen.map(|group| self.turns(group, ask)).unwrap_or_default(),
-            ready: readiness(&cluster, &ask.when, self.api.started_at, self.api.metrics.store_degraded.get() != 0),
-            is_alone: cluster.members.len() <= 1,
-        };
-        page(StatusCode::OK, &page_)
-    }
+pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityReport]) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
 
-    /// Who tells a group next, integration by integration.
-    fn turns(&self, group: &Group, ask: &Ask) -> Vec<(String, Html)> {
-        let hearings = self.api.dispatcher.hearings(&group.look);
-        hearings
-            .iter()
-            .map(|hearing| (format!("{}/{}", hearing.kind, hearing.index), turn(hearing, &ask.when)))
-            .collect()
-    }
+    let cluster = cx.cluster();
+    let chosen = request.query.text("group").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
+    let mut groups: Vec<&Group> = snapshot.groups.iter().collect();
+    groups.sort_by(|a, b| {
+        (a.name(), &a.info.labels, &a.info.receiver.name).cmp(&(b.name(), &b.info.labels, &b.info.receiver.name))
+    });
+    let chosen = chosen.and_then(|id| snapshot.group(id)).or_else(|| groups.first().copied());
+    let offered = groups.iter().take(GROUPS_MAX).map(|group| {
+        let is_chosen = chosen.is_some_and(|chosen| chosen.id == group.id);
+        (group.id.to_string(), group_summary(group), is_chosen)
+    });
+    let page = ClusterPage {
+        layout: cx.layout(Tab::Cluster, "Cluster"),
+        verdict: verdict(&cluster),
+        as_table: cluster.members.len() >= TABLE_FROM,
+        nodes: cluster.members.iter().map(|member| node(member, &request.time)).collect(),
+        matrix: Matrix::of(reports, &cluster, cluster.members.len() >= TABLE_FROM),
+        groups: offered.collect(),
+        orders: chosen.map(|group| orders(dispatcher, group, request)).unwrap_or_default(),
+        ready: readiness(&cluster, &request.time, cx.started_at, cx.store_is_degraded()),
+        is_alone: cluster.members.len() <= 1,
+    };
+    render(StatusCode::OK, &page)
 }
 
-fn group_words(group: &Group) -> String {
-    let others = group.look.labels.iter().filter(|(name, _)| *name != "alertname").map(|(_, value)| cut(value, 40));
+/// Who tells a group next, integration by integration.
+fn orders(dispatcher: &Dispatcher, group: &Group, request: &PageRequest) -> Vec<(String, Html)> {
+    let hearings = dispatcher.hearings(&group.info);
+    hearings
+        .iter()
+        .map(|hearing| (format!("{}/{}", hearing.kind, hearing.index), order(hearing, &request.time)))
+        .collect()
+}
+
+fn group_summary(group: &Group) -> String {
+    let others = group.info.labels.iter().filter(|(name, _)| *name != "alertname").map(|(_, value)| cut(value, 40));
     let words: Vec<String> = group.name().map(|name| cut(name, 60)).into_iter().chain(others).collect();
     let words = if words.is_empty() { "all alerts".to_owned() } else { cut(&words.join(", "), 140) };
-    html::shown_text(&format!("{words} → {}", group.look.receiver.name))
+    html::shown_text(&format!("{words} → {}", group.info.receiver.name))
 }
 
-fn turn(hearing: &Hearing, when: &When) -> Html {
+fn order(hearing: &Hearing, time: &LocalTime) -> Html {
     let mut out = String::from("<ol class=\"order\">");
-    for (place, name) in hearing.order.iter().enumerate() {
+    for (position, name) in hearing.order.iter().enumerate() {
         let holds = hearing.holder.as_ref().filter(|(holder, _)| holder == name).map(|(_, phase)| match phase {
             Phase::Asking => format!("<span class=\"tag info\">{}asks the others</span>", Icon("wait", "")),
             Phase::Sending => format!("<span class=\"tag info\">{}holds the claim, sending</span>", Icon("in", "")),
@@ -116,33 +113,33 @@ fn turn(hearing: &Hearing, when: &When) -> Html {
         });
         out.push_str(&format!(
             "<li><b>{}</b><span><bdi>{}</bdi> {}</span></li>",
-            place + 1,
+            position + 1,
             Shown(name),
             holds.unwrap_or_default()
         ));
     }
     out.push_str("</ol>");
-    let mut says: Vec<String> = Vec::new();
+    let mut parts: Vec<String> = Vec::new();
     match &hearing.debt {
         Some(debt) => {
             let doing = if debt.is_running {
                 "is being told by this node".to_owned()
             } else {
-                format!("owed since {}", when.clock(debt.since))
+                format!("owed since {}", time.clock(debt.since))
             };
             let error = debt.error.as_ref().map(|error| format!(": {}", Shown(&cut(error, 120)))).unwrap_or_default();
             let next = debt
                 .next_try
-                .map(|next| format!("; this node looks again at {}", when.clock(next)))
+                .map(|next| format!("; this node looks again at {}", time.clock(next)))
                 .unwrap_or_default();
-            says.push(format!("{doing}{error}{next}"));
+            parts.push(format!("{doing}{error}{next}"));
         }
-        None => says.push("nothing is owed now".to_owned()),
+        None => parts.push("nothing is owed now".to_owned()),
     }
     if let Some((at, _)) = hearing.told {
-        says.push(format!("told last at {}", when.clock(at)));
+        parts.push(format!("told last at {}", time.clock(at)));
     }
-    Html(format!("{out}<p class=\"two s\">{}.</p>", says.join("; ")))
+    Html(format!("{out}<p class=\"two s\">{}.</p>", parts.join("; ")))
 }
 
 fn verdict(cluster: &ClusterStatus) -> Verdict {
@@ -158,7 +155,7 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
         };
     };
     let total = cluster.members.len();
-    let gone: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state == "down").collect();
+    let down: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state == "down").collect();
     let names = |members: &[&MemberStatus]| {
         members
             .iter()
@@ -183,17 +180,17 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             texts: vec![Html("If this node stops, nobody is told.".into())],
         };
     }
-    if gone.len() + 1 == total {
+    if down.len() + 1 == total {
         return Verdict {
             class: " c",
             icon: Icon("fail", "crit"),
-            title: format!("{} is alone: it reaches none of {}.", html::shown_text(name), count(gone.len(), "other node", "other nodes")),
+            title: format!("{} is alone: it reaches none of {}.", html::shown_text(name), count(down.len(), "other node", "other nodes")),
             texts: vec![Html("It tells everything itself. If the others are alive, people hear twice. Silences that are made here are not known there yet.".into())],
         };
     }
-    if gone.is_empty() {
+    if down.is_empty() {
         let behind = cluster.members.iter().map(|member| member.unacknowledged).max().unwrap_or_default();
-        let step = if behind == 0 {
+        let sync_state = if behind == 0 {
             "everybody is in step".to_owned()
         } else {
             format!(
@@ -205,10 +202,10 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             class: "",
             icon: Icon("up", "good"),
             title: format!("{total} of {total} nodes are alive."),
-            texts: vec![Html(format!("Notifications go on; {step}."))],
+            texts: vec![Html(format!("Notifications go on; {sync_state}."))],
         };
     }
-    let alive = total - gone.len();
+    let alive = total - down.len();
     Verdict {
         class: " w",
         icon: Icon("half", "warn"),
@@ -216,14 +213,14 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
         texts: vec![
             Html(format!(
                 "{} out of sight. If it is alive but cut off, it tells too: people may hear twice.",
-                names(&gone) + if gone.len() == 1 { " is" } else { " are" }
+                names(&down) + if down.len() == 1 { " is" } else { " are" }
             )),
             Html(format!("Nothing is lost: silences and the log are on {}.", count(alive, "live node", "live nodes"))),
         ],
     }
 }
 
-fn node(member: &MemberStatus, when: &When) -> NodeView {
+fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
     let tag = match member.state {
         "alive" => format!("<span class=\"tag good\">{}alive</span>", Icon("up", "")),
         "suspect" => format!("<span class=\"tag warn\">{}does not answer, maybe down</span>", Icon("half", "")),
@@ -234,24 +231,24 @@ fn node(member: &MemberStatus, when: &When) -> NodeView {
     let of_others = |fact: Option<String>| fact.filter(|_| !member.is_self).map(Html);
     let exchange = member.last_exchange.map_or_else(
         || "not yet".to_owned(),
-        |ago| format!("{} ago, {}", span(delta(ago)), when.clock(when.now - delta(ago))),
+        |ago| format!("{} ago, {}", span(delta(ago)), time.clock(time.now - delta(ago))),
     );
     let facts = vec![
         ("address", Some(Html(Shown(&member.address).to_string()))),
         ("version", Some(Html(if member.is_self { format!("{version}, this node") } else { version }))),
         ("clock", of_others(member.clock_offset.map(clock_offset))),
-        ("in step", of_others(Some(step(member)))),
+        ("in step", of_others(Some(sync_state(member)))),
         ("last exchange", of_others(Some(exchange))),
         ("round trip", of_others(member.round_trip.map(round_trip))),
     ];
-    let place = match member.position {
+    let position = match member.position {
         Some(0) => "first in the order".to_owned(),
         Some(n) => format!("number {} in the order", n + 1),
         None => "out of the order".to_owned(),
     };
     NodeView {
         name: Html(format!("<bdi>{}</bdi>", Shown(&member.name))),
-        place,
+        position,
         tag: Html(tag),
         is_bad: member.state == "down",
         facts,
@@ -264,7 +261,7 @@ fn clock_offset(offset: TimeDelta) -> String {
     format!("<span{far}>{}{} ms</span>", if ms < 0 { "−" } else { "+" }, ms.abs())
 }
 
-fn step(member: &MemberStatus) -> String {
+fn sync_state(member: &MemberStatus) -> String {
     let waits = usize::try_from(member.unacknowledged).unwrap_or(usize::MAX);
     match (member.state, waits) {
         ("down", _) => "not known".to_owned(),

@@ -8,7 +8,7 @@
 
 use http::{HeaderMap, header};
 
-use super::ask::cookie;
+use super::request::cookie;
 use crate::random::Random;
 
 /// Kept by the browser; `Lax`, so that a link from a chat does not make a new one and the open forms useless.

@@ -1,17 +1,18 @@
 //! Decisions in words, one line each.
 
+use std::fmt::Write as _;
+
 use super::{
-    ask::Ask,
+    context::Context,
     html::{Html, Icon, Plain, Shown, count, cut, number},
-    rows::alert_words,
+    request::PageRequest,
+    rows::alert_summary,
     times::{Moment, took},
 };
 use crate::{
-    alert::{
-        Fingerprint,
-        matcher::{Matcher, ParseMode, parse_matcher, parse_matchers},
-    },
-    decision_log::{Decision, Muted, Outcome, Page, Phase, Why},
+    alert::Fingerprint,
+    clock::delta,
+    decision_log::{Answered, Decision, Muted, Outcome, Page, Phase, Why},
 };
 
 /// For `event.html`.
@@ -24,26 +25,26 @@ pub struct Event {
 }
 
 /// `about`: the alert whose story it is; without one, each line says which group it is about.
-pub fn events(ask: &Ask, found: &Page, about: Option<Fingerprint>) -> Vec<Event> {
+pub fn events(request: &PageRequest, found: &Page, about: Option<Fingerprint>) -> Vec<Event> {
     let several = found.nodes.len() > 1;
-    found.decisions.iter().map(|decision| event(ask, decision, about, several)).collect()
+    found.decisions.iter().map(|decision| event(request, decision, about, several)).collect()
 }
 
-fn event(ask: &Ask, decision: &Decision, about: Option<Fingerprint>, several: bool) -> Event {
-    let (icon, text, mut small) = words(ask, decision, about, several);
+fn event(request: &PageRequest, decision: &Decision, about: Option<Fingerprint>, several: bool) -> Event {
+    let (icon, text, mut small) = words(request, decision, about, several);
     if decision.count > 1 {
         small.insert(
             0,
             format!(
                 "{} times, last at {}",
                 number(usize::try_from(decision.count).unwrap_or(usize::MAX)),
-                ask.when.clock(decision.last)
+                request.time.clock(decision.last)
             ),
         );
     }
-    let subject = if about.is_some() { String::new() } else { subject(ask, decision) };
+    let subject = if about.is_some() { String::new() } else { subject(request, decision) };
     Event {
-        at: ask.when.clock(decision.at),
+        at: request.time.clock(decision.at),
         node: Html(format!("<bdi>{}</bdi>", Shown(&decision.node))),
         icon,
         text: Html(format!("{text}{subject}")),
@@ -52,7 +53,7 @@ fn event(ask: &Ask, decision: &Decision, about: Option<Fingerprint>, several: bo
 }
 
 /// Which group, with a link to the story of its first alert.
-fn subject(ask: &Ask, decision: &Decision) -> String {
+fn subject(request: &PageRequest, decision: &Decision) -> String {
     let labels = &decision.group.labels;
     let name = labels.get("alertname").map(|name| cut(name, 60));
     let rest: Vec<String> =
@@ -61,7 +62,7 @@ fn subject(ask: &Ask, decision: &Decision) -> String {
     let words = if words.trim().is_empty() { "all alerts".to_owned() } else { words };
     match decision.alerts.first() {
         Some(alert) => {
-            let href = ask.to(&format!("why/{}", alert.fingerprint)).done();
+            let href = request.to(&format!("why/{}", alert.fingerprint)).done();
             format!(" · <a href=\"{}\"><bdi>{}</bdi></a>", Plain(&href), Shown(words.trim()))
         }
         None => format!(" · <bdi>{}</bdi>", Shown(words.trim())),
@@ -83,12 +84,17 @@ fn totals(decision: &Decision) -> String {
     parts.join(", ")
 }
 
-fn words(ask: &Ask, decision: &Decision, about: Option<Fingerprint>, several: bool) -> (Icon, String, Vec<String>) {
-    let (when, to) = (&ask.when, target(decision));
-    let until = |words: &str| decision.until.map(|at| format!("{words} {}", when.clock(at)));
+fn words(
+    request: &PageRequest,
+    decision: &Decision,
+    about: Option<Fingerprint>,
+    several: bool,
+) -> (Icon, String, Vec<String>) {
+    let (time, to) = (&request.time, target(decision));
+    let until = |words: &str| decision.until.map(|at| format!("{words} {}", time.clock(at)));
     let took = decision.attempt.as_ref().map(|attempt| format!("after {}", took(attempt.took))).unwrap_or_default();
     let attempt = decision.attempt.as_ref().map(|attempt| format!("attempt {}", attempt.number));
-    let ended = decision.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(ask, id)));
+    let ended = decision.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(request, id)));
     let reason = ended.unwrap_or_else(|| Shown(decision.why.as_str()).to_string());
     let mut small: Vec<String> = Vec::new();
     let (icon, text) = match decision.outcome {
@@ -121,10 +127,10 @@ fn words(ask: &Ask, decision: &Decision, about: Option<Fingerprint>, several: bo
                 .or_else(|| decision.alerts.first());
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
-                .map_or(("silenced", String::new()), |muted| muted_by(ask, muted));
+                .map_or(("silenced", String::new()), |muted| muted_by(request, muted));
             (Icon(icon, "quiet"), format!("Quiet for {to}{by}"))
         }
-        Outcome::Deferred => left(ask, decision, &to, &mut small),
+        Outcome::Deferred => deferred(request, decision, &to, &mut small),
         Outcome::NotDue => {
             small.extend(until("not due before"));
             let words = if decision.why == Why::NoLongerDue { "no longer owed" } else { "nothing new" };
@@ -133,7 +139,7 @@ fn words(ask: &Ask, decision: &Decision, about: Option<Fingerprint>, several: bo
         Outcome::Stopped => (Icon("fail", "warn"), format!("The program ended while {to} was being told")),
     };
     if let Some(log) = &decision.log {
-        small.push(format!("written down at {}", when.clock(log.at)));
+        small.push(format!("written down at {}", time.clock(log.at)));
     }
     if decision.omitted() > 0 {
         small.push(format!("{} not listed", count(decision.omitted(), "alert is", "alerts are")));
@@ -142,7 +148,7 @@ fn words(ask: &Ask, decision: &Decision, about: Option<Fingerprint>, several: bo
     (icon, text, small)
 }
 
-fn left(ask: &Ask, decision: &Decision, to: &str, small: &mut Vec<String>) -> (Icon, String) {
+fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Vec<String>) -> (Icon, String) {
     let holder = decision.claim.as_ref().map(|claim| format!("<bdi>{}</bdi>", Shown(&claim.holder)));
     let holder = holder.unwrap_or_else(|| "another node".to_owned());
     if let Some(claim) = decision.claim.as_ref().filter(|claim| claim.phase != Phase::Notified) {
@@ -152,7 +158,7 @@ fn left(ask: &Ask, decision: &Decision, to: &str, small: &mut Vec<String>) -> (I
         let names: Vec<String> = decision.order.iter().map(|name| Shown(name).to_string()).collect();
         small.push(format!("the order is {}", names.join(", ")));
     }
-    small.extend(decision.until.map(|at| format!("looks again at {}", ask.when.clock(at))));
+    small.extend(decision.until.map(|at| format!("looks again at {}", request.time.clock(at))));
     match decision.why {
         Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: {holder} has told it")),
         Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which holds the claim on {to}")),
@@ -166,15 +172,15 @@ fn left(ask: &Ask, decision: &Decision, to: &str, small: &mut Vec<String>) -> (I
     }
 }
 
-fn muted_by(ask: &Ask, muted: &Muted) -> (&'static str, String) {
+fn muted_by(request: &PageRequest, muted: &Muted) -> (&'static str, String) {
     match muted {
         Muted::Silences(ids) => {
-            let links: Vec<String> = ids.iter().take(3).map(|id| silence(ask, id)).collect();
+            let links: Vec<String> = ids.iter().take(3).map(|id| silence(request, id)).collect();
             ("silenced", format!(": silenced by {}", links.join(", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
-            let name = labels.as_ref().map_or_else(|| "an alert".to_owned(), alert_words);
-            let href = ask.to(&format!("why/{source}")).done();
+            let name = labels.as_ref().map_or_else(|| "an alert".to_owned(), alert_summary);
+            let href = request.to(&format!("why/{source}")).done();
             (
                 "inhibited",
                 format!(
@@ -191,8 +197,8 @@ fn muted_by(ask: &Ask, muted: &Muted) -> (&'static str, String) {
 }
 
 /// A link to it.
-fn silence(ask: &Ask, id: &str) -> String {
-    let href = ask.to(&format!("silences/{}", super::ask::escaped(id))).done();
+fn silence(request: &PageRequest, id: &str) -> String {
+    let href = request.to(&format!("silences/{}", super::request::escaped(id))).done();
     format!("<a href=\"{}\">{}</a>", Plain(&href), Shown(&cut(id, 8)))
 }
 
@@ -200,31 +206,33 @@ fn named(names: &[std::sync::Arc<str>]) -> String {
     names.iter().map(|name| Shown(name).to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// One matcher, several in braces, or a word, which is the name of an alert.
-pub fn read_matchers(text: &str, mode: ParseMode) -> Result<Vec<Matcher>, String> {
-    if text.starts_with('{') {
-        return parse_matchers(mode, text).map_err(|error| error.to_string());
+/// Whose record this is, and what is missing from it.
+pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
+    let request = cx.request;
+    let of = |state: Answered| {
+        let names = found.nodes.iter().filter(|node| node.state == state);
+        names.map(|node| format!("<bdi>{}</bdi>", Shown(&node.node))).collect::<Vec<_>>().join(", ")
+    };
+    let mut out = String::from("newest first");
+    if found.nodes.len() > 1 {
+        let _ = write!(out, "; from {}", of(Answered::Yes));
     }
-    if text.contains(['=', '~']) {
-        return parse_matcher(mode, text).map(|one| vec![one]).or_else(|error| {
-            // Several without braces.
-            parse_matchers(mode, &format!("{{{text}}}")).map_err(|_| error.to_string())
-        });
+    let answered = found.nodes.iter().filter(|node| node.state == Answered::Yes);
+    if let Some(oldest) = answered.filter_map(|node| node.oldest).max() {
+        let _ = write!(out, "; the record begins {}", request.time.short(oldest));
     }
-    let pattern = format!("(?i).*{}.*", super::lines::quoted(text));
-    let matcher = Matcher::new(crate::alert::matcher::MatchOp::Regex, "alertname", pattern.as_str());
-    matcher.map(|one| vec![one]).map_err(|error| error.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_word_is_part_of_an_alert_name() {
-        let matchers = read_matchers("host", ParseMode::Fallback).unwrap();
-        assert!(matchers[0].matches_value("HostDown") && !matchers[0].matches_value("x"));
-        assert_eq!(read_matchers("a=\"b\", c=~\"d\"", ParseMode::Fallback).unwrap().len(), 2);
-        assert!(read_matchers("a=~\"(\"", ParseMode::Fallback).is_err());
+    for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
+        let _ = write!(out, "; <b class=\"warn\"><bdi>{}</bdi> did not answer</b>", Shown(&silent.node));
+        // Until then the others know at least what it told them.
+        let members = cx.cluster().members.into_iter();
+        if let Some(ago) = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange)
+        {
+            let _ = write!(out, ", heard last at {}", request.time.clock(request.time.now - delta(ago)));
+        }
     }
+    let off = of(Answered::Off);
+    if !off.is_empty() {
+        let _ = write!(out, "; {off} keeps no record");
+    }
+    Html(out)
 }

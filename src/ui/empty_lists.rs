@@ -3,15 +3,15 @@
 use std::{collections::HashMap, fmt::Write as _};
 
 use super::{
-    alerts_view::{Quiet, Seen},
-    ask::Ask,
     filter::Item,
     html::{Html, Icon, Label, LabelLink, Plain, Shown, count, number},
-    list_query::Wish,
+    list_query::ListQuery,
     ready::settles_by,
-    rows::Writing,
+    rows::RowWriter,
+    snapshot::{AlertState, ShownAlert},
+    times::LocalTime,
 };
-use crate::{alert::matcher::MatchOp, api::Api};
+use crate::{alert::matcher::MatchOp, api::ClusterStatus, clock::Time};
 
 /// Alerts that are looked at to find labels that narrow a long list.
 const SAMPLE: usize = 4_000;
@@ -26,7 +26,7 @@ pub enum Nothing {
 }
 
 /// Filters that cannot be read. The list shows what the others say.
-pub fn mistakes(wish: &Wish) -> Vec<Html> {
+pub fn mistakes(query: &ListQuery) -> Vec<Html> {
     let note = |(text, why): (&str, &str)| {
         Html(format!(
             "<div class=\"note c\" role=\"alert\">{}<div><b>Cannot be read:</b> <code>{}</code>. {}. A matcher is a name, then = != =~ or !~, then a value: <code>team=&quot;web&quot;</code>. The list shows what the other filters leave.</div></div>",
@@ -35,34 +35,35 @@ pub fn mistakes(wish: &Wish) -> Vec<Html> {
             Shown(why)
         ))
     };
-    wish.filter.bad().map(note).collect()
+    query.filter.bad().map(note).collect()
 }
 
 /// A node that starts shows alerts and tells nobody.
-pub fn not_yet(api: &Api, ask: &Ask) -> Option<Html> {
-    let cluster = (api.cluster)();
+pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Option<Html> {
     let name = cluster.name.as_ref().filter(|_| !cluster.settled)?;
     Some(Html(format!(
         "<div class=\"note w\">{}<div><b><bdi>{}</bdi> is catching up.</b> It shows alerts and tells nobody until it has exchanged state with the nodes in reach{}. The others go on.</div></div>",
         Icon("wait", ""),
         Shown(name),
-        settles_by(&cluster, &ask.when, api.started_at)
+        settles_by(cluster, time, started_at)
     )))
 }
 
 /// Nothing is loud, and nothing was filtered away.
-pub fn all_quiet(writing: &Writing<'_>, quiet: usize) -> Html {
-    let ask = writing.ask;
-    let heard = match writing.scene.last_update {
-        Some(at) => format!("<p>The last alert was received {} ago, at {}.</p>", ask.when.ago(at), ask.when.clock(at)),
+pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
+    let request = writer.request;
+    let received = match writer.snapshot.last_update {
+        Some(at) => {
+            format!("<p>The last alert was received {} ago, at {}.</p>", request.time.ago(at), request.time.clock(at))
+        }
         None => String::new(),
     };
-    let words = count(quiet, "alert is", "alerts are");
+    let words = count(suppressed, "alert is", "alerts are");
     verdict(
         "",
         Icon("ok", "good"),
         "Nothing is firing.",
-        &format!("<p>{words} quiet; they are listed below with what keeps them quiet.</p>{heard}"),
+        &format!("<p>{words} quiet; they are listed below with what keeps them quiet.</p>{received}"),
     )
 }
 
@@ -71,23 +72,22 @@ fn verdict(class: &str, icon: Icon, title: &str, body: &str) -> Html {
 }
 
 /// No alert is to be shown.
-pub fn nothing(api: &Api, writing: &Writing<'_>) -> Nothing {
-    let (wish, scene) = (writing.wish, writing.scene);
-    if !wish.filter.is_empty() {
-        return Nothing::Note(nothing_fits(writing));
+pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>) -> Nothing {
+    let (query, snapshot) = (writer.query, writer.snapshot);
+    if !query.filter.is_empty() {
+        return Nothing::Note(nothing_matches(writer));
     }
-    let heard_at = api.last_received_at();
-    if !scene.alerts.is_empty() || heard_at.is_some() {
-        let when = &writing.ask.when;
-        let heard = heard_at.map(|at| {
-            format!("Alerts were received last {} ago, at {}; all have ended.", when.ago(at), when.clock(at))
+    if !snapshot.alerts.is_empty() || last_received_at.is_some() {
+        let time = &writer.request.time;
+        let received = last_received_at.map(|at| {
+            format!("Alerts were received last {} ago, at {}; all have ended.", time.ago(at), time.clock(at))
         });
-        let heard = heard.unwrap_or_default();
+        let received = received.unwrap_or_default();
         return Nothing::Verdict(verdict(
             "",
             Icon("ok", "good"),
             "Nothing is firing.",
-            &format!("<p>Nothing is quiet either. {heard}</p>"),
+            &format!("<p>Nothing is quiet either. {received}</p>"),
         ));
     }
     Nothing::Verdict(verdict(
@@ -99,63 +99,63 @@ pub fn nothing(api: &Api, writing: &Writing<'_>) -> Nothing {
     ))
 }
 
-fn nothing_fits(writing: &Writing<'_>) -> Html {
-    let (wish, scene, ask) = (writing.wish, writing.scene, writing.ask);
+fn nothing_matches(writer: &RowWriter<'_>) -> Html {
+    let (query, snapshot, request) = (writer.query, writer.snapshot, writer.request);
     let mut out = format!("<div class=\"note\">{}<div><b>No alert fits</b> ", Icon("info", "f"));
-    for (index, (text, item)) in wish.filter.items.iter().enumerate() {
+    for (index, (text, item)) in query.filter.items.iter().enumerate() {
         let _ = match item {
             Item::Matcher(m) => write!(out, "{} ", Label { name: m.name(), op: m.op().as_str(), value: m.value() }),
             Item::Word(_) | Item::Bad(_) => write!(out, "<span class=\"m\">{}</span> ", Shown(text)),
         };
-        let without: Vec<&Seen> =
-            scene.alerts.iter().filter(|seen| wish.filter.fits_without(seen, Some(index))).collect();
-        if without.is_empty() || wish.filter.items.len() > 8 {
+        let without: Vec<&ShownAlert> =
+            snapshot.alerts.iter().filter(|alert| query.filter.matches_without(alert, Some(index))).collect();
+        if without.is_empty() || query.filter.items.len() > 8 {
             continue;
         }
         let _ = write!(
             out,
             "(<a href=\"{}\">without it: {}</a>) ",
-            Plain(&wish.without_filter(ask, index)),
+            Plain(&query.without_filter(request, index)),
             number(without.len())
         );
         if let Item::Matcher(m) = item
             && m.op() == MatchOp::Equal
             && let Some(near) = nearest(&without, m.name(), m.value())
         {
-            let mut filters: Vec<&str> = wish.filter.items.iter().map(|(text, _)| text.as_str()).collect();
+            let mut filters: Vec<&str> = query.filter.items.iter().map(|(text, _)| text.as_str()).collect();
             let instead = super::html::matcher_text(MatchOp::Equal, m.name(), near);
             if let Some(slot) = filters.get_mut(index) {
                 *slot = &instead;
             }
-            let href = filters.iter().fold(ask.to("alerts"), |to, filter| to.with("filter", filter)).done();
+            let href = filters.iter().fold(request.to("alerts"), |to, filter| to.with("filter", filter)).done();
             let _ = write!(out, "Did you mean {}? ", LabelLink { name: m.name(), value: near, href: &href });
         }
     }
-    let quiet = [Quiet::No, Quiet::Silenced, Quiet::Inhibited, Quiet::Muted];
-    if let Some((receiver, _)) = &wish.filter.receiver {
+    let all_states = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
+    if let Some((receiver, _)) = &query.filter.receiver {
         let _ = write!(out, "told to <b>{}</b> ", Shown(receiver));
     }
-    if !wish.filter.states.is_empty() {
-        let words: Vec<&str> = wish.filter.states.iter().map(|state| state.word()).collect();
+    if !query.filter.states.is_empty() {
+        let words: Vec<&str> = query.filter.states.iter().map(|state| state.word()).collect();
         let _ = write!(
             out,
             "and is {}. <a href=\"{}\">Whatever its state</a> ",
             words.join(" or "),
-            Plain(&wish.in_states(ask, &quiet))
+            Plain(&query.in_states(request, &all_states))
         );
     }
     let _ = write!(
         out,
         ". In all there are {}. <a href=\"{}\">Remove the filter</a></div></div>",
-        count(scene.alerts.len(), "alert", "alerts"),
-        Plain(&ask.to("alerts").done())
+        count(snapshot.alerts.len(), "alert", "alerts"),
+        Plain(&request.to("alerts").done())
     );
     Html(out)
 }
 
 /// The value of a label that is most like a mistyped one, if it is like it at all.
-fn nearest<'s>(seen: &[&'s Seen], name: &str, value: &str) -> Option<&'s str> {
-    let mut values: Vec<&str> = seen.iter().filter_map(|seen| seen.labels().get(name)).collect();
+fn nearest<'s>(alerts: &[&'s ShownAlert], name: &str, value: &str) -> Option<&'s str> {
+    let mut values: Vec<&str> = alerts.iter().filter_map(|alert| alert.labels().get(name)).collect();
     values.sort_unstable();
     values.dedup();
     values.truncate(VALUES_MAX);
@@ -184,20 +184,24 @@ fn distance(a: &str, b: &str) -> usize {
 }
 
 /// More groups than a page holds: what makes most of it, and labels that narrow best.
-pub fn too_many(writing: &Writing<'_>, loud: usize, groups: usize, shown: usize) -> Html {
-    let (wish, ask) = (writing.wish, writing.ask);
-    let wanted: Vec<&Seen> =
-        writing.scene.alerts.iter().filter(|seen| seen.quiet() == Quiet::No && wish.filter.fits(seen)).collect();
+pub fn too_many(writer: &RowWriter<'_>, active: usize, groups: usize, shown: usize) -> Html {
+    let (query, request) = (writer.query, writer.request);
+    let wanted: Vec<&ShownAlert> = writer
+        .snapshot
+        .alerts
+        .iter()
+        .filter(|alert| alert.state() == AlertState::Active && query.filter.matches(alert))
+        .collect();
     let mut names: HashMap<&str, usize> = HashMap::new();
-    for seen in &wanted {
-        *names.entry(seen.name()).or_default() += 1;
+    for alert in &wanted {
+        *names.entry(alert.name()).or_default() += 1;
     }
     let mut names: Vec<(usize, &str)> = names.into_iter().map(|(name, n)| (n, name)).collect();
     names.sort_unstable_by(|a, b| b.cmp(a));
     let mut out = format!(
         "<div class=\"note w\">{}<div><b>{} firing in {} groups</b>, most of them ",
         Icon("warn", "f"),
-        number(loud),
+        number(active),
         number(groups)
     );
     let most: Vec<String> = names
@@ -206,7 +210,7 @@ pub fn too_many(writing: &Writing<'_>, loud: usize, groups: usize, shown: usize)
         .map(|(n, name)| {
             format!(
                 "<a href=\"{}\">{}, {}</a>",
-                Plain(&wish.with_label(ask, "alertname", name)),
+                Plain(&query.with_label(request, "alertname", name)),
                 Shown(name),
                 number(*n)
             )
@@ -219,7 +223,7 @@ pub fn too_many(writing: &Writing<'_>, loud: usize, groups: usize, shown: usize)
         let links: Vec<String> = narrowing
             .iter()
             .map(|(name, value, percent)| {
-                format!("{} ({percent} %)", LabelLink { name, value, href: &wish.with_label(ask, name, value) })
+                format!("{} ({percent} %)", LabelLink { name, value, href: &query.with_label(request, name, value) })
             })
             .collect();
         out.push_str(&links.join(", "));
@@ -230,12 +234,12 @@ pub fn too_many(writing: &Writing<'_>, loud: usize, groups: usize, shown: usize)
 }
 
 /// Labels that many of the alerts have, but not nearly all: name, value, percent.
-fn narrowing<'s>(wanted: &[&'s Seen]) -> Vec<(&'s str, &'s str, usize)> {
+fn narrowing<'s>(wanted: &[&'s ShownAlert]) -> Vec<(&'s str, &'s str, usize)> {
     let step = wanted.len().div_ceil(SAMPLE).max(1);
-    let sample: Vec<&&Seen> = wanted.iter().step_by(step).collect();
+    let sample: Vec<&&ShownAlert> = wanted.iter().step_by(step).collect();
     let mut pairs: HashMap<(&str, &str), usize> = HashMap::new();
-    for seen in &sample {
-        for pair in seen.labels().iter().filter(|(name, _)| *name != "alertname") {
+    for alert in &sample {
+        for pair in alert.labels().iter().filter(|(name, _)| *name != "alertname") {
             *pairs.entry(pair).or_default() += 1;
         }
     }

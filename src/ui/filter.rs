@@ -1,6 +1,6 @@
 //! Which alerts are wanted: matchers, plain words, a receiver, states.
 
-use super::alerts_view::{Group, Quiet, Scene, Seen};
+use super::snapshot::{AlertState, Group, ShownAlert, Snapshot};
 use crate::alert::{
     Labels,
     matcher::{Matcher, ParseMode, parse_matcher, parse_matchers},
@@ -24,7 +24,7 @@ pub struct Filter {
     pub items: Vec<(String, Item)>,
     pub receiver: Option<(String, Result<Anchored, String>)>,
     /// None: all, with quiet ones apart.
-    pub states: Vec<Quiet>,
+    pub states: Vec<AlertState>,
 }
 
 impl Filter {
@@ -45,8 +45,9 @@ impl Filter {
             }
             items.push((text.to_owned(), Item::parse(text, mode)));
         }
-        let all = [Quiet::No, Quiet::Silenced, Quiet::Inhibited, Quiet::Muted];
-        let states: Vec<Quiet> = states.filter_map(|word| all.into_iter().find(|state| state.id() == word)).collect();
+        let all = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
+        let states: Vec<AlertState> =
+            states.filter_map(|word| all.into_iter().find(|state| state.id() == word)).collect();
         let receiver = receiver.map(|text| (text.to_owned(), Anchored::new(text).map_err(|error| error.to_string())));
         Filter { items, receiver, states }
     }
@@ -74,45 +75,45 @@ impl Filter {
     }
 
     /// By labels and text, whatever its state.
-    pub fn fits(&self, seen: &Seen) -> bool {
-        self.fits_without(seen, None)
+    pub fn matches(&self, alert: &ShownAlert) -> bool {
+        self.matches_without(alert, None)
     }
 
     /// As if item number `without` were not there.
-    pub fn fits_without(&self, seen: &Seen, without: Option<usize>) -> bool {
+    pub fn matches_without(&self, alert: &ShownAlert, without: Option<usize>) -> bool {
         self.items.iter().enumerate().all(|(index, (_, item))| {
             Some(index) == without
                 || match item {
-                    Item::Matcher(matcher) => matcher.matches(seen.labels()),
-                    Item::Word(word) => has_word(seen, word),
+                    Item::Matcher(matcher) => matcher.matches(alert.labels()),
+                    Item::Word(word) => has_word(alert, word),
                     Item::Bad(_) => true,
                 }
         })
     }
 
-    pub fn fits_group(&self, group: &Group) -> bool {
+    pub fn matches_group(&self, group: &Group) -> bool {
         match &self.receiver {
-            Some((_, Ok(pattern))) => pattern.is_match(&group.look.receiver.name),
+            Some((_, Ok(pattern))) => pattern.is_match(&group.info.receiver.name),
             _ => true,
         }
     }
 
     /// Whether an alert in this state is wanted, as part of a group that is muted by time or not.
-    pub fn wants(&self, seen: &Seen, muted: bool) -> bool {
+    pub fn wants(&self, alert: &ShownAlert, muted: bool) -> bool {
         self.states.is_empty()
             || self.states.iter().any(|state| match state {
-                Quiet::No => seen.quiet_in(muted) == Quiet::No,
-                Quiet::Silenced => !seen.silenced_by.is_empty(),
-                Quiet::Inhibited => seen.inhibited_by.is_some(),
-                Quiet::Muted => muted,
+                AlertState::Active => alert.state_in(muted) == AlertState::Active,
+                AlertState::Silenced => !alert.silenced_by.is_empty(),
+                AlertState::Inhibited => alert.inhibited_by.is_some(),
+                AlertState::Muted => muted,
             })
     }
 
     /// The members of a group that are wanted.
-    pub fn members<'s>(&'s self, scene: &'s Scene, group: &'s Group) -> impl Iterator<Item = &'s Seen> {
-        let wanted = self.fits_group(group);
-        let members = group.members.iter().filter(move |_| wanted).filter_map(|at| scene.alerts.get(*at));
-        members.filter(move |seen| self.fits(seen) && self.wants(seen, group.mutes(seen)))
+    pub fn members<'s>(&'s self, snapshot: &'s Snapshot, group: &'s Group) -> impl Iterator<Item = &'s ShownAlert> {
+        let wanted = self.matches_group(group);
+        let members = group.members.iter().filter(move |_| wanted).filter_map(|at| snapshot.alerts.get(*at));
+        members.filter(move |alert| self.matches(alert) && self.wants(alert, group.mutes(alert)))
     }
 }
 
@@ -127,12 +128,12 @@ impl Item {
 }
 
 /// Whether the word is somewhere in the alert.
-fn has_word(seen: &Seen, word: &str) -> bool {
+fn has_word(alert: &ShownAlert, word: &str) -> bool {
     let has = |labels: &Labels| has_value(labels, word) || labels.names().any(|name| contains(name, word));
-    if has(seen.labels()) {
+    if has(alert.labels()) {
         return true;
     }
-    let annotations = seen.entry.lock().annotations.clone();
+    let annotations = alert.entry.lock().annotations.clone();
     has(&annotations)
 }
 

@@ -26,8 +26,8 @@ impl Display for Html {
 impl HtmlSafe for Html {}
 
 impl Html {
-    pub fn of(piece: impl HtmlSafe) -> Self {
-        Html(piece.to_string())
+    pub fn of(fragment: impl HtmlSafe) -> Self {
+        Html(fragment.to_string())
     }
 }
 
@@ -78,13 +78,13 @@ impl Display for Prose<'_> {
     }
 }
 
-fn visible(f: &mut fmt::Formatter<'_>, text: &str, is_seen: &dyn Fn(char) -> bool) -> fmt::Result {
+fn visible(f: &mut fmt::Formatter<'_>, text: &str, is_visible: &dyn Fn(char) -> bool) -> fmt::Result {
     // Nearly every text is plain, and there are thousands on a page.
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
         return Plain(text).fmt(f);
     }
     let mut rest = text;
-    while let Some((at, c)) = rest.char_indices().find(|(_, c)| !is_seen(*c)) {
+    while let Some((at, c)) = rest.char_indices().find(|(_, c)| !is_visible(*c)) {
         Plain(rest.get(..at).unwrap_or_default()).fmt(f)?;
         match c {
             '\n' => f.write_str("<span class=\"esc\">\\n</span>")?,

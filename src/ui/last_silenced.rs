@@ -4,63 +4,60 @@
 use std::sync::Arc;
 
 use super::{
-    Ui,
     html::{Html, Shown, count},
-    times::When,
+    times::LocalTime,
 };
 use crate::{
-    decision_log::{Activity, SilenceActivity},
+    decision_log::{Activity, Reader, SilenceActivity},
     silence::{Silence, State},
 };
 
 /// For some silences; by default nothing is known, and nothing said.
 #[derive(Default)]
-pub struct Past(SilenceActivity);
+pub struct LastSilenced(SilenceActivity);
 
-impl Ui {
+impl LastSilenced {
     /// Asks all nodes.
-    pub(super) async fn past<'s>(&self, silences: impl Iterator<Item = &'s Silence>) -> Past {
+    pub async fn query<'s>(decisions: &Reader, silences: impl Iterator<Item = &'s Silence>) -> LastSilenced {
         let ids: Vec<Arc<str>> = silences.map(|silence| silence.id.as_str().into()).collect();
-        Past(self.api.decisions.silence_activity(&ids).await)
+        LastSilenced(decisions.silence_activity(&ids).await)
     }
-}
 
-impl Past {
     /// Behind what it quiets now. Empty: there is nothing to say.
-    pub fn remark(&self, when: &When, silence: &Silence, state: State) -> String {
+    pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> String {
         let last = self.0.get(silence.id.as_str());
         match (state, last, self.0.since) {
             (State::Pending, ..) | (_, None, None) => String::new(),
-            (State::Active, Some(last), _) => format!(", last {} ago: {}", when.ago(last.at), alerts(last)),
+            (State::Active, Some(last), _) => format!(", last {} ago: {}", time.ago(last.at), alerts(last)),
             (State::Expired, Some(last), _) => {
-                format!("kept quiet last {} ago: {}", when.ago(last.at), alerts(last))
+                format!("kept quiet last {} ago: {}", time.ago(last.at), alerts(last))
             }
             (State::Active, None, Some(since)) if since <= silence.starts_at => {
                 " and has quieted nothing yet".to_owned()
             }
             (State::Expired, None, Some(since)) if since <= silence.starts_at => "kept nothing quiet".to_owned(),
-            (State::Active, None, Some(since)) => format!(" and has quieted nothing since {}", when.short(since)),
-            (State::Expired, None, Some(since)) => format!("kept nothing quiet since {}", when.short(since)),
+            (State::Active, None, Some(since)) => format!(" and has quieted nothing since {}", time.short(since)),
+            (State::Expired, None, Some(since)) => format!("kept nothing quiet since {}", time.short(since)),
         }
     }
 
     /// The same at length.
-    pub fn fact(&self, when: &When, silence: &Silence, state: State) -> Option<Html> {
+    pub fn fact(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
         if state == State::Pending {
             return None;
         }
         let mut words = match (self.0.get(silence.id.as_str()), self.0.since) {
             (Some(last), _) => format!(
                 "{}, {} ago: {} of one group. <span class=\"two\">The newest look of a group, on any node, that left firing alerts out because of this silence.</span>",
-                when.clock(last.at),
-                when.ago(last.at),
+                time.clock(last.at),
+                time.ago(last.at),
                 alerts(last)
             ),
             (None, Some(since)) if since <= silence.starts_at => {
                 "never: no look of a group has left a firing alert out because of this silence.".to_owned()
             }
             (None, Some(since)) => {
-                format!("not since {}; what was before is not in the decision log any more.", when.clock(since))
+                format!("not since {}; what was before is not in the decision log any more.", time.clock(since))
             }
             (None, None) => "not known: no decision log is kept.".to_owned(),
         };
@@ -88,29 +85,31 @@ mod tests {
     #[test]
     fn what_was_kept_quiet_is_told_with_when_and_how_many() {
         let now = Time::from_timestamp(1_800_000_000, 0).unwrap();
-        let when = When::new(now, None);
+        let time = LocalTime::new(now, None);
         let silence = Silence::with_matchers("s", vec![], now - TimeDelta::days(10), now + TimeDelta::days(1), now);
-        let past = |since: i64, last: Option<(i64, u32, bool)>| {
+        let history = |since: i64, last: Option<(i64, u32, bool)>| {
             let last =
                 last.map(|(days, alerts, or_more)| Activity { at: now - TimeDelta::days(days), alerts, or_more });
             let known = NodeActivity { last: vec![last], since: now - TimeDelta::days(since) };
-            Past(SilenceActivity::of(Some(known), &["s".into()]))
+            LastSilenced(SilenceActivity::of(Some(known), &["s".into()]))
         };
-        let remark = |past: Past, state| past.remark(&when, &silence, state);
-        assert_eq!(remark(past(20, Some((6, 3, false))), State::Active), ", last 6 d ago: 3 alerts");
-        assert_eq!(remark(past(5, Some((3, 1, true))), State::Expired), "kept quiet last 3 d ago: 1 alert or more");
-        assert_eq!(remark(past(20, None), State::Active), " and has quieted nothing yet");
-        assert_eq!(remark(past(20, None), State::Expired), "kept nothing quiet");
-        assert!(remark(past(5, None), State::Active).starts_with(" and has quieted nothing since <time"));
-        assert!(remark(past(5, None), State::Expired).starts_with("kept nothing quiet since <time"));
-        assert_eq!(remark(past(5, None), State::Pending) + &remark(Past::default(), State::Active), "");
-        let fact = |past: Past| past.fact(&when, &silence, State::Active).unwrap().0;
-        assert!(fact(past(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
-        assert!(fact(past(20, None)).starts_with("never: ") && fact(past(5, None)).starts_with("not since <time"));
-        let mut unheard = SilenceActivity::default();
-        unheard.add(&"<n2>".into(), None, &[]);
+        let remark = |history: LastSilenced, state| history.remark(&time, &silence, state);
+        assert_eq!(remark(history(20, Some((6, 3, false))), State::Active), ", last 6 d ago: 3 alerts");
+        assert_eq!(remark(history(5, Some((3, 1, true))), State::Expired), "kept quiet last 3 d ago: 1 alert or more");
+        assert_eq!(remark(history(20, None), State::Active), " and has quieted nothing yet");
+        assert_eq!(remark(history(20, None), State::Expired), "kept nothing quiet");
+        assert!(remark(history(5, None), State::Active).starts_with(" and has quieted nothing since <time"));
+        assert!(remark(history(5, None), State::Expired).starts_with("kept nothing quiet since <time"));
+        assert_eq!(remark(history(5, None), State::Pending) + &remark(LastSilenced::default(), State::Active), "");
+        let fact = |history: LastSilenced| history.fact(&time, &silence, State::Active).unwrap().0;
+        assert!(fact(history(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
+        assert!(
+            fact(history(20, None)).starts_with("never: ") && fact(history(5, None)).starts_with("not since <time")
+        );
+        let mut unanswered = SilenceActivity::default();
+        unanswered.add(&"<n2>".into(), None, &[]);
         assert_eq!(
-            fact(Past(unheard)),
+            fact(LastSilenced(unanswered)),
             "not known: no decision log is kept. Without <bdi>&lt;n2&gt;</bdi>, which did not answer."
         );
     }

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::{
-    alerts_view::{Scene, Seen},
-    ask::Pairs,
     html::{Html, Shown, count, label},
+    request::Pairs,
+    snapshot::{ShownAlert, Snapshot},
 };
 use crate::{
     alert::{
@@ -31,7 +31,7 @@ pub struct Line {
     pub op: MatchOp,
     pub value: String,
     /// What it is worth: `without it: 19`.
-    pub worth: String,
+    pub effect: String,
     pub error: Option<String>,
 }
 
@@ -41,7 +41,7 @@ pub struct Lines(pub Vec<Line>);
 
 impl Line {
     fn new(on: bool, op: MatchOp, name: &str, value: &str) -> Self {
-        Line { on, name: name.to_owned(), op, value: value.to_owned(), worth: String::new(), error: None }
+        Line { on, name: name.to_owned(), op, value: value.to_owned(), effect: String::new(), error: None }
     }
 
     pub fn text(&self) -> MatcherText {
@@ -125,21 +125,22 @@ impl Lines {
     }
 
     /// As the address of the page asks, and a sentence that says so.
-    pub fn from_query(query: &Pairs, scene: &Scene, mode: ParseMode) -> (Self, Html) {
-        let picked: Vec<&Seen> =
-            query.all("pick").take(PICKED_MAX).filter_map(|id| scene.find(fingerprint(id)?)).collect();
+    pub fn from_query(query: &Pairs, snapshot: &Snapshot, mode: ParseMode) -> (Self, Html) {
+        let picked: Vec<&ShownAlert> =
+            query.all("pick").take(PICKED_MAX).filter_map(|id| snapshot.find(fingerprint(id)?)).collect();
         if let Some(from) = query.text("from") {
-            if let Some(group) = from.strip_prefix("g-").and_then(fingerprint).and_then(|id| scene.group(id)) {
-                let members: Vec<&Seen> = group.members.iter().filter_map(|at| scene.alerts.get(*at)).collect();
-                return Self::of_group(&group.look.labels, &members);
+            if let Some(group) = from.strip_prefix("g-").and_then(fingerprint).and_then(|id| snapshot.group(id)) {
+                let members: Vec<&ShownAlert> =
+                    group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).collect();
+                return Self::of_group(&group.info.labels, &members);
             }
-            if let Some(seen) = fingerprint(from).and_then(|id| scene.find(id)) {
-                return Self::of_alert(scene, seen);
+            if let Some(alert) = fingerprint(from).and_then(|id| snapshot.find(id)) {
+                return Self::of_alert(snapshot, alert);
             }
         }
         match *picked {
             [] => {}
-            [one] => return Self::of_alert(scene, one),
+            [one] => return Self::of_alert(snapshot, one),
             _ => return Self::of_several(&picked),
         }
         let (lines, bad) = Self::of_filters(query, mode);
@@ -176,7 +177,7 @@ impl Lines {
     }
 
     /// The labels of the group are ticked; the others would quiet less.
-    fn of_group(group: &Labels, members: &[&Seen]) -> (Self, Html) {
+    fn of_group(group: &Labels, members: &[&ShownAlert]) -> (Self, Html) {
         let mut lines: Vec<Line> =
             group.iter().map(|(name, value)| Line::new(true, MatchOp::Equal, name, value)).collect();
         for (name, values) in values_of(members) {
@@ -202,28 +203,28 @@ impl Lines {
     }
 
     /// The labels of its group, and as many more as it takes until it alone is meant.
-    fn of_alert(scene: &Scene, seen: &Seen) -> (Self, Html) {
-        let group = scene.groups.get(seen.group).map(|group| &group.look.labels);
-        let mut lines: Vec<Line> = seen
+    fn of_alert(snapshot: &Snapshot, alert: &ShownAlert) -> (Self, Html) {
+        let group = snapshot.groups.get(alert.group).map(|group| &group.info.labels);
+        let mut lines: Vec<Line> = alert
             .labels()
             .iter()
             .map(|(name, value)| {
                 Line::new(group.is_some_and(|group| group.get(name).is_some()), MatchOp::Equal, name, value)
             })
             .collect();
-        let mut left: Vec<&Seen> = scene.alerts.iter().collect();
-        let fits = |line: &Line, other: &Seen| other.labels().get(&line.name) == Some(line.value.as_str());
+        let mut left: Vec<&ShownAlert> = snapshot.alerts.iter().collect();
+        let matches = |line: &Line, other: &ShownAlert| other.labels().get(&line.name) == Some(line.value.as_str());
         for line in lines.iter().filter(|line| line.on) {
-            left.retain(|other| fits(line, other));
+            left.retain(|other| matches(line, other));
         }
         for line in lines.iter_mut().filter(|line| !line.on) {
             if left.len() <= 1 {
                 break;
             }
-            let fewer = left.iter().filter(|other| fits(line, other)).count();
+            let fewer = left.iter().filter(|other| matches(line, other)).count();
             if fewer < left.len() {
                 line.on = true;
-                left.retain(|other| fits(line, other));
+                left.retain(|other| matches(line, other));
             }
         }
         if lines.iter().all(|line| !line.on)
@@ -232,7 +233,7 @@ impl Lines {
             line.on = true;
         }
         lines.sort_by_key(|line| !line.on);
-        let name = if seen.name().is_empty() { "an alert" } else { seen.name() };
+        let name = if alert.name().is_empty() { "an alert" } else { alert.name() };
         let lead = format!(
             "From the alert <b><bdi>{}</bdi></b>. What means it alone is ticked; untick lines to quiet more.",
             Shown(name)
@@ -241,9 +242,9 @@ impl Lines {
     }
 
     /// What they share, and the label that tells them apart best.
-    fn of_several(picked: &[&Seen]) -> (Self, Html) {
+    fn of_several(picked: &[&ShownAlert]) -> (Self, Html) {
         let mut values = values_of(picked);
-        values.retain(|name, _| picked.iter().all(|seen| seen.labels().get(name).is_some()));
+        values.retain(|name, _| picked.iter().all(|alert| alert.labels().get(name).is_some()));
         let apart = values
             .iter()
             .filter(|(_, values)| values.len() > 1)
@@ -284,9 +285,9 @@ fn fingerprint(text: &str) -> Option<Fingerprint> {
 }
 
 /// Every label name with its different values, sorted; names that all or some have.
-fn values_of<'s>(seen: &[&'s Seen]) -> BTreeMap<&'s str, Vec<&'s str>> {
+fn values_of<'s>(alerts: &[&'s ShownAlert]) -> BTreeMap<&'s str, Vec<&'s str>> {
     let mut values: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (name, value) in seen.iter().take(5_000).flat_map(|seen| seen.labels().iter()) {
+    for (name, value) in alerts.iter().take(5_000).flat_map(|alert| alert.labels().iter()) {
         let known = values.entry(name).or_default();
         if known.len() <= PICKED_MAX
             && let Err(at) = known.binary_search(&value)

@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 
 use super::{
-    alerts_view::Quiet,
-    ask::{Address, Ask},
     filter::Filter,
     html::matcher_text,
+    request::{Address, PageRequest},
+    snapshot::AlertState,
 };
 use crate::alert::{
     Fingerprint,
@@ -33,7 +33,7 @@ pub enum Sort {
 
 /// See the module.
 #[derive(Debug)]
-pub struct Wish {
+pub struct ListQuery {
     pub filter: Filter,
     pub view: View,
     pub sort: Sort,
@@ -41,12 +41,12 @@ pub struct Wish {
     pub group_by: Vec<String>,
     /// Groups to be opened.
     pub open: Vec<Fingerprint>,
-    pub after: Option<Place>,
+    pub after: Option<SortKey>,
 }
 
 /// Where something stands in a sorted list; the last one of a page is where the next begins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct SortKey {
     rank: u8,
     /// Newest first.
     age: i64,
@@ -54,7 +54,7 @@ pub struct Place {
     id: u64,
 }
 
-impl Place {
+impl SortKey {
     /// `since` in milliseconds.
     pub fn new(sort: Sort, rank: u8, since: i64, name: &str, id: Fingerprint) -> Self {
         let (rank, age, name) = match sort {
@@ -62,14 +62,14 @@ impl Place {
             Sort::Since => (0, -since, String::new()),
             Sort::Name => (0, 0, name.to_owned()),
         };
-        Place { rank, age, name, id: id.0 }
+        SortKey { rank, age, name, id: id.0 }
     }
 
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.splitn(4, '.');
         let mut next = || parts.next();
         let (rank, age, id) = (next()?.parse().ok()?, next()?.parse().ok()?, u64::from_str_radix(next()?, 16).ok()?);
-        Some(Place { rank, age, id, name: next()?.to_owned() })
+        Some(SortKey { rank, age, id, name: next()?.to_owned() })
     }
 
     pub fn text(&self) -> String {
@@ -78,11 +78,11 @@ impl Place {
 }
 
 /// The first `count` of `items` that come after `after`, in order, and whether there are more.
-pub fn page_of<T>(items: &mut Vec<(Place, T)>, after: Option<&Place>, count: usize) -> bool {
+pub fn page_of<T>(items: &mut Vec<(SortKey, T)>, after: Option<&SortKey>, count: usize) -> bool {
     if let Some(after) = after {
-        items.retain(|(place, _)| place > after);
+        items.retain(|(key, _)| key > after);
     }
-    let order = |a: &(Place, T), b: &(Place, T)| -> Ordering { a.0.cmp(&b.0) };
+    let order = |a: &(SortKey, T), b: &(SortKey, T)| -> Ordering { a.0.cmp(&b.0) };
     let more = items.len() > count;
     if more {
         items.select_nth_unstable_by(count, order);
@@ -92,35 +92,36 @@ pub fn page_of<T>(items: &mut Vec<(Place, T)>, after: Option<&Place>, count: usi
     more
 }
 
-impl Wish {
-    pub fn read(ask: &Ask, mode: ParseMode) -> Self {
-        let query = &ask.query;
-        let filter = Filter::parse(query.all("filter"), query.text("receiver"), query.all("state"), mode);
-        let view = match query.text("view") {
+impl ListQuery {
+    pub fn read(request: &PageRequest, mode: ParseMode) -> Self {
+        let parameters = &request.query;
+        let filter =
+            Filter::parse(parameters.all("filter"), parameters.text("receiver"), parameters.all("state"), mode);
+        let view = match parameters.text("view") {
             Some("flat") => View::Flat,
             Some("custom") => View::Custom,
             _ => View::Groups,
         };
-        let sort = match query.text("sort") {
+        let sort = match parameters.text("sort") {
             Some("since") => Sort::Since,
             Some("name") => Sort::Name,
             _ => Sort::Severity,
         };
         // As in the old interface: none given is `alertname`, an empty one is no grouping.
-        let names = query.last("group").unwrap_or("alertname").split(',').map(str::trim);
-        Wish {
+        let names = parameters.last("group").unwrap_or("alertname").split(',').map(str::trim);
+        ListQuery {
             filter,
             view,
             sort,
             group_by: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
-            open: query.all("open").filter_map(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint).collect(),
-            after: query.text("after").and_then(Place::parse),
+            open: parameters.all("open").filter_map(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint).collect(),
+            after: parameters.text("after").and_then(SortKey::parse),
         }
     }
 
     /// The list with these filters and states in place of its own; the first page.
-    fn address(&self, ask: &Ask, path: &str, filters: &[&str], states: &[Quiet]) -> Address {
-        let mut address = ask.to(path);
+    fn address(&self, request: &PageRequest, path: &str, filters: &[&str], states: &[AlertState]) -> Address {
+        let mut address = request.to(path);
         for filter in filters {
             address = address.with("filter", filter);
         }
@@ -147,43 +148,43 @@ impl Wish {
     }
 
     /// The first page of this list.
-    pub fn here(&self, ask: &Ask) -> Address {
-        self.address(ask, "alerts", &self.filters(), &self.filter.states)
+    pub fn here(&self, request: &PageRequest) -> Address {
+        self.address(request, "alerts", &self.filters(), &self.filter.states)
     }
 
     /// The same wish, for a piece of the page.
-    pub fn piece(&self, ask: &Ask, path: &str) -> Address {
-        self.address(ask, path, &self.filters(), &self.filter.states)
+    pub fn fragment(&self, request: &PageRequest, path: &str) -> Address {
+        self.address(request, path, &self.filters(), &self.filter.states)
     }
 
     /// The list narrowed by one more matcher; the reader's own name of it, if it is there already, goes.
-    pub fn with_filter(&self, ask: &Ask, text: &str) -> String {
+    pub fn with_filter(&self, request: &PageRequest, text: &str) -> String {
         let mut filters = self.filters();
         filters.retain(|filter| *filter != text);
         filters.push(text);
-        self.address(ask, "alerts", &filters, &self.filter.states).done()
+        self.address(request, "alerts", &filters, &self.filter.states).done()
     }
 
-    pub fn with_label(&self, ask: &Ask, name: &str, value: &str) -> String {
-        self.with_filter(ask, &matcher_text(MatchOp::Equal, name, value))
+    pub fn with_label(&self, request: &PageRequest, name: &str, value: &str) -> String {
+        self.with_filter(request, &matcher_text(MatchOp::Equal, name, value))
     }
 
     /// The list without its filter number `index`.
-    pub fn without_filter(&self, ask: &Ask, index: usize) -> String {
+    pub fn without_filter(&self, request: &PageRequest, index: usize) -> String {
         let mut filters = self.filters();
         if index < filters.len() {
             filters.remove(index);
         }
-        self.address(ask, "alerts", &filters, &self.filter.states).done()
+        self.address(request, "alerts", &filters, &self.filter.states).done()
     }
 
     /// The list in these states.
-    pub fn in_states(&self, ask: &Ask, states: &[Quiet]) -> String {
-        self.address(ask, "alerts", &self.filters(), states).done()
+    pub fn in_states(&self, request: &PageRequest, states: &[AlertState]) -> String {
+        self.address(request, "alerts", &self.filters(), states).done()
     }
 
-    pub fn in_view(&self, ask: &Ask, view: View) -> String {
-        Wish {
+    pub fn in_view(&self, request: &PageRequest, view: View) -> String {
+        ListQuery {
             filter: Filter::default(),
             group_by: self.group_by.clone(),
             open: vec![],
@@ -191,11 +192,11 @@ impl Wish {
             view,
             sort: self.sort,
         }
-        .like(self, ask)
+        .like(self, request)
     }
 
-    pub fn sorted(&self, ask: &Ask, sort: Sort) -> String {
-        Wish {
+    pub fn sorted(&self, request: &PageRequest, sort: Sort) -> String {
+        ListQuery {
             filter: Filter::default(),
             group_by: self.group_by.clone(),
             open: vec![],
@@ -203,13 +204,13 @@ impl Wish {
             view: self.view,
             sort,
         }
-        .like(self, ask)
+        .like(self, request)
     }
 
     /// This layout with the filter of another wish.
-    fn like(mut self, other: &Wish, ask: &Ask) -> String {
+    fn like(mut self, other: &ListQuery, request: &PageRequest) -> String {
         self.filter.receiver = other.filter.receiver.as_ref().map(|(text, pattern)| (text.clone(), pattern.clone()));
-        self.address(ask, "alerts", &other.filters(), &other.filter.states).done()
+        self.address(request, "alerts", &other.filters(), &other.filter.states).done()
     }
 }
 
@@ -217,36 +218,36 @@ impl Wish {
 mod tests {
     use super::*;
 
-    fn place(rank: u8, since: i64, id: u64) -> Place {
-        Place::new(Sort::Severity, rank, since, "", Fingerprint(id))
+    fn key(rank: u8, since: i64, id: u64) -> SortKey {
+        SortKey::new(Sort::Severity, rank, since, "", Fingerprint(id))
     }
 
     #[test]
     fn a_place_is_read_back() {
-        for place in [place(1, 1_700_000_000_000, u64::MAX), Place::new(Sort::Name, 0, 5, "a.b.c", Fingerprint(1))] {
-            assert_eq!(Place::parse(&place.text()), Some(place));
+        for key in [key(1, 1_700_000_000_000, u64::MAX), SortKey::new(Sort::Name, 0, 5, "a.b.c", Fingerprint(1))] {
+            assert_eq!(SortKey::parse(&key.text()), Some(key));
         }
         for text in ["", "x", "1.2", "1.2.zz.", "999.1.1."] {
-            assert_eq!(Place::parse(text), None, "{text}");
+            assert_eq!(SortKey::parse(text), None, "{text}");
         }
     }
 
     #[test]
     fn pages_follow_each_other_without_gap_or_overlap() {
         let all =
-            || -> Vec<(Place, u64)> { (0..25).map(|n| (place((n % 3) as u8, 100 - (n / 3) as i64, n), n)).collect() };
-        let (mut seen, mut after) = (Vec::new(), None);
+            || -> Vec<(SortKey, u64)> { (0..25).map(|n| (key((n % 3) as u8, 100 - (n / 3) as i64, n), n)).collect() };
+        let (mut visited, mut after) = (Vec::new(), None);
         loop {
             let mut items = all();
             let more = page_of(&mut items, after.as_ref(), 10);
-            seen.extend(items.iter().map(|(_, n)| *n));
-            after = items.last().map(|(place, _)| place.clone());
+            visited.extend(items.iter().map(|(_, n)| *n));
+            after = items.last().map(|(key, _)| key.clone());
             if !more {
                 break;
             }
         }
         let mut sorted = all();
         sorted.sort();
-        assert_eq!(seen, sorted.iter().map(|(_, n)| *n).collect::<Vec<_>>());
+        assert_eq!(visited, sorted.iter().map(|(_, n)| *n).collect::<Vec<_>>());
     }
 }

@@ -2,25 +2,26 @@
 //! reader has before him, and what there is now that he has not. The script asks when [`super::stream`] says so, else
 //! every few seconds, and names what it shows; nothing is sent when nothing is new.
 
-use std::{collections::HashSet, sync::Arc};
+use std::collections::HashSet;
 
 use askama::Template;
 use http::{Response, StatusCode};
 use xxhash_rust::xxh64::xxh64;
 
 use super::{
-    Ui,
-    alerts::{Counted, Sum, page_groups, page_rows, regrouped},
-    alerts_view::{Scene, Seen},
-    ask::Ask,
+    alerts::{Counts, Totals, page_groups, page_rows, regrouped},
+    context::Context,
     html::{self, Html, number},
-    html_answer,
-    list_query::{View, Wish},
-    rows::{Members, ROWS_MAX, Writing},
+    list_query::{ListQuery, View},
+    request::PageRequest,
+    response::{add_page_headers, html_answer, plain},
+    rows::{Members, ROWS_MAX, RowWriter},
+    snapshot::ShownAlert,
 };
 use crate::{
     alert::Fingerprint,
     api::{Answer, Body},
+    dispatch::Dispatcher,
 };
 
 /// More than a page has; an address is not longer than proxies take.
@@ -28,8 +29,8 @@ const NAMED_MAX: usize = 400;
 
 #[derive(Template)]
 #[template(path = "live.html")]
-struct LivePiece {
-    sum: Sum,
+struct LiveFragment {
+    sum: Totals,
     firing: String,
     groups: Vec<LiveGroup>,
     /// Of the table.
@@ -61,9 +62,9 @@ struct Shown {
 }
 
 impl Shown {
-    fn read(ask: &Ask) -> Self {
+    fn read(request: &PageRequest) -> Self {
         let ids = |name: &str| {
-            let text = ask.query.text(name).unwrap_or_default();
+            let text = request.query.text(name).unwrap_or_default();
             let ids = text.split('.').take(NAMED_MAX).filter_map(|id| u64::from_str_radix(id, 16).ok());
             ids.map(Fingerprint).collect()
         };
@@ -71,81 +72,90 @@ impl Shown {
     }
 }
 
-impl Ui {
-    pub(super) fn live_piece(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let wish = Wish::read(ask, self.api.mode);
-        let custom = (wish.view == View::Custom).then(|| regrouped(scene, &wish.group_by));
-        let scene_shown = custom.as_ref().unwrap_or(scene);
-        let writing = Writing { api: &self.api, ask, wish: &wish, scene: scene_shown, nodes: self.node_names() };
-        let sum = Counted::of(scene_shown, &wish).sum(ask, &wish);
-        let shown = Shown::read(ask);
-        let (groups, rows) = if wish.view == View::Flat {
-            (Vec::new(), table(&writing, &shown))
-        } else {
-            (groups(&writing, &shown), Vec::new())
-        };
-        let piece = LivePiece { sum, firing: number(scene.firing()), groups, rows };
-        let Ok(text) = piece.render() else { return super::plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
-        let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
-        if ask.query.text("have") == Some(&version) {
-            let mut answer = Response::new(Body::empty());
-            *answer.status_mut() = StatusCode::NO_CONTENT;
-            super::guard(answer.headers_mut());
-            return answer;
-        }
-        html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
+pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let query = ListQuery::read(request, cx.mode);
+    let custom = (query.view == View::Custom).then(|| regrouped(snapshot, &query.group_by));
+    let regrouped_snapshot = custom.as_ref().unwrap_or(snapshot);
+    let writer = RowWriter {
+        dispatcher,
+        config: cx.config,
+        request,
+        query: &query,
+        snapshot: regrouped_snapshot,
+        nodes: cx.node_names(),
+    };
+    let sum = Counts::of(regrouped_snapshot, &query).sum(request, &query);
+    let shown = Shown::read(request);
+    let (groups, rows) = if query.view == View::Flat {
+        (Vec::new(), table(&writer, &shown))
+    } else {
+        (groups(&writer, &shown), Vec::new())
+    };
+    let fragment = LiveFragment { sum, firing: number(snapshot.firing()), groups, rows };
+    let Ok(text) = fragment.render() else { return plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
+    let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
+    if request.query.text("have") == Some(&version) {
+        let mut answer = Response::new(Body::empty());
+        *answer.status_mut() = StatusCode::NO_CONTENT;
+        add_page_headers(answer.headers_mut());
+        return answer;
     }
+    html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
 }
 
 /// Those of the page, and those that were pushed off it.
-fn groups(writing: &Writing<'_>, shown: &Shown) -> Vec<LiveGroup> {
-    let listed = page_groups(writing);
-    let listed: Vec<Members<'_>> = listed.loud.into_iter().chain(listed.quiet).map(|(_, members)| members).collect();
+fn groups(writer: &RowWriter<'_>, shown: &Shown) -> Vec<LiveGroup> {
+    let listed = page_groups(writer);
+    let listed: Vec<Members<'_>> =
+        listed.active.into_iter().chain(listed.suppressed).map(|(_, members)| members).collect();
     let on_page: HashSet<Fingerprint> = listed.iter().map(|members| members.group.id).collect();
-    let scene = writing.scene;
-    let off_page = scene.groups.iter().filter(|group| shown.groups.contains(&group.id) && !on_page.contains(&group.id));
-    let off_page = off_page.filter_map(|group| Members::of(writing.wish, scene, group));
-    let mut all: Vec<LiveGroup> = listed.iter().map(|members| group(writing, shown, members, true)).collect();
-    all.extend(off_page.map(|members| group(writing, shown, &members, false)));
+    let snapshot = writer.snapshot;
+    let off_page =
+        snapshot.groups.iter().filter(|group| shown.groups.contains(&group.id) && !on_page.contains(&group.id));
+    let off_page = off_page.filter_map(|group| Members::of(writer.query, snapshot, group));
+    let mut all: Vec<LiveGroup> = listed.iter().map(|members| group(writer, shown, members, true)).collect();
+    all.extend(off_page.map(|members| group(writer, shown, &members, false)));
     all
 }
 
-fn group(writing: &Writing<'_>, shown: &Shown, members: &Members<'_>, is_listed: bool) -> LiveGroup {
+fn group(writer: &RowWriter<'_>, shown: &Shown, members: &Members<'_>, is_listed: bool) -> LiveGroup {
     let is_shown = |id| shown.alerts.contains(&id);
-    let seen = members.seen.iter().filter(|seen| is_shown(seen.entry.fingerprint()));
-    let alert = |seen: &&Seen| {
-        let (mark, by) = writing.state_of(seen, members.group, members.group.quiet(seen));
-        LiveAlert { id: seen.entry.fingerprint().to_string(), is_listed: true, mark, by }
+    let on_page = members.alerts.iter().filter(|alert| is_shown(alert.entry.fingerprint()));
+    let current = |alert: &&ShownAlert| {
+        let (mark, by) = writer.state_of(alert, members.group, members.group.state(alert));
+        LiveAlert { id: alert.entry.fingerprint().to_string(), is_listed: true, mark, by }
     };
-    let alerts: Vec<LiveAlert> = seen.map(alert).collect();
+    let alerts: Vec<LiveAlert> = on_page.map(current).collect();
     // Of a long list not all rows were sent, and of a closed group none.
-    let is_open = !alerts.is_empty() && members.seen.len() <= ROWS_MAX;
+    let is_open = !alerts.is_empty() && members.alerts.len() <= ROWS_MAX;
     LiveGroup {
         id: members.group.id.to_string(),
         is_listed,
-        meta: writing.meta(members),
-        new: if is_open { members.seen.len() - alerts.len() } else { 0 },
+        meta: writer.meta(members),
+        new: if is_open { members.alerts.len() - alerts.len() } else { 0 },
         alerts,
     }
 }
 
 /// Those of the page, and those that were pushed off it.
-fn table(writing: &Writing<'_>, shown: &Shown) -> Vec<LiveAlert> {
-    let (wish, scene) = (writing.wish, writing.scene);
-    let listed: Vec<usize> = page_rows(writing).items.into_iter().map(|(_, at)| at).collect();
+fn table(writer: &RowWriter<'_>, shown: &Shown) -> Vec<LiveAlert> {
+    let (query, snapshot) = (writer.query, writer.snapshot);
+    let listed: Vec<usize> = page_rows(writer).items.into_iter().map(|(_, at)| at).collect();
     let of = |at: &usize, is_listed| {
-        let seen = scene.alerts.get(*at)?;
-        let group = scene.groups.get(seen.group)?;
-        let ((mark, _), by) = (writing.state_of(seen, group, seen.quiet()), Some(writing.told_or_quiet(seen, group)));
-        Some(LiveAlert { id: seen.entry.fingerprint().to_string(), is_listed, mark, by })
+        let alert = snapshot.alerts.get(*at)?;
+        let group = snapshot.groups.get(alert.group)?;
+        let ((mark, _), by) = (writer.state_of(alert, group, alert.state()), Some(writer.status_cell(alert, group)));
+        Some(LiveAlert { id: alert.entry.fingerprint().to_string(), is_listed, mark, by })
     };
     let on_page: HashSet<Fingerprint> =
-        listed.iter().filter_map(|at| scene.alerts.get(*at)).map(|seen| seen.entry.fingerprint()).collect();
-    let off_page = scene.alerts.iter().enumerate().filter(|(_, seen)| {
-        let id = seen.entry.fingerprint();
+        listed.iter().filter_map(|at| snapshot.alerts.get(*at)).map(|alert| alert.entry.fingerprint()).collect();
+    let off_page = snapshot.alerts.iter().enumerate().filter(|(_, alert)| {
+        let id = alert.entry.fingerprint();
         shown.alerts.contains(&id) && !on_page.contains(&id)
     });
-    let off_page = off_page.filter(|(_, seen)| wish.filter.fits(seen) && wish.filter.wants(seen, !seen.is_awake));
+    let off_page =
+        off_page.filter(|(_, alert)| query.filter.matches(alert) && query.filter.wants(alert, !alert.is_unmuted));
     let off_page: Vec<usize> = off_page.map(|(at, _)| at).collect();
     listed.iter().filter_map(|at| of(at, true)).chain(off_page.iter().filter_map(|at| of(at, false))).collect()
 }

@@ -4,7 +4,7 @@ use http::Method;
 
 /// A path below the prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place<'p> {
+pub enum Endpoint<'p> {
     Alerts,
     Silences,
     NewSilence,
@@ -36,43 +36,43 @@ pub enum Place<'p> {
     Stream,
 }
 
-impl<'p> Place<'p> {
+impl<'p> Endpoint<'p> {
     /// `path` as in the request, without the prefix.
     #[must_use]
     pub fn of(path: &'p str) -> Option<Self> {
         Some(match path {
-            "/" | "/alerts" => Place::Alerts,
-            "/silences" => Place::Silences,
-            "/silences/new" => Place::NewSilence,
-            "/silences/expire" => Place::ExpireSilences,
-            "/silences/restore" => Place::RestoreSilences,
-            "/why" => Place::Why,
-            "/cluster" => Place::Cluster,
-            "/routes" => Place::Routes,
-            "/status" => Place::Status,
-            "/help" => Place::Help,
-            "/ui/style.css" => Place::Style,
-            "/ui/script.js" => Place::Script,
-            "/ui/suggest" => Place::Suggest,
-            "/ui/preview" => Place::Preview,
-            "/ui/group" => Place::Group,
-            "/ui/live" => Place::Live,
-            "/ui/stream" => Place::Stream,
+            "/" | "/alerts" => Endpoint::Alerts,
+            "/silences" => Endpoint::Silences,
+            "/silences/new" => Endpoint::NewSilence,
+            "/silences/expire" => Endpoint::ExpireSilences,
+            "/silences/restore" => Endpoint::RestoreSilences,
+            "/why" => Endpoint::Why,
+            "/cluster" => Endpoint::Cluster,
+            "/routes" => Endpoint::Routes,
+            "/status" => Endpoint::Status,
+            "/help" => Endpoint::Help,
+            "/ui/style.css" => Endpoint::Style,
+            "/ui/script.js" => Endpoint::Script,
+            "/ui/suggest" => Endpoint::Suggest,
+            "/ui/preview" => Endpoint::Preview,
+            "/ui/group" => Endpoint::Group,
+            "/ui/live" => Endpoint::Live,
+            "/ui/stream" => Endpoint::Stream,
             _ => return Self::named(path),
         })
     }
 
     fn named(path: &'p str) -> Option<Self> {
         if let Some(fingerprint) = path.strip_prefix("/why/") {
-            return is_segment(fingerprint).then_some(Place::WhyAlert(fingerprint));
+            return is_segment(fingerprint).then_some(Endpoint::WhyAlert(fingerprint));
         }
         let rest = path.strip_prefix("/silences/")?;
         let (id, act) = rest.split_once('/').map_or((rest, None), |(id, act)| (id, Some(act)));
         match act {
             _ if !is_segment(id) => None,
-            None => Some(Place::Silence(id)),
-            Some("edit") => Some(Place::EditSilence(id)),
-            Some("expire") => Some(Place::ExpireSilence(id)),
+            None => Some(Endpoint::Silence(id)),
+            Some("edit") => Some(Endpoint::EditSilence(id)),
+            Some("expire") => Some(Endpoint::ExpireSilence(id)),
             Some(_) => None,
         }
     }
@@ -81,27 +81,27 @@ impl<'p> Place<'p> {
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
-            Place::Alerts => "/alerts",
-            Place::Silences => "/silences",
-            Place::NewSilence => "/silences/new",
-            Place::ExpireSilences => "/silences/expire",
-            Place::RestoreSilences => "/silences/restore",
-            Place::Silence(_) => "/silences/:id",
-            Place::EditSilence(_) => "/silences/:id/edit",
-            Place::ExpireSilence(_) => "/silences/:id/expire",
-            Place::Why => "/why",
-            Place::WhyAlert(_) => "/why/:fingerprint",
-            Place::Cluster => "/cluster",
-            Place::Routes => "/routes",
-            Place::Status => "/status",
-            Place::Help => "/help",
-            Place::Style => "/ui/style.css",
-            Place::Script => "/ui/script.js",
-            Place::Suggest => "/ui/suggest",
-            Place::Preview => "/ui/preview",
-            Place::Group => "/ui/group",
-            Place::Live => "/ui/live",
-            Place::Stream => "/ui/stream",
+            Endpoint::Alerts => "/alerts",
+            Endpoint::Silences => "/silences",
+            Endpoint::NewSilence => "/silences/new",
+            Endpoint::ExpireSilences => "/silences/expire",
+            Endpoint::RestoreSilences => "/silences/restore",
+            Endpoint::Silence(_) => "/silences/:id",
+            Endpoint::EditSilence(_) => "/silences/:id/edit",
+            Endpoint::ExpireSilence(_) => "/silences/:id/expire",
+            Endpoint::Why => "/why",
+            Endpoint::WhyAlert(_) => "/why/:fingerprint",
+            Endpoint::Cluster => "/cluster",
+            Endpoint::Routes => "/routes",
+            Endpoint::Status => "/status",
+            Endpoint::Help => "/help",
+            Endpoint::Style => "/ui/style.css",
+            Endpoint::Script => "/ui/script.js",
+            Endpoint::Suggest => "/ui/suggest",
+            Endpoint::Preview => "/ui/preview",
+            Endpoint::Group => "/ui/group",
+            Endpoint::Live => "/ui/live",
+            Endpoint::Stream => "/ui/stream",
         }
     }
 
@@ -109,10 +109,10 @@ impl<'p> Place<'p> {
     #[must_use]
     pub fn methods(self) -> &'static [Method] {
         match self {
-            Place::NewSilence | Place::EditSilence(_) | Place::ExpireSilence(_) | Place::ExpireSilences => {
+            Endpoint::NewSilence | Endpoint::EditSilence(_) | Endpoint::ExpireSilence(_) | Endpoint::ExpireSilences => {
                 &[Method::GET, Method::HEAD, Method::POST]
             }
-            Place::RestoreSilences => &[Method::POST],
+            Endpoint::RestoreSilences => &[Method::POST],
             _ => &[Method::GET, Method::HEAD],
         }
     }
@@ -121,14 +121,14 @@ impl<'p> Place<'p> {
     #[must_use]
     pub fn root(self) -> &'static str {
         match self {
-            Place::EditSilence(_) | Place::ExpireSilence(_) => "../../",
-            Place::NewSilence
-            | Place::ExpireSilences
-            | Place::RestoreSilences
-            | Place::Silence(_)
-            | Place::WhyAlert(_)
-            | Place::Style
-            | Place::Script => "../",
+            Endpoint::EditSilence(_) | Endpoint::ExpireSilence(_) => "../../",
+            Endpoint::NewSilence
+            | Endpoint::ExpireSilences
+            | Endpoint::RestoreSilences
+            | Endpoint::Silence(_)
+            | Endpoint::WhyAlert(_)
+            | Endpoint::Style
+            | Endpoint::Script => "../",
             // Pieces are put into pages: their links start where the page's do.
             _ => "./",
         }
@@ -145,19 +145,19 @@ mod tests {
 
     #[test]
     fn paths_mean_pages() {
-        for (path, place) in [
-            ("/", Some(Place::Alerts)),
-            ("/silences/new", Some(Place::NewSilence)),
-            ("/silences/x", Some(Place::Silence("x"))),
-            ("/silences/x/edit", Some(Place::EditSilence("x"))),
+        for (path, endpoint) in [
+            ("/", Some(Endpoint::Alerts)),
+            ("/silences/new", Some(Endpoint::NewSilence)),
+            ("/silences/x", Some(Endpoint::Silence("x"))),
+            ("/silences/x/edit", Some(Endpoint::EditSilence("x"))),
             ("/silences/x/y", None),
             ("/silences/", None),
             ("/silences//edit", None),
-            ("/why/ab", Some(Place::WhyAlert("ab"))),
+            ("/why/ab", Some(Endpoint::WhyAlert("ab"))),
             ("/ui/", None),
             ("/Alerts", None),
         ] {
-            assert_eq!(Place::of(path), place, "{path}");
+            assert_eq!(Endpoint::of(path), endpoint, "{path}");
         }
     }
 }

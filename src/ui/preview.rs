@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::{
-    alerts_view::{Scene, Seen},
-    ask::{Ask, escaped},
     html::{Html, Plain, Shown, count, number},
     lines::Lines,
-    rows::silence_words,
+    request::{PageRequest, escaped},
+    rows::silence_summary,
     severities::Severity,
+    snapshot::{ShownAlert, Snapshot},
 };
 use crate::{
     alert::matcher::{Matcher, ParseMode},
@@ -29,7 +29,7 @@ pub struct Preview {
     /// Severity, name, what sets it apart.
     pub alerts: Vec<(Html, Html, Html)>,
     pub more: Option<String>,
-    pub told: Html,
+    pub receivers: Html,
     pub end: Html,
     pub end_short: Html,
     pub warnings: Vec<Html>,
@@ -38,7 +38,7 @@ pub struct Preview {
     /// It would quiet everything there is: to be asked once more.
     pub is_wide: bool,
     /// What each line is worth, for the script.
-    pub worths: Vec<String>,
+    pub effects: Vec<String>,
 }
 
 /// When the silence would begin and end, as far as that can be said.
@@ -51,7 +51,7 @@ pub struct Times {
 
 /// Counts of one look through all alerts.
 struct Tally<'s> {
-    fitting: Vec<&'s Seen>,
+    matching: Vec<&'s ShownAlert>,
     /// For each line: of ticked ones, alerts that fail it alone; of the others, fitting ones that fit it too.
     by_line: Vec<usize>,
 }
@@ -59,8 +59,8 @@ struct Tally<'s> {
 impl Preview {
     /// `own`: the silence that is edited; what it quiets already counts as new.
     pub fn of(
-        scene: &Scene,
-        ask: &Ask,
+        snapshot: &Snapshot,
+        request: &PageRequest,
         lines: &mut Lines,
         times: Times,
         own: Option<&SilenceId>,
@@ -78,7 +78,7 @@ impl Preview {
             })
             .collect();
         let mut preview = Preview::default();
-        preview.say_times(ask, times);
+        preview.describe_times(request, times);
         let chosen = lines.chosen().count();
         if lines.errors().next().is_some() || chosen == 0 {
             preview.headline =
@@ -89,11 +89,11 @@ impl Preview {
             return preview;
         }
         let on: Vec<bool> = lines.0.iter().map(|line| line.on).collect();
-        let tally = Tally::of(scene, &on, &compiled);
+        let tally = Tally::of(snapshot, &on, &compiled);
         for (index, line) in lines.0.iter_mut().enumerate() {
-            let n = tally.fitting.len();
+            let n = tally.matching.len();
             let k = tally.by_line.get(index).copied().unwrap_or_default();
-            line.worth = match (line.on, &line.error) {
+            line.effect = match (line.on, &line.error) {
                 (_, Some(_)) => String::new(),
                 (true, _) if k == 0 => format!("could go: the same {} without it", number(n)),
                 (true, _) => format!("without it: {}", number(n + k)),
@@ -101,22 +101,22 @@ impl Preview {
                 (false, _) => format!("leaves {}", number(k)),
             };
         }
-        preview.worths = lines.0.iter().map(|line| line.worth.clone()).collect();
-        preview.count(scene, ask, &tally, own);
-        preview.warn(scene, &tally, lines, &compiled);
+        preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
+        preview.count(snapshot, request, &tally, own);
+        preview.warn(snapshot, &tally, lines, &compiled);
         preview
     }
 
-    fn count(&mut self, scene: &Scene, ask: &Ask, tally: &Tally<'_>, own: Option<&SilenceId>) {
-        let n = tally.fitting.len();
+    fn count(&mut self, snapshot: &Snapshot, request: &PageRequest, tally: &Tally<'_>, own: Option<&SilenceId>) {
+        let n = tally.matching.len();
         self.headline = if n == 0 {
             "Quiets nothing now".to_owned()
         } else {
             format!("Quiets {} now", count(n, "alert", "alerts"))
         };
         let mut by_rank = [0usize; 4];
-        for seen in &tally.fitting {
-            if let Some(slot) = by_rank.get_mut(usize::from(seen.severity.rank())) {
+        for alert in &tally.matching {
+            if let Some(slot) = by_rank.get_mut(usize::from(alert.severity.rank())) {
                 *slot += 1;
             }
         }
@@ -129,11 +129,11 @@ impl Preview {
             .filter(|((n, _), _)| **n > 0)
             .map(|((n, kind), word)| (kind.mark(), format!("{} {word}", number(*n))))
             .collect();
-        let others = |seen: &&&Seen| seen.silenced_by.iter().find(|id| Some(*id) != own).cloned();
-        let already: Vec<SilenceId> = tally.fitting.iter().filter_map(|seen| others(&seen)).collect();
+        let others = |alert: &&&ShownAlert| alert.silenced_by.iter().find(|id| Some(*id) != own).cloned();
+        let already: Vec<SilenceId> = tally.matching.iter().filter_map(|alert| others(&alert)).collect();
         if let Some(first) = already.first() {
-            let href = ask.to(&format!("silences/{}", escaped(first.as_str()))).done();
-            let words = scene.silences.get(first).map(|silence| silence_words(silence)).unwrap_or_default();
+            let href = request.to(&format!("silences/{}", escaped(first.as_str()))).done();
+            let words = snapshot.silences.get(first).map(|silence| silence_summary(silence)).unwrap_or_default();
             let are = if already.len() == 1 {
                 "1 of these is".to_owned()
             } else {
@@ -141,44 +141,44 @@ impl Preview {
             };
             self.already = Some(Html(format!("{are} quiet already, by <a href=\"{}\">{words}</a>.", Plain(&href))));
         }
-        let shown = tally.fitting.iter().take(SHOWN);
-        self.alerts = shown.map(|seen| listed(seen)).collect();
+        let shown = tally.matching.iter().take(SHOWN);
+        self.alerts = shown.map(|alert| listed(alert)).collect();
         self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
         let receivers: BTreeSet<&str> = tally
-            .fitting
+            .matching
             .iter()
-            .filter_map(|seen| scene.groups.get(seen.group))
-            .map(|group| &*group.look.receiver.name)
+            .filter_map(|alert| snapshot.groups.get(alert.group))
+            .map(|group| &*group.info.receiver.name)
             .collect();
         if !receivers.is_empty() {
             let names: Vec<String> =
                 receivers.iter().take(5).map(|name| format!("<b><bdi>{}</bdi></b>", Shown(name))).collect();
             let rest = if receivers.len() > 5 { format!(" and {} more", receivers.len() - 5) } else { String::new() };
-            self.told = Html(format!("Not told any more: {}{rest}.", names.join(", ")));
+            self.receivers = Html(format!("Not told any more: {}{rest}.", names.join(", ")));
         }
     }
 
     /// Fields for dates are in the words of the browser, which may not be those of the page.
-    fn say_times(&mut self, ask: &Ask, Times { start, end }: Times) {
+    fn describe_times(&mut self, request: &PageRequest, Times { start, end }: Times) {
         let Some(end) = end else { return };
-        let when = &ask.when;
-        let start = start.filter(|start| *start > when.now);
-        let begins = start.map(|start| format!("Begins <b>{}</b>, in {}. ", when.short(start), when.until(start)));
-        let long = super::times::span(end - start.unwrap_or(when.now));
-        self.end_short = Html(format!("{long}, until {}", when.short(end)));
+        let time = &request.time;
+        let start = start.filter(|start| *start > time.now);
+        let begins = start.map(|start| format!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
+        let long = super::times::span(end - start.unwrap_or(time.now));
+        self.end_short = Html(format!("{long}, until {}", time.short(end)));
         self.end = Html(format!(
             "{}Ends <b>{}</b>, in {}. What still fires then is told at the next look of its group.",
             begins.unwrap_or_default(),
-            when.short(end),
-            when.until(end)
+            time.short(end),
+            time.until(end)
         ));
-        if end <= when.now {
-            self.end = Html(format!("<b class=\"crit\">Ends in the past</b>, {}.", when.clock(end)));
+        if end <= time.now {
+            self.end = Html(format!("<b class=\"crit\">Ends in the past</b>, {}.", time.clock(end)));
             self.end_short = Html("<b class=\"crit\">ends in the past</b>".to_owned());
         }
     }
 
-    fn warn(&mut self, scene: &Scene, tally: &Tally<'_>, lines: &Lines, compiled: &[Option<Matcher>]) {
+    fn warn(&mut self, snapshot: &Snapshot, tally: &Tally<'_>, lines: &Lines, compiled: &[Option<Matcher>]) {
         let chosen: Vec<&Matcher> = lines
             .0
             .iter()
@@ -189,10 +189,10 @@ impl Preview {
         if chosen.iter().all(|matcher| matcher.op().is_equal() && matcher.matches_empty()) {
             self.blocks.push(Html("<b>No ticked line could fail to fit:</b> each fits an alert without that label. Tick one that says what is meant.".to_owned()));
         }
-        let all = scene.alerts.len();
+        let all = snapshot.alerts.len();
         let any_name =
             chosen.iter().all(|matcher| ["x", "Zz-9", "🔔 any"].iter().all(|value| matcher.matches_value(value)));
-        if any_name || (all > 1 && tally.fitting.len() == all) {
+        if any_name || (all > 1 && tally.matching.len() == all) {
             self.is_wide = true;
             let words = if any_name {
                 "This fits every alert, also those to come."
@@ -201,7 +201,7 @@ impl Preview {
             };
             self.warnings
                 .push(Html(format!("<b>{words}</b> Tick a line that says what is meant, or confirm it below.")));
-        } else if tally.fitting.is_empty() {
+        } else if tally.matching.is_empty() {
             self.warnings.push(Html(
                 "<b>No alert fits now.</b> That is right for work that is planned; else look for a mistake.".to_owned(),
             ));
@@ -210,15 +210,15 @@ impl Preview {
 }
 
 impl<'s> Tally<'s> {
-    fn of(scene: &'s Scene, on: &[bool], compiled: &[Option<Matcher>]) -> Self {
-        let mut tally = Tally { fitting: Vec::new(), by_line: vec![0; compiled.len()] };
+    fn of(snapshot: &'s Snapshot, on: &[bool], compiled: &[Option<Matcher>]) -> Self {
+        let mut tally = Tally { matching: Vec::new(), by_line: vec![0; compiled.len()] };
         let lines = || compiled.iter().enumerate().filter_map(|(index, matcher)| Some((index, matcher.as_ref()?)));
         let is_on = |index: usize| on.get(index) == Some(&true);
-        for seen in &scene.alerts {
+        for alert in &snapshot.alerts {
             let mut failing = None;
             let mut failures = 0;
             for (index, matcher) in lines().filter(|(index, _)| is_on(*index)) {
-                if !matcher.matches(seen.labels()) {
+                if !matcher.matches(alert.labels()) {
                     failing = Some(index);
                     failures += 1;
                     if failures == 2 {
@@ -228,9 +228,9 @@ impl<'s> Tally<'s> {
             }
             match (failures, failing) {
                 (0, _) => {
-                    tally.fitting.push(seen);
+                    tally.matching.push(alert);
                     for (index, matcher) in lines().filter(|(index, _)| !is_on(*index)) {
-                        if matcher.matches(seen.labels()) {
+                        if matcher.matches(alert.labels()) {
                             tally.by_line[index] += 1;
                         }
                     }
@@ -239,15 +239,15 @@ impl<'s> Tally<'s> {
                 _ => {}
             }
         }
-        tally.fitting.sort_by_key(|seen| (seen.severity.rank(), -seen.starts_at.timestamp_millis()));
+        tally.matching.sort_by_key(|alert| (alert.severity.rank(), -alert.starts_at.timestamp_millis()));
         tally
     }
 }
 
-fn listed(seen: &Seen) -> (Html, Html, Html) {
-    let name = if seen.name().is_empty() { "no name" } else { seen.name() };
-    let apart = seen.labels().get("instance").map(|value| ("instance", value));
-    let apart = apart.or_else(|| seen.labels().iter().find(|(name, _)| !matches!(*name, "alertname" | "severity")));
+fn listed(alert: &ShownAlert) -> (Html, Html, Html) {
+    let name = if alert.name().is_empty() { "no name" } else { alert.name() };
+    let apart = alert.labels().get("instance").map(|value| ("instance", value));
+    let apart = apart.or_else(|| alert.labels().iter().find(|(name, _)| !matches!(*name, "alertname" | "severity")));
     let apart = apart.map(|(name, value)| Html::of(super::html::label(name, value))).unwrap_or_default();
-    (seen.severity.mark(), Html(format!("<bdi>{}</bdi>", Shown(name))), apart)
+    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Shown(name))), apart)
 }

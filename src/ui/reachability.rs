@@ -26,7 +26,7 @@ pub struct Matrix {
 pub struct Row {
     pub name: Html,
     /// In place of cells: why there are none.
-    pub silent: Option<String>,
+    pub no_report: Option<String>,
     pub cells: Vec<Cell>,
 }
 
@@ -40,7 +40,7 @@ pub struct Cell {
 #[derive(Clone, Copy)]
 enum Pair<'o> {
     Itself,
-    Seen(&'o SeenPeer),
+    Known(&'o SeenPeer),
     /// It does not know that there is such a node.
     Unknown,
 }
@@ -49,20 +49,20 @@ impl Pair<'_> {
     fn is_faulty(self) -> bool {
         match self {
             Pair::Itself => false,
-            Pair::Seen(sight) => sight.state != "alive" || sight.udp == Some(false) || sight.tcp == Some(false),
+            Pair::Known(peer) => peer.state != "alive" || peer.udp == Some(false) || peer.tcp == Some(false),
             Pair::Unknown => true,
         }
     }
 
     fn cell(self) -> Cell {
         let dim = |class, words: &str| Cell { class, content: Html(format!("<span class=\"dim\">{words}</span>")) };
-        let sight = match self {
+        let peer = match self {
             Pair::Itself => return dim("self", "itself"),
             Pair::Unknown => return dim("meh", "does not know it"),
-            Pair::Seen(sight) => sight,
+            Pair::Known(peer) => peer,
         };
         // What was measured last says nothing of a node that is gone.
-        let is_up = sight.state != "down";
+        let is_up = peer.state != "down";
         let way = |works: Option<bool>, took: Option<Duration>, kind: &str| {
             let (class, icon, words) = match (works, took) {
                 (Some(true), Some(took)) if is_up => ("good", Icon("ok", ""), round_trip(took)),
@@ -72,12 +72,12 @@ impl Pair<'_> {
             };
             format!("<span class=\"tag {class}\">{icon}{kind} {words}</span>")
         };
-        let class = match (is_up, sight.udp, sight.tcp) {
+        let class = match (is_up, peer.udp, peer.tcp) {
             (false, ..) | (_, Some(false), Some(false)) => "bad",
             (_, Some(false), _) | (_, _, Some(false)) => "meh",
             _ => "",
         };
-        Cell { class, content: Html(way(sight.udp, sight.udp_took, "UDP") + &way(sight.tcp, sight.tcp_took, "TCP")) }
+        Cell { class, content: Html(way(peer.udp, peer.udp_took, "UDP") + &way(peer.tcp, peer.tcp_took, "TCP")) }
     }
 }
 
@@ -88,65 +88,65 @@ pub fn round_trip(took: Duration) -> String {
 }
 
 /// Everything that the nodes said, by names.
-struct Said<'o>(BTreeMap<&'o str, Option<&'o [SeenPeer]>>);
+struct Reports<'o>(BTreeMap<&'o str, Option<&'o [SeenPeer]>>);
 
-impl<'o> Said<'o> {
+impl<'o> Reports<'o> {
     /// Nodes that only others know are there without a word of their own.
-    fn of(outlooks: &'o [ReachabilityReport]) -> Self {
-        let mut said: BTreeMap<&str, Option<&[SeenPeer]>> = BTreeMap::new();
-        for sight in outlooks.iter().flat_map(|outlook| outlook.sees.iter().flatten()) {
-            said.insert(&sight.name, None);
+    fn of(all: &'o [ReachabilityReport]) -> Self {
+        let mut reports: BTreeMap<&str, Option<&[SeenPeer]>> = BTreeMap::new();
+        for peer in all.iter().flat_map(|report| report.sees.iter().flatten()) {
+            reports.insert(&peer.name, None);
         }
-        said.extend(outlooks.iter().map(|outlook| (outlook.node.as_str(), outlook.sees.as_deref())));
-        Said(said)
+        reports.extend(all.iter().map(|report| (report.node.as_str(), report.sees.as_deref())));
+        Reports(reports)
     }
 
     fn pairs(&self) -> impl Iterator<Item = (&'o str, &'o str, Pair<'o>)> {
-        let spoken = self.0.iter().filter_map(|(from, sees)| Some((*from, (*sees)?)));
-        spoken.flat_map(|(from, sees)| self.0.keys().map(move |to| (from, *to, pair(from, sees, to))))
+        let answered = self.0.iter().filter_map(|(from, sees)| Some((*from, (*sees)?)));
+        answered.flat_map(|(from, sees)| self.0.keys().map(move |to| (from, *to, pair(from, sees, to))))
     }
 }
 
 fn pair<'o>(from: &str, sees: &'o [SeenPeer], to: &str) -> Pair<'o> {
-    match sees.iter().find(|sight| sight.name == to) {
+    match sees.iter().find(|peer| peer.name == to) {
         _ if from == to => Pair::Itself,
-        Some(sight) => Pair::Seen(sight),
+        Some(peer) => Pair::Known(peer),
         None => Pair::Unknown,
     }
 }
 
 impl Matrix {
     /// `only_faults`: rows and columns in which all is well are counted and left out.
-    pub fn of(outlooks: &[ReachabilityReport], cluster: &ClusterStatus, only_faults: bool) -> Self {
-        let said = Said::of(outlooks);
+    pub fn of(all: &[ReachabilityReport], cluster: &ClusterStatus, only_faults: bool) -> Self {
+        let reports = Reports::of(all);
         let (mut rows, mut columns) = (BTreeSet::new(), BTreeSet::new());
-        for (from, to, _) in said.pairs().filter(|(_, _, pair)| !only_faults || pair.is_faulty()) {
+        for (from, to, _) in reports.pairs().filter(|(_, _, pair)| !only_faults || pair.is_faulty()) {
             rows.insert(from);
             columns.insert(to);
         }
-        let silent = said.0.iter().filter(|(_, sees)| sees.is_none()).map(|(name, _)| *name);
-        rows.extend(silent);
-        if said.0.len() < 2 {
+        let no_report = reports.0.iter().filter(|(_, sees)| sees.is_none()).map(|(name, _)| *name);
+        rows.extend(no_report);
+        if reports.0.len() < 2 {
             return Matrix::default();
         }
         let row = |name: &&str| {
-            let sees = said.0.get(name).copied().flatten();
+            let sees = reports.0.get(name).copied().flatten();
             Row {
                 name: row_name(name, cluster),
-                silent: sees.is_none().then(|| silence(name, cluster)),
+                no_report: sees.is_none().then(|| no_report_reason(name, cluster)),
                 cells: sees
                     .map_or_else(Vec::new, |sees| columns.iter().map(|to| pair(name, sees, to).cell()).collect()),
             }
         };
         let mut rows: Vec<Row> = rows.iter().map(row).collect();
-        if columns.is_empty() && rows.iter().all(|row| row.silent.is_none()) {
+        if columns.is_empty() && rows.iter().all(|row| row.no_report.is_none()) {
             rows.clear();
         }
         Matrix {
-            words: words(&said, only_faults, columns.len()),
+            words: words(&reports, only_faults, columns.len()),
             columns: columns.iter().map(|name| bdi(name)).collect(),
             rows,
-            advice: advice(&said, cluster),
+            advice: advice(&reports, cluster),
         }
     }
 }
@@ -161,7 +161,7 @@ fn row_name(name: &str, cluster: &ClusterStatus) -> Html {
 }
 
 /// Why a node says nothing.
-fn silence(name: &str, cluster: &ClusterStatus) -> String {
+fn no_report_reason(name: &str, cluster: &ClusterStatus) -> String {
     match cluster.members.iter().find(|member| member.name == name).map(|member| member.state) {
         None => "not asked: this node does not know it".to_owned(),
         Some("down") => "no answer: it is out of sight".to_owned(),
@@ -169,26 +169,27 @@ fn silence(name: &str, cluster: &ClusterStatus) -> String {
     }
 }
 
-fn words(said: &Said<'_>, only_faults: bool, shown: usize) -> String {
-    let silent = said.0.values().filter(|sees| sees.is_none()).count();
-    let is_well = said.pairs().all(|(_, _, pair)| match pair {
+fn words(reports: &Reports<'_>, only_faults: bool, shown: usize) -> String {
+    let no_report = reports.0.values().filter(|sees| sees.is_none()).count();
+    let is_healthy = reports.pairs().all(|(_, _, pair)| match pair {
         Pair::Itself => true,
-        Pair::Seen(sight) => sight.state == "alive" && sight.udp == Some(true) && sight.tcp == Some(true),
+        Pair::Known(peer) => peer.state == "alive" && peer.udp == Some(true) && peer.tcp == Some(true),
         Pair::Unknown => false,
     });
-    let mut words = match (silent, is_well) {
+    let mut words = match (no_report, is_healthy) {
         (0, true) => "Every node reaches every other, by UDP and by TCP.".to_owned(),
         (0, false) => "Each row is that node's own word.".to_owned(),
         (n, _) => format!("Each row is that node's own word; {} not answer.", count(n, "node did", "nodes did")),
     };
-    if only_faults && shown < said.0.len() {
-        let well = said.0.len() - shown;
-        words += &format!(" {} reached by everybody who answered, and left out.", count(well, "node is", "nodes are"));
+    if only_faults && shown < reports.0.len() {
+        let healthy = reports.0.len() - shown;
+        words +=
+            &format!(" {} reached by everybody who answered, and left out.", count(healthy, "node is", "nodes are"));
     }
     words
 }
 
-fn advice(said: &Said<'_>, cluster: &ClusterStatus) -> Vec<Html> {
+fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
     let address = |name: &str| {
         let member = cluster.members.iter().find(|member| member.name == name);
         member.map_or_else(|| Shown(name).to_string(), |member| Shown(&member.address).to_string())
@@ -197,17 +198,17 @@ fn advice(said: &Said<'_>, cluster: &ClusterStatus) -> Vec<Html> {
         cluster.members.iter().any(|member| member.name == name && (member.is_self || member.state == "alive"))
     };
     let mut all = Vec::new();
-    for (from, to, pair) in said.pairs() {
-        let Pair::Seen(sight) = pair else { continue };
+    for (from, to, pair) in reports.pairs() {
+        let Pair::Known(peer) = pair else { continue };
         let (a, b) = (bdi(from), bdi(to));
-        if sight.state == "down" {
+        if peer.state == "down" {
             // That it is gone for everybody stands above.
             if is_seen_here(to) && is_seen_here(from) && cluster.name.as_deref() != Some(from) {
                 all.push(Html(format!("<b>{a} has lost sight of {b}</b>, which is alive as seen from here. Check the network from {} to {}.", address(from), address(to))));
             }
-        } else if sight.tcp == Some(false) {
+        } else if peer.tcp == Some(false) {
             all.push(Html(format!("<b>TCP from {a} to {b} is not answered.</b> Large changes cannot travel this way. Check the firewall for TCP from {} to {}.", address(from), address(to))));
-        } else if sight.udp == Some(false) {
+        } else if peer.udp == Some(false) {
             all.push(Html(format!("<b>UDP from {a} to {b} is not answered.</b> TCP works, so only speed suffers. Check the firewall for UDP from {} to {}.", address(from), address(to))));
         }
     }
@@ -246,15 +247,15 @@ mod tests {
         ClusterStatus { name: Some("a".into()), settled: true, members, ..ClusterStatus::default() }
     }
 
-    fn sight(name: &str, state: &'static str, udp: Option<bool>, tcp: Option<bool>) -> SeenPeer {
+    fn peer(name: &str, state: &'static str, udp: Option<bool>, tcp: Option<bool>) -> SeenPeer {
         SeenPeer { name: name.into(), state, udp, tcp, udp_took: None, tcp_took: None }
     }
 
-    fn well(name: &str) -> SeenPeer {
-        sight(name, "alive", Some(true), Some(true))
+    fn healthy(name: &str) -> SeenPeer {
+        peer(name, "alive", Some(true), Some(true))
     }
 
-    fn outlook(node: &str, sees: Option<Vec<SeenPeer>>) -> ReachabilityReport {
+    fn report(node: &str, sees: Option<Vec<SeenPeer>>) -> ReachabilityReport {
         ReachabilityReport { node: node.into(), sees }
     }
 
@@ -267,7 +268,7 @@ mod tests {
         let head = format!("| {}", matrix.columns.iter().map(plain).collect::<Vec<_>>().join(" | "));
         let row = |row: &Row| {
             let cells = row.cells.iter().map(|cell| format!("{}:{}", cell.class, plain(&cell.content)));
-            let cells: Vec<String> = row.silent.clone().into_iter().chain(cells).collect();
+            let cells: Vec<String> = row.no_report.clone().into_iter().chain(cells).collect();
             format!("{} | {}", plain(&row.name), cells.join(" | "))
         };
         std::iter::once(head).chain(matrix.rows.iter().map(row)).collect()
@@ -277,7 +278,7 @@ mod tests {
     fn three_nodes_that_are_well_are_nine_cells_and_one_sentence() {
         let nodes = ["a", "b", "c"];
         let all: Vec<ReachabilityReport> = nodes
-            .map(|node| outlook(node, Some(nodes.iter().filter(|to| **to != node).map(|to| well(to)).collect())))
+            .map(|node| report(node, Some(nodes.iter().filter(|to| **to != node).map(|to| healthy(to)).collect())))
             .into();
         let matrix = Matrix::of(&all, &cluster(&nodes.map(|node| (node, "alive"))), false);
         assert_eq!(
@@ -296,9 +297,9 @@ mod tests {
     #[test]
     fn what_was_measured_stands_in_the_cell_and_of_a_node_that_is_gone_it_does_not() {
         let ms = |ms| Some(Duration::from_micros(ms));
-        let near = SeenPeer { udp_took: ms(417), tcp_took: ms(12_600), ..well("b") };
-        let gone = SeenPeer { udp_took: ms(417), tcp_took: ms(417), ..sight("c", "down", Some(true), Some(true)) };
-        let all = [outlook("a", Some(vec![near, gone])), outlook("b", None), outlook("c", None)];
+        let near = SeenPeer { udp_took: ms(417), tcp_took: ms(12_600), ..healthy("b") };
+        let gone = SeenPeer { udp_took: ms(417), tcp_took: ms(417), ..peer("c", "down", Some(true), Some(true)) };
+        let all = [report("a", Some(vec![near, gone])), report("b", None), report("c", None)];
         let matrix = Matrix::of(&all, &cluster(&[("a", "alive"), ("b", "alive"), ("c", "down")]), false);
         assert_eq!(
             text(&matrix)[1],
@@ -309,9 +310,9 @@ mod tests {
     #[test]
     fn whoever_says_nothing_has_a_row_that_says_so() {
         let all = [
-            outlook("a", Some(vec![sight("b", "alive", Some(true), None), sight("c", "down", Some(true), Some(true))])),
-            outlook("b", None),
-            outlook("c", None),
+            report("a", Some(vec![peer("b", "alive", Some(true), None), peer("c", "down", Some(true), Some(true))])),
+            report("b", None),
+            report("c", None),
         ];
         let matrix = Matrix::of(&all, &cluster(&[("a", "alive"), ("b", "alive"), ("c", "down")]), false);
         assert_eq!(
@@ -329,9 +330,9 @@ mod tests {
     #[test]
     fn a_fault_between_two_others_is_seen_and_named_with_its_direction() {
         let all = [
-            outlook("a", Some(vec![well("bb"), well("ccc")])),
-            outlook("bb", Some(vec![well("a"), sight("ccc", "alive", Some(false), Some(true))])),
-            outlook("ccc", Some(vec![well("a"), sight("bb", "down", None, None), well("<d>")])),
+            report("a", Some(vec![healthy("bb"), healthy("ccc")])),
+            report("bb", Some(vec![healthy("a"), peer("ccc", "alive", Some(false), Some(true))])),
+            report("ccc", Some(vec![healthy("a"), peer("bb", "down", None, None), healthy("<d>")])),
         ];
         let matrix = Matrix::of(&all, &cluster(&[("a", "alive"), ("bb", "alive"), ("ccc", "alive")]), false);
         assert_eq!(
@@ -358,18 +359,18 @@ mod tests {
     #[test]
     fn of_many_nodes_only_faults_are_shown_and_the_others_counted() {
         let names: Vec<String> = (0..9).map(|n| format!("n{n}")).collect();
-        let look = |from: usize, broken: bool| {
-            let sight = |to: usize| match (from, to) {
-                (3, 5) if broken => sight(&names[to], "alive", Some(false), Some(true)),
-                _ => well(&names[to]),
+        let report_of = |from: usize, broken: bool| {
+            let peer = |to: usize| match (from, to) {
+                (3, 5) if broken => peer(&names[to], "alive", Some(false), Some(true)),
+                _ => healthy(&names[to]),
             };
-            outlook(&names[from], Some((0..9).filter(|to| *to != from).map(sight).collect()))
+            report(&names[from], Some((0..9).filter(|to| *to != from).map(peer).collect()))
         };
-        let all: Vec<ReachabilityReport> = (0..9).map(|from| look(from, true)).collect();
+        let all: Vec<ReachabilityReport> = (0..9).map(|from| report_of(from, true)).collect();
         let matrix = Matrix::of(&all, &ClusterStatus::default(), true);
         assert_eq!(text(&matrix), ["| n5", "n3 | meh:UDP no answer, TCP answers"]);
         assert!(matrix.words.ends_with("8 nodes are reached by everybody who answered, and left out."));
-        let all: Vec<ReachabilityReport> = (0..9).map(|from| look(from, false)).collect();
+        let all: Vec<ReachabilityReport> = (0..9).map(|from| report_of(from, false)).collect();
         let matrix = Matrix::of(&all, &ClusterStatus::default(), true);
         assert_eq!((matrix.rows.len(), matrix.columns.len(), matrix.advice.len()), (0, 0, 0));
     }
@@ -379,7 +380,7 @@ mod tests {
         let all: Vec<ReachabilityReport> = ["a", "b", "c", "d"]
             .map(|from| {
                 let others = ["a", "b", "c", "d"].into_iter().filter(|to| *to != from);
-                outlook(from, Some(others.map(|to| sight(to, "alive", Some(false), Some(true))).collect()))
+                report(from, Some(others.map(|to| peer(to, "alive", Some(false), Some(true))).collect()))
             })
             .into();
         let matrix = Matrix::of(&all, &ClusterStatus::default(), false);

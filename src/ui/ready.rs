@@ -3,7 +3,7 @@
 
 use super::{
     html::{Html, Icon, Shown, count},
-    times::When,
+    times::LocalTime,
 };
 use crate::{
     api::{ClusterSetup, ClusterStatus},
@@ -16,11 +16,11 @@ const NAMES_MAX: usize = 20;
 /// Names and what to say of each.
 pub fn readiness(
     cluster: &ClusterStatus,
-    when: &When,
+    time: &LocalTime,
     started_at: Time,
     store_is_degraded: bool,
 ) -> Vec<(&'static str, Html)> {
-    let mut facts = vec![("this node", state(cluster, when, started_at))];
+    let mut facts = vec![("this node", state(cluster, time, started_at))];
     if let Some(name) = &cluster.name {
         let setup = &cluster.setup;
         facts.extend([
@@ -30,7 +30,7 @@ pub fn readiness(
             ("strangers", strangers(setup)),
         ]);
     }
-    facts.push(("up since", Html(format!("{}, {}", when.clock(started_at), when.ago(started_at)))));
+    facts.push(("up since", Html(format!("{}, {}", time.clock(started_at), time.ago(started_at)))));
     let disk = if store_is_degraded {
         tag("crit", "fail", "refuses writes") + " silences are in effect, but would not survive a restart"
     } else {
@@ -44,7 +44,7 @@ fn tag(class: &str, icon: &'static str, words: &str) -> String {
     format!("<span class=\"tag {class}\">{}{words}</span>", Icon(icon, ""))
 }
 
-fn state(cluster: &ClusterStatus, when: &When, started_at: Time) -> Html {
+fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
     let ready = tag("good", "ok", "ready") + " the configuration is loaded";
     Html(match (&cluster.name, cluster.settled) {
         (None, _) => ready,
@@ -52,15 +52,15 @@ fn state(cluster: &ClusterStatus, when: &When, started_at: Time) -> Html {
         (Some(_), false) => {
             tag("warn", "wait", "not ready")
                 + " state has not been exchanged with every node in reach; nothing is sent until then"
-                + &settles_by(cluster, when, started_at)
+                + &settles_by(cluster, time, started_at)
         }
     })
 }
 
 /// `, or until 04:01:00 at the latest`; empty when that time is over: then the node stood still, and starts anew.
-pub fn settles_by(cluster: &ClusterStatus, when: &When, started_at: Time) -> String {
+pub fn settles_by(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> String {
     let by = started_at + delta(cluster.setup.settle_timeout);
-    if by > when.now { format!(", or until {} at the latest", when.clock(by)) } else { String::new() }
+    if by > time.now { format!(", or until {} at the latest", time.clock(by)) } else { String::new() }
 }
 
 /// What makes two nodes members of one cluster.
@@ -70,7 +70,7 @@ fn identity(setup: &ClusterSetup) -> Html {
     } else {
         format!("label <span class=\"m\"><bdi>{}</bdi></span>", Shown(&setup.label))
     };
-    let guard = match (setup.is_sealed, setup.has_tls) {
+    let protection = match (setup.is_sealed, setup.has_tls) {
         (true, true) => "packets are sealed by a secret, and go by TLS",
         (true, false) => "packets are sealed by a secret",
         (false, true) => "packets go by TLS",
@@ -78,7 +78,7 @@ fn identity(setup: &ClusterSetup) -> Html {
             "packets are not sealed: keep the port away from others, or use <code>--cluster.secret-file</code>"
         }
     };
-    Html(format!("{label}; {guard}"))
+    Html(format!("{label}; {protection}"))
 }
 
 fn discovery(setup: &ClusterSetup) -> Html {
@@ -108,8 +108,8 @@ fn discovery(setup: &ClusterSetup) -> Html {
 
 /// Each reason says what to look at.
 fn strangers(setup: &ClusterSetup) -> Html {
-    let heard = setup.strangers.iter().filter(|(_, n)| *n > 0);
-    let words = heard.map(|(reason, n)| {
+    let refused = setup.strangers.iter().filter(|(_, n)| *n > 0);
+    let words = refused.map(|(reason, n)| {
         let n = count(usize::try_from(*n).unwrap_or(usize::MAX), "packet", "packets");
         match *reason {
             "seal" => format!("{n} under another secret (<code>--cluster.secret-file</code>)"),
@@ -138,7 +138,7 @@ mod tests {
     fn facts(settled: bool, setup: ClusterSetup, seconds_up: i64) -> Vec<(&'static str, String)> {
         let at = |seconds| Time::from_timestamp(START + seconds, 0).unwrap();
         let cluster = ClusterStatus { name: Some("<a>".into()), settled, setup, ..ClusterStatus::default() };
-        let facts = readiness(&cluster, &When::new(at(seconds_up), None), at(0), false);
+        let facts = readiness(&cluster, &LocalTime::new(at(seconds_up), None), at(0), false);
         let plain = |html: &Html| -> String {
             html.0.split('<').map(|part| part.rsplit('>').next().unwrap_or_default()).collect()
         };

@@ -4,13 +4,13 @@
 use std::collections::HashMap;
 
 use super::{
-    Ui,
-    alerts_view::Scene,
-    ask::Ask,
     filter::contains,
     html::{count, shown_text},
     lines::quoted,
+    request::PageRequest,
+    snapshot::Snapshot,
 };
+use crate::config::Config;
 
 /// Receivers that a list may have: more are slow to look through, and would make each page longer.
 const LISTED_MAX: usize = 40;
@@ -26,23 +26,21 @@ pub struct Receivers {
     pub suggest: String,
 }
 
-impl Ui {
-    pub(super) fn receivers(&self, ask: &Ask, chosen: &str) -> Receivers {
-        let names = self.receiver_names();
+impl Receivers {
+    pub fn of(config: &Config, request: &PageRequest, chosen: &str) -> Receivers {
+        let names = sorted_names(config);
         Receivers {
             chosen: chosen.to_owned(),
             listed: (names.len() <= LISTED_MAX).then(|| listed(&names, chosen)),
-            suggest: ask.to("ui/suggest").with("what", "receiver").done(),
+            suggest: request.to("ui/suggest").with("what", "receiver").done(),
         }
     }
+}
 
-    /// Sorted.
-    pub(super) fn receiver_names(&self) -> Vec<String> {
-        let config = self.api.config.load().config.clone();
-        let mut names: Vec<String> = config.receivers.iter().map(|receiver| (*receiver.name).to_owned()).collect();
-        names.sort();
-        names
-    }
+pub fn sorted_names(config: &Config) -> Vec<String> {
+    let mut names: Vec<String> = config.receivers.iter().map(|receiver| (*receiver.name).to_owned()).collect();
+    names.sort();
+    names
 }
 
 fn listed(names: &[String], chosen: &str) -> Vec<(String, String, bool)> {
@@ -56,18 +54,18 @@ fn listed(names: &[String], chosen: &str) -> Vec<(String, String, bool)> {
 }
 
 /// Receivers with `word` in their names, those with most alerts first: what to filter by, the name, how many alerts.
-pub fn offered(scene: &Scene, names: &[String], word: &str) -> Vec<(String, String, String)> {
+pub fn offered(snapshot: &Snapshot, names: &[String], word: &str) -> Vec<(String, String, String)> {
     let word = word.to_lowercase();
     let mut alerts: HashMap<&str, usize> = HashMap::new();
-    for group in &scene.groups {
-        *alerts.entry(&*group.look.receiver.name).or_default() += group.members.len();
+    for group in &snapshot.groups {
+        *alerts.entry(&*group.info.receiver.name).or_default() += group.members.len();
     }
     let of = |name: &String| alerts.get(name.as_str()).copied().unwrap_or_default();
-    let mut fitting: Vec<(usize, &String)> =
+    let mut matching: Vec<(usize, &String)> =
         names.iter().filter(|name| contains(name, &word)).map(|name| (of(name), name)).collect();
-    fitting.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| a.1.cmp(b.1)));
+    matching.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| a.1.cmp(b.1)));
     let offer = |(n, name): (usize, &String)| (quoted(name), shown_text(name), count(n, "alert", "alerts"));
-    fitting.into_iter().take(OFFERED).map(offer).collect()
+    matching.into_iter().take(OFFERED).map(offer).collect()
 }
 
 #[cfg(test)]

@@ -8,20 +8,19 @@ use chrono::{Days, NaiveTime, TimeDelta};
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::Scene,
-    ask::Ask,
+    context::Context,
     html::{self, Html, Icon, Shown, count, matcher},
-    page,
-    rows::turn_of,
-    shell::{Shell, Tab},
-    times::{When, length},
+    layout::{Layout, Tab},
+    response::render,
+    rows::next_change,
+    times::{LocalTime, length},
 };
 use crate::{
     alert::{Labels, matcher::Matcher, text::unquote},
     api::Answer,
     clock::{Time, delta},
     config::{Config, Route},
+    dispatch::Dispatcher,
     timeinterval::TimeInterval,
 };
 
@@ -31,7 +30,7 @@ const ENDS_MAX: usize = 20;
 #[derive(Template)]
 #[template(path = "routes.html")]
 struct RoutesPage {
-    shell: Shell,
+    layout: Layout,
     labels: String,
     error: Option<String>,
     tree: Html,
@@ -69,60 +68,54 @@ struct Tree<'t> {
     /// Where the labels end, in depth-first order.
     ends: BTreeSet<usize>,
     counts: &'t [usize],
-    when: &'t When,
+    time: &'t LocalTime,
     config: &'t Config,
     next: usize,
 }
 
-impl Ui {
-    pub(super) fn routes_page(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let config = self.api.config.load().config.clone();
-        let text = ask.query.text("labels").unwrap_or_default().trim().to_owned();
-        let (labels, error) = match read_labels(&text) {
-            Ok(labels) => (Some(labels).filter(|_| !text.is_empty()), None),
-            Err(error) => (None, Some(error)),
-        };
-        let ends: BTreeSet<usize> = labels
-            .as_ref()
-            .map(|labels| self.api.dispatcher.routes_of(labels))
-            .unwrap_or_default()
-            .into_iter()
-            .collect();
-        let mut counts: Vec<usize> = Vec::new();
-        for group in &scene.groups {
-            if counts.len() <= group.look.route_index {
-                counts.resize(group.look.route_index + 1, 0);
-            }
-            if let Some(slot) = counts.get_mut(group.look.route_index) {
-                *slot += group.members.len();
-            }
+pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let config = cx.config;
+    let text = request.query.text("labels").unwrap_or_default().trim().to_owned();
+    let (labels, error) = match read_labels(&text) {
+        Ok(labels) => (Some(labels).filter(|_| !text.is_empty()), None),
+        Err(error) => (None, Some(error)),
+    };
+    let ends: BTreeSet<usize> =
+        labels.as_ref().map(|labels| dispatcher.routes_of(labels)).unwrap_or_default().into_iter().collect();
+    let mut counts: Vec<usize> = Vec::new();
+    for group in &snapshot.groups {
+        if counts.len() <= group.info.route_index {
+            counts.resize(group.info.route_index + 1, 0);
         }
-        let mut tree = Tree { ends: ends.clone(), counts: &counts, when: &ask.when, config: &config, next: 0 };
-        let mut out = String::new();
-        tree.draw(&mut out, &config.route, None);
-        let all = all_routes(&config.route);
-        let told = ends.iter().filter_map(|index| all.get(*index)).take(ENDS_MAX);
-        let inhibited = |rule: usize| {
-            scene.alerts.iter().filter(|seen| seen.inhibited_by.is_some_and(|(_, by)| by == rule)).count()
-        };
-        let rules = config.inhibit_rules.iter().enumerate().map(|(index, rule)| {
-            let equal =
-                if rule.equal.is_empty() { String::new() } else { format!(", equal: {}", rule.equal.join(", ")) };
-            (side(&rule.source), side(&rule.target), html::shown_text(&equal), inhibited(index))
-        });
-        let page_ = RoutesPage {
-            shell: self.shell(scene, ask, Tab::Routes, "Routes"),
-            labels: text,
-            error,
-            tree: Html(out),
-            ends: told.map(|route| end(route, labels.as_ref(), &config)).collect(),
-            rules: rules.collect(),
-            weeks: config.time_intervals.iter().map(|(name, interval)| week(name, interval, &all, &ask.when)).collect(),
-            zone: ask.when.zone_text(),
-            now: ask.when.local(ask.when.now).format("%a %H:%M").to_string(),
-        };
-        page(StatusCode::OK, &page_)
+        if let Some(slot) = counts.get_mut(group.info.route_index) {
+            *slot += group.members.len();
+        }
     }
+    let mut tree = Tree { ends: ends.clone(), counts: &counts, time: &request.time, config, next: 0 };
+    let mut out = String::new();
+    tree.draw(&mut out, &config.route, None);
+    let all = all_routes(&config.route);
+    let matched = ends.iter().filter_map(|index| all.get(*index)).take(ENDS_MAX);
+    let inhibited = |rule: usize| {
+        snapshot.alerts.iter().filter(|alert| alert.inhibited_by.is_some_and(|(_, by)| by == rule)).count()
+    };
+    let rules = config.inhibit_rules.iter().enumerate().map(|(index, rule)| {
+        let equal = if rule.equal.is_empty() { String::new() } else { format!(", equal: {}", rule.equal.join(", ")) };
+        (side(&rule.source), side(&rule.target), html::shown_text(&equal), inhibited(index))
+    });
+    let page = RoutesPage {
+        layout: cx.layout(Tab::Routes, "Routes"),
+        labels: text,
+        error,
+        tree: Html(out),
+        ends: matched.map(|route| end(route, labels.as_ref(), config)).collect(),
+        rules: rules.collect(),
+        weeks: config.time_intervals.iter().map(|(name, interval)| week(name, interval, &all, &request.time)).collect(),
+        zone: request.time.zone_text(),
+        now: request.time.local(request.time.now).format("%a %H:%M").to_string(),
+    };
+    render(StatusCode::OK, &page)
 }
 
 fn side(matchers: &[Matcher]) -> Html {
@@ -256,7 +249,7 @@ impl Tree<'_> {
             format!("repeat {}", time(route.repeat_interval)),
         );
         let holds =
-            |name: &str| self.config.time_intervals.get(name).is_some_and(|interval| interval.contains(self.when.now));
+            |name: &str| self.config.time_intervals.get(name).is_some_and(|interval| interval.contains(self.time.now));
         for name in &route.mute_time_intervals {
             add(true, format!("muted: <b>{}</b>{}", Shown(name), if holds(name) { ", now" } else { "" }));
         }
@@ -329,12 +322,12 @@ fn end(route: &Route, labels: Option<&Labels>, config: &Config) -> End {
 }
 
 /// The days of this week, Monday first, as the reader's clock shows them.
-fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[Arc<Route>], when: &When) -> Week {
+fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[Arc<Route>], time: &LocalTime) -> Week {
     let mutes = routes.iter().filter(|route| route.mute_time_intervals.iter().any(|n| n == name)).count();
     let active = routes.iter().filter(|route| route.active_time_intervals.iter().any(|n| n == name)).count();
-    let holds = interval.contains(when.now);
-    let turn = turn_of(&[interval], when.now, !holds).map(|at| when.short(at));
-    let turn = turn.map(|at| format!(", {} {at}", if holds { "until" } else { "next" })).unwrap_or_default();
+    let holds = interval.contains(time.now);
+    let change = next_change(&[interval], time.now, !holds).map(|at| time.short(at));
+    let change = change.map(|at| format!(", {} {at}", if holds { "until" } else { "next" })).unwrap_or_default();
     let now = if holds { "<b class=\"quiet\">now</b>" } else { "not now" };
     let mut words = Vec::new();
     if mutes > 0 {
@@ -349,13 +342,13 @@ fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[Arc<Route>], when: &
     let class = if active > 0 && mutes == 0 { "act" } else { "on" };
     Week {
         name: Html(Shown(name).to_string()),
-        words: Html(format!("{}, {now}{turn}", words.join(", "))),
-        days: days(interval, when, class),
+        words: Html(format!("{}, {now}{change}", words.join(", "))),
+        days: days(interval, time, class),
     }
 }
 
-fn days(interval: &TimeInterval, when: &When, class: &'static str) -> Vec<Day> {
-    let here = when.local(when.now);
+fn days(interval: &TimeInterval, time: &LocalTime, class: &'static str) -> Vec<Day> {
+    let here = time.local(time.now);
     let today = here.date();
     let weekday = u64::from(chrono::Datelike::weekday(&today).num_days_from_monday());
     let Some(monday) = today.checked_sub_days(Days::new(weekday)) else { return Vec::new() };
@@ -363,7 +356,7 @@ fn days(interval: &TimeInterval, when: &When, class: &'static str) -> Vec<Day> {
     let mut days = Vec::new();
     for (number, name) in names.into_iter().enumerate() {
         let Some(date) = monday.checked_add_days(Days::new(number as u64)) else { continue };
-        let at = |minute: i64| -> Time { when.moment_of(date.and_time(NaiveTime::MIN) + TimeDelta::minutes(minute)) };
+        let at = |minute: i64| -> Time { time.moment_of(date.and_time(NaiveTime::MIN) + TimeDelta::minutes(minute)) };
         let spans = spans(&|minute| interval.contains(at(minute)));
         let clock = |minute: i64| format!("{:02}:{:02}", minute / 60, minute % 60);
         let words: Vec<String> =
@@ -391,11 +384,11 @@ fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
     for minute in (0..1_440).step_by(STEP as usize) {
         let now = holds(minute);
         if now != open.is_some() {
-            let turn = (before + 1..=minute).find(|minute| holds(*minute) == now).unwrap_or(minute);
-            let turn = if minute == 0 { 0 } else { turn };
+            let change = (before + 1..=minute).find(|minute| holds(*minute) == now).unwrap_or(minute);
+            let change = if minute == 0 { 0 } else { change };
             match open.take() {
-                Some(from) => spans.push((from, turn - from)),
-                None => open = Some(turn),
+                Some(from) => spans.push((from, change - from)),
+                None => open = Some(change),
             }
         }
         before = minute;

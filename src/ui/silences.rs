@@ -1,28 +1,31 @@
 //! Silences: what is quiet, who did it, why, and when it comes back. The list, and one of them with its alerts.
 
-use std::{collections::HashMap, sync::Arc};
+use std::collections::HashMap;
 
 use askama::Template;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::{Scene, Seen},
-    ask::{Ask, escaped},
+    context::Context,
     filter::contains,
     html::{self, Html, Icon, Linked, Plain, Shown, count, cut, number, shown_text},
-    last_silenced::Past,
-    list_query::Wish,
-    page,
-    rows::{RowView, Writing, matchers},
-    shell::{Shell, Tab},
-    times::{Moment, When},
+    last_silenced::LastSilenced,
+    layout::{Layout, Tab},
+    list_query::ListQuery,
+    request::{PageRequest, escaped},
+    response::render,
+    rows::{RowView, RowWriter, matchers},
+    snapshot::{ShownAlert, Snapshot},
+    times::{LocalTime, Moment},
     title::Title,
+    undo::undoable,
 };
 use crate::{
-    api::Answer,
+    api::{Answer, ClusterStatus},
     clock::Time,
-    silence::{self, Silence, SilenceId, State},
+    decision_log::Reader,
+    dispatch::Dispatcher,
+    silence::{self, Silence, SilenceId, Silences, State},
 };
 
 /// Silences of a page.
@@ -43,7 +46,7 @@ pub struct SilenceView {
     pub comment: Html,
     pub author: Html,
     pub made: Moment,
-    pub when: Html,
+    pub time: Html,
     /// Percent of its time that is left.
     pub left: Option<(i64, bool)>,
     pub edit: Option<String>,
@@ -57,7 +60,7 @@ pub struct SilenceView {
 #[derive(Template)]
 #[template(path = "silences.html")]
 struct SilencesPage {
-    shell: Shell,
+    layout: Layout,
     states: Vec<(String, String, &'static str, bool)>,
     state: &'static str,
     chips: Vec<(String, String)>,
@@ -75,7 +78,7 @@ struct SilencesPage {
 #[derive(Template)]
 #[template(path = "silence_page.html")]
 struct SilencePage {
-    shell: Shell,
+    layout: Layout,
     silence: SilenceView,
     note: Option<Html>,
     undo: Option<String>,
@@ -90,13 +93,13 @@ struct SilencePage {
 pub struct Effects(HashMap<SilenceId, (usize, usize)>);
 
 impl Effects {
-    pub fn of(scene: &Scene) -> Self {
+    pub fn of(snapshot: &Snapshot) -> Self {
         let mut effects: HashMap<SilenceId, (usize, usize)> = HashMap::new();
-        for seen in &scene.alerts {
-            for id in &seen.silenced_by {
+        for alert in &snapshot.alerts {
+            for id in &alert.silenced_by {
                 let effect = effects.entry(id.clone()).or_default();
                 effect.0 += 1;
-                effect.1 += usize::from(seen.severity.rank() == 0);
+                effect.1 += usize::from(alert.severity.rank() == 0);
             }
         }
         Effects(effects)
@@ -108,24 +111,31 @@ impl Effects {
 }
 
 /// The alerts that a silence fits, whether it is active or not.
-pub fn fitting<'s>(scene: &'s Scene, silence: &Silence) -> Vec<&'s Seen> {
-    scene.alerts.iter().filter(|seen| silence.matches(seen.labels())).collect()
+pub fn matching<'s>(snapshot: &'s Snapshot, silence: &Silence) -> Vec<&'s ShownAlert> {
+    snapshot.alerts.iter().filter(|alert| silence.matches(alert.labels())).collect()
 }
 
 impl SilenceView {
-    pub fn of(ask: &Ask, scene: &Scene, silence: &Silence, state: State, effects: &Effects, past: &Past) -> Self {
+    pub fn of(
+        request: &PageRequest,
+        snapshot: &Snapshot,
+        silence: &Silence,
+        state: State,
+        effects: &Effects,
+        history: &LastSilenced,
+    ) -> Self {
         let path = format!("silences/{}", escaped(silence.id.as_str()));
-        let to = |act: &str| Some(ask.to(&format!("{path}{act}")).done()).filter(|_| ask.may_write());
+        let to = |act: &str| Some(request.to(&format!("{path}{act}")).done()).filter(|_| request.may_write());
         let is_over = state == State::Expired;
         // Others than those of one set have no form in the editor.
         let editable = silence.matchers().is_some();
         let comment = silence.comment.trim();
         SilenceView {
             id: silence.id.as_str().to_owned(),
-            href: ask.to(&path).done(),
+            href: request.to(&path).done(),
             plain: shown_text(&cut(if comment.is_empty() { silence.id.as_str() } else { comment }, 60)),
             matchers: matchers(silence),
-            effect: effect(ask, scene, silence, state, effects, past),
+            effect: effect(request, snapshot, silence, state, effects, history),
             comment: if comment.is_empty() {
                 Html("<span class=\"dim\">no comment</span>".into())
             } else {
@@ -136,9 +146,9 @@ impl SilenceView {
             } else {
                 Html(format!("<bdi>{}</bdi>", Shown(&silence.created_by)))
             },
-            made: ask.when.short(silence.updated_at),
-            when: timing(&ask.when, silence, state),
-            left: (state == State::Active).then(|| left(&ask.when, silence)),
+            made: request.time.short(silence.updated_at),
+            time: timing(&request.time, silence, state),
+            left: (state == State::Active).then(|| left(&request.time, silence)),
             edit: to("/edit").filter(|_| editable && !is_over),
             extend: to("/edit?extend=2h#long").filter(|_| editable && state == State::Active),
             expire: to("/expire").filter(|_| !is_over),
@@ -148,30 +158,37 @@ impl SilenceView {
     }
 }
 
-fn left(when: &When, silence: &Silence) -> (i64, bool) {
+fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
     let whole = (silence.ends_at - silence.starts_at).num_milliseconds().max(1);
-    let rest = (silence.ends_at - when.now).num_milliseconds().clamp(0, whole);
-    (rest.saturating_mul(100) / whole, silence.ends_at - when.now <= SOON)
+    let rest = (silence.ends_at - time.now).num_milliseconds().clamp(0, whole);
+    (rest.saturating_mul(100) / whole, silence.ends_at - time.now <= SOON)
 }
 
-fn timing(when: &When, silence: &Silence, state: State) -> Html {
+fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
     Html(match state {
-        State::Active => format!("ends in <b>{}</b>, {}", when.until(silence.ends_at), when.short(silence.ends_at)),
+        State::Active => format!("ends in <b>{}</b>, {}", time.until(silence.ends_at), time.short(silence.ends_at)),
         State::Pending => format!(
             "starts in <b>{}</b>, {}; ends {}",
-            when.until(silence.starts_at),
-            when.short(silence.starts_at),
-            when.short(silence.ends_at)
+            time.until(silence.starts_at),
+            time.short(silence.starts_at),
+            time.short(silence.ends_at)
         ),
-        State::Expired => format!("ended <b>{}</b> ago, {}", when.ago(silence.ends_at), when.short(silence.ends_at)),
+        State::Expired => format!("ended <b>{}</b> ago, {}", time.ago(silence.ends_at), time.short(silence.ends_at)),
     })
 }
 
 /// What it quiets now, or would.
-fn effect(ask: &Ask, scene: &Scene, silence: &Silence, state: State, effects: &Effects, past: &Past) -> Html {
+fn effect(
+    request: &PageRequest,
+    snapshot: &Snapshot,
+    silence: &Silence,
+    state: State,
+    effects: &Effects,
+    history: &LastSilenced,
+) -> Html {
     let list = |n: usize, words: String| {
         let filters = silence.matchers().unwrap_or_default();
-        let to = filters.iter().fold(ask.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
+        let to = filters.iter().fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
         let all = ["active", "silenced", "inhibited", "muted"];
         let to = all.iter().fold(to, |to, state| to.with("state", state)).done();
         if n == 0 || filters.is_empty() { words } else { format!("<a href=\"{}\">{words}</a>", Plain(&to)) }
@@ -182,12 +199,12 @@ fn effect(ask: &Ask, scene: &Scene, silence: &Silence, state: State, effects: &E
         State::Active => {
             let (n, worst) = effects.get(&silence.id);
             if n == 0 {
-                let before = past.remark(&ask.when, silence, state);
+                let before = history.remark(&request.time, silence, state);
                 return Html(format!("<span class=\"warn\">{} quiets nothing now</span>{before}", Icon("warn", "f")));
             }
             let words = list(n, format!("quiets <b>{}</b> now", number(n)));
             // What surprises people.
-            let soon = if silence.ends_at - ask.when.now <= SOON {
+            let soon = if silence.ends_at - request.time.now <= SOON {
                 format!("; <span class=\"warn\">{} what still fires then is told again</span>", Icon("wait", ""))
             } else {
                 String::new()
@@ -195,15 +212,15 @@ fn effect(ask: &Ask, scene: &Scene, silence: &Silence, state: State, effects: &E
             Html(format!("<span class=\"quiet\">{} {words}</span>{}{soon}", Icon("silenced", ""), critical(worst)))
         }
         State::Pending => {
-            let n = fitting(scene, silence).len();
+            let n = matching(snapshot, silence).len();
             Html(list(n, format!("would quiet <b>{}</b> now", number(n))))
         }
-        State::Expired => Html(past.remark(&ask.when, silence, state)),
+        State::Expired => Html(history.remark(&request.time, silence, state)),
     }
 }
 
-fn wanted_state(ask: &Ask) -> State {
-    match ask.query.text("state") {
+fn wanted_state(request: &PageRequest) -> State {
+    match request.query.text("state") {
         Some("pending") => State::Pending,
         Some("expired") => State::Expired,
         _ => State::Active,
@@ -219,152 +236,154 @@ fn has_text(silence: &Silence, text: &str) -> bool {
         || matchers.any(|matcher| contains(&matcher.to_string(), text))
 }
 
-impl Ui {
-    pub(super) async fn silences_page(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let state = wanted_state(ask);
-        let texts: Vec<String> =
-            ask.query.all("filter").map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned).collect();
-        let sort = ask.query.text("sort").unwrap_or_default();
-        let address = |state: State, texts: &[String]| {
-            let to = ask.to("silences").with("state", state.as_str());
-            let to = texts.iter().fold(to, |to, text| to.with("filter", text));
-            if sort.is_empty() { to } else { to.with("sort", sort) }
-        };
-        let effects = Effects::of(scene);
-        let words: Vec<String> = texts.iter().map(|text| text.to_lowercase()).collect();
-        let mut all = self.api.silences.query(&silence::Query::default());
-        all.retain(|(silence, _)| words.iter().all(|word| has_text(silence, word)));
-        let of = |wanted: State| all.iter().filter(|(_, state)| *state == wanted).count();
-        let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
-        let states =
-            states.map(|(each, word)| (address(each, &texts).done(), number(of(each)), word, each == state)).into();
-        all.retain(|(_, each)| *each == state);
-        match sort {
-            "new" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(silence.updated_at)),
-            "most" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(effects.get(&silence.id).0)),
-            _ => {}
-        }
-        let total = all.len();
-        let skip = ask.query.text("skip").and_then(|skip| skip.parse::<usize>().ok()).unwrap_or(0);
-        let on_page: Vec<_> = all.iter().skip(skip).take(PAGE).collect();
-        // Of those that quiet something now that is what matters.
-        let idle = on_page.iter().map(|(silence, _)| &**silence).filter(|silence| effects.get(&silence.id).0 == 0);
-        let past = if state == State::Pending { Past::default() } else { self.past(idle).await };
-        let shown: Vec<SilenceView> = on_page
-            .iter()
-            .map(|(silence, state)| SilenceView::of(ask, scene, silence, *state, &effects, &past))
-            .collect();
-        let chips = texts.iter().enumerate().map(|(index, text)| {
-            let mut rest = texts.clone();
-            rest.remove(index);
-            (shown_text(text), address(state, &rest).done())
-        });
-        let mut kept: Vec<(&'static str, String)> = texts.iter().map(|text| ("filter", text.clone())).collect();
-        kept.push(("state", state.as_str().to_owned()));
-        let end = skip + shown.len();
-        let page_ = SilencesPage {
-            shell: self.shell(scene, ask, Tab::Silences, "Silences"),
-            states,
-            state: state.as_str(),
-            chips: chips.collect(),
-            kept,
-            sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Quiets most")]
-                .map(|(value, word)| (value, word, value == sort))
-                .into(),
-            done: several_note(ask),
-            was: self.undoable(ask),
-            foot: format!(
-                "{} of {}.",
-                number(shown.len()),
-                count(total, &format!("{} silence", state.as_str()), &format!("{} silences", state.as_str()))
-            ),
-            next: (end < total).then(|| address(state, &texts).with("skip", &end.to_string()).done()),
-            silences: shown,
-            may_write: ask.may_write(),
-            new: ask.to("silences/new").done(),
-        };
-        page(StatusCode::OK, &page_)
+pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let state = wanted_state(request);
+    let texts: Vec<String> =
+        request.query.all("filter").map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned).collect();
+    let sort = request.query.text("sort").unwrap_or_default();
+    let address = |state: State, texts: &[String]| {
+        let to = request.to("silences").with("state", state.as_str());
+        let to = texts.iter().fold(to, |to, text| to.with("filter", text));
+        if sort.is_empty() { to } else { to.with("sort", sort) }
+    };
+    let effects = Effects::of(snapshot);
+    let words: Vec<String> = texts.iter().map(|text| text.to_lowercase()).collect();
+    let mut all = silences.query(&silence::Query::default());
+    all.retain(|(silence, _)| words.iter().all(|word| has_text(silence, word)));
+    let of = |wanted: State| all.iter().filter(|(_, state)| *state == wanted).count();
+    let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
+    let states =
+        states.map(|(each, word)| (address(each, &texts).done(), number(of(each)), word, each == state)).into();
+    all.retain(|(_, each)| *each == state);
+    match sort {
+        "new" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(silence.updated_at)),
+        "most" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(effects.get(&silence.id).0)),
+        _ => {}
     }
-
-    pub(super) async fn silence_page(&self, scene: &Arc<Scene>, ask: &Ask, id: &str) -> Answer {
-        let id = percent_encoding::percent_decode_str(id).decode_utf8_lossy();
-        let Some((silence, state)) = self.api.silences.get(&id) else {
-            return self.missing(
-                scene,
-                ask,
-                "There is no silence of this id; it may be past the retention of this server.",
-            );
-        };
-        let effects = Effects::of(scene);
-        let past = self.past(std::iter::once(&*silence)).await;
-        let mut view = SilenceView::of(ask, scene, &silence, state, &effects, &past);
-        view.is_alone = true;
-        let alerts: Vec<&Seen> = match state {
-            State::Active => scene.alerts.iter().filter(|seen| seen.silenced_by.contains(&silence.id)).collect(),
-            State::Pending => fitting(scene, &silence),
-            State::Expired => Vec::new(),
-        };
-        let wish = Wish::read(ask, self.api.mode);
-        let writing = Writing { api: &self.api, ask, wish: &wish, scene, nodes: Vec::new() };
-        let title = Title::without(&["severity"]);
-        let rows = alerts.iter().take(ALERTS_MAX).filter_map(|seen| {
-            let group = scene.groups.get(seen.group)?;
-            let mut row = writing.row(seen, group, seen.quiet(), &title);
-            if seen.silenced_by == [silence.id.clone()] {
-                // That is what the page is about.
-                (row.by, row.by_linked, row.silence) = (None, None, None);
-            }
-            Some(row)
-        });
-        let list = silence.matchers().unwrap_or_default().iter();
-        let list = list.fold(ask.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
-        let words = match state {
-            State::Active => format!("Quiets {} now", count(alerts.len(), "alert", "alerts")),
-            State::Pending => format!("Would quiet {} now", count(alerts.len(), "alert", "alerts")),
-            State::Expired => "Quiets nothing any more".to_owned(),
-        };
-        let made = matches!(ask.query.text("done"), Some("created" | "changed")) && state != State::Expired;
-        let page_ = SilencePage {
-            shell: self.shell(scene, ask, Tab::Silences, format!("Silence: {}", view.plain)),
-            note: done_note(ask, &silence, state, alerts.len()).map(|note| Html(note.0 + &self.unaware())),
-            undo: view.expire.clone().filter(|_| made),
-            was: self.undoable(ask),
-            facts: facts(ask, &silence, state, &past),
-            rows: rows.collect(),
-            alerts: words,
-            more: (alerts.len() > ALERTS_MAX).then(|| {
-                (
-                    list.with("state", "silenced").with("view", "flat").done(),
-                    format!("and {} more, as a table", number(alerts.len() - ALERTS_MAX)),
-                )
-            }),
-            silence: view,
-        };
-        page(StatusCode::OK, &page_)
-    }
+    let total = all.len();
+    let skip = request.query.text("skip").and_then(|skip| skip.parse::<usize>().ok()).unwrap_or(0);
+    let on_page: Vec<_> = all.iter().skip(skip).take(PAGE).collect();
+    // Of those that quiet something now that is what matters.
+    let idle = on_page.iter().map(|(silence, _)| &**silence).filter(|silence| effects.get(&silence.id).0 == 0);
+    let history =
+        if state == State::Pending { LastSilenced::default() } else { LastSilenced::query(decisions, idle).await };
+    let shown: Vec<SilenceView> = on_page
+        .iter()
+        .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
+        .collect();
+    let chips = texts.iter().enumerate().map(|(index, text)| {
+        let mut rest = texts.clone();
+        rest.remove(index);
+        (shown_text(text), address(state, &rest).done())
+    });
+    let mut kept: Vec<(&'static str, String)> = texts.iter().map(|text| ("filter", text.clone())).collect();
+    kept.push(("state", state.as_str().to_owned()));
+    let end = skip + shown.len();
+    let page = SilencesPage {
+        layout: cx.layout(Tab::Silences, "Silences"),
+        states,
+        state: state.as_str(),
+        chips: chips.collect(),
+        kept,
+        sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Quiets most")]
+            .map(|(value, word)| (value, word, value == sort))
+            .into(),
+        done: several_note(request),
+        was: undoable(silences, request),
+        foot: format!(
+            "{} of {}.",
+            number(shown.len()),
+            count(total, &format!("{} silence", state.as_str()), &format!("{} silences", state.as_str()))
+        ),
+        next: (end < total).then(|| address(state, &texts).with("skip", &end.to_string()).done()),
+        silences: shown,
+        may_write: request.may_write(),
+        new: request.to("silences/new").done(),
+    };
+    render(StatusCode::OK, &page)
 }
 
-impl Ui {
-    /// Who cannot know yet what was done just now.
-    fn unaware(&self) -> String {
-        let gone = (self.api.cluster)().members.into_iter().filter(|member| member.state == "down");
-        let names: Vec<String> = gone.map(|member| format!("<bdi>{}</bdi>", Shown(&member.name))).collect();
-        if names.is_empty() {
-            return String::new();
+pub async fn detail_page(
+    cx: &Context<'_>,
+    silences: &Silences,
+    decisions: &Reader,
+    dispatcher: &Dispatcher,
+    id: &str,
+) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let id = percent_encoding::percent_decode_str(id).decode_utf8_lossy();
+    let Some((silence, state)) = silences.get(&id) else {
+        return cx.not_found("There is no silence of this id; it may be past the retention of this server.");
+    };
+    let effects = Effects::of(snapshot);
+    let history = LastSilenced::query(decisions, std::iter::once(&*silence)).await;
+    let mut view = SilenceView::of(request, snapshot, &silence, state, &effects, &history);
+    view.is_alone = true;
+    let alerts: Vec<&ShownAlert> = match state {
+        State::Active => snapshot.alerts.iter().filter(|alert| alert.silenced_by.contains(&silence.id)).collect(),
+        State::Pending => matching(snapshot, &silence),
+        State::Expired => Vec::new(),
+    };
+    let query = ListQuery::read(request, cx.mode);
+    let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: Vec::new() };
+    let title = Title::without(&["severity"]);
+    let rows = alerts.iter().take(ALERTS_MAX).filter_map(|alert| {
+        let group = snapshot.groups.get(alert.group)?;
+        let mut row = writer.row(alert, group, alert.state(), &title);
+        if alert.silenced_by == [silence.id.clone()] {
+            // That is what the page is about.
+            (row.by, row.by_linked, row.silence) = (None, None, None);
         }
-        format!(" Not known yet on {}: out of sight.", names.join(", "))
-    }
+        Some(row)
+    });
+    let list = silence.matchers().unwrap_or_default().iter();
+    let list = list.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
+    let words = match state {
+        State::Active => format!("Quiets {} now", count(alerts.len(), "alert", "alerts")),
+        State::Pending => format!("Would quiet {} now", count(alerts.len(), "alert", "alerts")),
+        State::Expired => "Quiets nothing any more".to_owned(),
+    };
+    let made = matches!(request.query.text("done"), Some("created" | "changed")) && state != State::Expired;
+    let page = SilencePage {
+        layout: cx.layout(Tab::Silences, format!("Silence: {}", view.plain)),
+        note: done_note(request, &silence, state, alerts.len())
+            .map(|note| Html(note.0 + &unreachable_note(cx.cluster()))),
+        undo: view.expire.clone().filter(|_| made),
+        was: undoable(silences, request),
+        facts: facts(request, &silence, state, &history),
+        rows: rows.collect(),
+        alerts: words,
+        more: (alerts.len() > ALERTS_MAX).then(|| {
+            (
+                list.with("state", "silenced").with("view", "flat").done(),
+                format!("and {} more, as a table", number(alerts.len() - ALERTS_MAX)),
+            )
+        }),
+        silence: view,
+    };
+    render(StatusCode::OK, &page)
 }
 
-fn facts(ask: &Ask, silence: &Silence, state: State, past: &Past) -> Vec<(&'static str, Html)> {
-    let moment = |at: Time| Html::of(ask.when.clock(at));
+/// Who cannot know yet what was done just now.
+fn unreachable_note(cluster: ClusterStatus) -> String {
+    let gone = cluster.members.into_iter().filter(|member| member.state == "down");
+    let names: Vec<String> = gone.map(|member| format!("<bdi>{}</bdi>", Shown(&member.name))).collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!(" Not known yet on {}: out of sight.", names.join(", "))
+}
+
+fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastSilenced) -> Vec<(&'static str, Html)> {
+    let moment = |at: Time| Html::of(request.time.clock(at));
     let mut facts = vec![
         ("state", Html(state.as_str().to_owned())),
         ("starts", moment(silence.starts_at)),
         ("ends", moment(silence.ends_at)),
         ("changed", moment(silence.updated_at)),
     ];
-    facts.extend(past.fact(&ask.when, silence, state).map(|words| ("quieted last", words)));
+    facts.extend(history.fact(&request.time, silence, state).map(|words| ("quieted last", words)));
     facts.push(("id", Html(format!("<span class=\"m\">{}</span>", Shown(silence.id.as_str())))));
     for (name, value) in &silence.annotations {
         facts.push(("annotation", Html(format!("<span class=\"m\">{}</span>: {}", Shown(name), Linked(value)))));
@@ -373,12 +392,12 @@ fn facts(ask: &Ask, silence: &Silence, state: State, past: &Past) -> Vec<(&'stat
 }
 
 /// What has just been done to the silence.
-fn done_note(ask: &Ask, silence: &Silence, state: State, alerts: usize) -> Option<Html> {
-    let until = ask.when.short(silence.ends_at);
+fn done_note(request: &PageRequest, silence: &Silence, state: State, alerts: usize) -> Option<Html> {
+    let until = request.time.short(silence.ends_at);
     let quiets = count(alerts, "alert", "alerts");
-    let words = match (ask.query.text("done")?, state) {
+    let words = match (request.query.text("done")?, state) {
         ("created", State::Active) => format!("<b>Silence created; quiets {quiets}</b> until {until}."),
-        ("created", _) => format!("<b>Silence created</b>; it begins {}.", ask.when.short(silence.starts_at)),
+        ("created", _) => format!("<b>Silence created</b>; it begins {}.", request.time.short(silence.starts_at)),
         ("changed", _) => format!("<b>Silence changed</b>; it ends {until} and quiets {quiets} now."),
         ("expired", State::Expired) => {
             "<b>Silence expired.</b> What still fires is told at the next look of its group.".to_owned()
@@ -389,9 +408,9 @@ fn done_note(ask: &Ask, silence: &Silence, state: State, alerts: usize) -> Optio
 }
 
 /// What has just been done to several.
-fn several_note(ask: &Ask) -> Option<Html> {
+fn several_note(request: &PageRequest) -> Option<Html> {
     let of = |name: &str| {
-        let n = ask.query.text(name)?.parse::<usize>().ok()?;
+        let n = request.query.text(name)?.parse::<usize>().ok()?;
         Some(count(n, "silence", "silences"))
     };
     let expired = of("expired")

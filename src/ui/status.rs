@@ -7,26 +7,39 @@ use chrono::TimeDelta;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::Scene,
-    ask::Ask,
+    context::Context,
     html::{self, Html, Icon, Shown, cut, number},
-    page,
-    shell::{Shell, Tab},
-    times::{When, took},
+    layout::{Layout, Tab},
+    response::render,
+    times::{LocalTime, took},
 };
 use crate::{
     api::Answer,
     clock::Time,
     config::Config,
-    decision_log::{Answered, Decision, Outcome, Query},
+    decision_log::{Answered, Decision, Outcome, Query, Reader},
+    dispatch::Dispatcher,
+    metrics::{BuildInfo, Metrics},
     server_flags::ShownFlag,
+    silence::Silences,
 };
 
 /// Half hours of a day.
 const SLOTS: usize = 48;
 /// Pages of decisions that are read, each of 500.
 const PAGES_MAX: usize = 6;
+
+/// The sources of what the page shows about this node.
+#[derive(Clone, Copy)]
+pub struct NodeInfo<'a> {
+    pub build: BuildInfo,
+    pub flags: &'a [ShownFlag],
+    /// With secrets masked.
+    pub config_text: &'a str,
+    pub metrics: &'a Metrics,
+    pub silences: &'a Silences,
+    pub dispatcher: &'a Dispatcher,
+}
 
 struct Row {
     receiver: Html,
@@ -43,7 +56,7 @@ struct Row {
 #[derive(Template)]
 #[template(path = "status.html")]
 struct StatusPage {
-    shell: Shell,
+    layout: Layout,
     rows: Vec<Row>,
     since: Html,
     note: Option<Html>,
@@ -54,169 +67,167 @@ struct StatusPage {
 }
 
 /// What one integration did.
-struct Deeds {
-    told: [usize; SLOTS],
+struct Attempts {
+    sent: [usize; SLOTS],
     failed: [usize; SLOTS],
     took: Vec<std::time::Duration>,
     /// The newest attempt.
     last: Option<(Time, Option<String>)>,
 }
 
-impl Default for Deeds {
+impl Default for Attempts {
     fn default() -> Self {
-        Deeds { told: [0; SLOTS], failed: [0; SLOTS], took: Vec::new(), last: None }
+        Attempts { sent: [0; SLOTS], failed: [0; SLOTS], took: Vec::new(), last: None }
     }
 }
 
-impl Ui {
-    pub(super) async fn status_page(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let now = ask.when.now;
-        let (mut deeds, mut silent) = (BTreeMap::new(), Vec::new());
-        let mut query = Query {
-            outcomes: vec![Outcome::Notified, Outcome::LoggedOnly, Outcome::Failed],
-            since: Some(now - TimeDelta::hours(24)),
-            limit: 500,
-            ..Query::default()
-        };
-        let mut oldest = now;
-        let mut complete = false;
-        for _ in 0..PAGES_MAX {
-            let found = self.api.decisions.everywhere(&query).await;
-            silent =
-                found.nodes.iter().filter(|node| node.state == Answered::No).map(|node| node.node.clone()).collect();
-            for decision in &found.decisions {
-                oldest = oldest.min(decision.at);
-                note(&mut deeds, decision, now);
-            }
-            query.cursor = found.next;
-            complete = query.cursor.is_none();
-            if complete {
-                break;
-            }
+pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>) -> Answer {
+    let request = cx.request;
+    let now = request.time.now;
+    let (mut attempts, mut unanswered) = (BTreeMap::new(), Vec::new());
+    let mut query = Query {
+        outcomes: vec![Outcome::Notified, Outcome::LoggedOnly, Outcome::Failed],
+        since: Some(now - TimeDelta::hours(24)),
+        limit: 500,
+        ..Query::default()
+    };
+    let mut oldest = now;
+    let mut complete = false;
+    for _ in 0..PAGES_MAX {
+        let found = decisions.everywhere(&query).await;
+        unanswered =
+            found.nodes.iter().filter(|node| node.state == Answered::No).map(|node| node.node.clone()).collect();
+        for decision in &found.decisions {
+            oldest = oldest.min(decision.at);
+            note(&mut attempts, decision, now);
         }
-        let config = self.api.config.load();
-        let mut rows = rows(&config.config, &deeds, &ask.when);
-        rows.sort_by(|a, b| a.order.cmp(&b.order));
-        let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
-            self.flags.iter().cloned().partition(|flag| flag.is_default);
-        let page_ = StatusPage {
-            shell: self.shell(scene, ask, Tab::Status, "Status"),
-            rows,
-            since: if complete {
-                Html("last 24 h".to_owned())
+        query.cursor = found.next;
+        complete = query.cursor.is_none();
+        if complete {
+            break;
+        }
+    }
+
+    let mut rows = rows(cx.config, &attempts, &request.time);
+    rows.sort_by(|a, b| a.order.cmp(&b.order));
+    let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
+        node.flags.iter().cloned().partition(|flag| flag.is_default);
+    let page = StatusPage {
+        layout: cx.layout(Tab::Status, "Status"),
+        rows,
+        since: if complete {
+            Html("last 24 h".to_owned())
+        } else {
+            Html(format!("since {}", request.time.short(oldest)))
+        },
+        note: log_note(decisions, &unanswered),
+
+        flags,
+        defaults,
+        config: config_lines(node.config_text),
+        facts: node_facts(cx, node),
+    };
+    render(StatusCode::OK, &page)
+}
+
+fn log_note(decisions: &Reader, unanswered: &[Arc<str>]) -> Option<Html> {
+    if !decisions.is_on() {
+        return Some(Html("This node keeps no record of decisions (<code>--decisions.max-size</code> or <code>--decisions.max-age</code> is 0): what it sent is not in this table.".to_owned()));
+    }
+    let names: Vec<String> = unanswered.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+    (!names.is_empty()).then(|| Html(format!("Without {}, which did not answer.", names.join(", "))))
+}
+
+fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
+    let Context { request, snapshot, .. } = *cx;
+    let (metrics, time) = (node.metrics, &request.time);
+    let tag = |class: &str, icon: &'static str, word: &str| {
+        format!("<span class=\"tag {class}\">{}{word}</span>", Icon(icon, ""))
+    };
+    let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
+    let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| format!(" {}", time.clock(at))).unwrap_or_default();
+    let reload = if metrics.config_last_reload_successful.get() == 1 {
+        format!("{}{loaded}", tag("good", "ok", "loaded"))
+    } else {
+        format!(
+            "{} the last reload failed; what was loaded{loaded} goes on. The log says why.",
+            tag("crit", "fail", "not as in the file")
+        )
+    };
+    let disk = if metrics.store_degraded.get() == 0 {
+        format!(
+            "{} {} commits, {} writes wait",
+            tag("good", "ok", "durable"),
+            metrics.store_commits_total.get(),
+            metrics.store_queue_length.get()
+        )
+    } else {
+        format!(
+            "{} {} writes failed; silences made now are in effect, but would not survive a restart",
+            tag("crit", "fail", "refuses writes"),
+            metrics.store_write_errors_total.get()
+        )
+    };
+    let counts = node.silences.counts(snapshot.now);
+    let limits: u64 = ["rate", "connections", "body_size", "bodies_size"]
+        .iter()
+        .map(|limit| metrics.http_limit_reached_total.with_label_values(&[limit]).get())
+        .sum();
+    let build = node.build;
+    let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
+        let peers: Vec<String> = held.peers.iter().map(|peer| format!("<bdi>{}</bdi>", Shown(peer))).collect();
+        let text = format!(
+            "{} What ran out is not notified as resolved before {}: {} may know better. If they are gone for good, stop \
+             this node, remove <code>carillon.peers</code> from its <code>--storage.path</code>, and start it without them.",
+            tag("warn", "wait", "nodes out of sight"),
+            time.clock(held.until),
+            peers.join(", ")
+        );
+        ("ends", Html(text))
+    });
+    let mut facts = vec![
+        (
+            "version",
+            Html(format!(
+                "Carillon {} ({}), compatible with Alertmanager {}",
+                env!("CARGO_PKG_VERSION"),
+                Shown(build.revision),
+                Shown(build.version)
+            )),
+        ),
+        ("up since", Html(format!("{}, {}", time.clock(cx.started_at), time.ago(cx.started_at)))),
+        ("configuration", Html(reload)),
+        ("disk", Html(disk)),
+        (
+            "alerts",
+            Html(format!(
+                "{} in {} groups, {} of them firing",
+                number(snapshot.alerts.len()),
+                number(snapshot.groups.len()),
+                number(snapshot.firing())
+            )),
+        ),
+        (
+            "silences",
+            Html(format!(
+                "{} active, {} pending, {} expired",
+                number(counts.active),
+                number(counts.pending),
+                number(counts.expired)
+            )),
+        ),
+        ("under way", Html(format!("{} attempts to tell", metrics.notifications_in_flight.get()))),
+        (
+            "limits",
+            Html(if limits == 0 {
+                "none reached".to_owned()
             } else {
-                Html(format!("since {}", ask.when.short(oldest)))
-            },
-            note: self.record_note(&silent),
-            facts: self.node_facts(scene, ask),
-            flags,
-            defaults,
-            config: config_lines(&config.original),
-        };
-        page(StatusCode::OK, &page_)
-    }
-
-    fn record_note(&self, silent: &[Arc<str>]) -> Option<Html> {
-        if !self.api.decisions.is_on() {
-            return Some(Html("This node keeps no record of decisions (<code>--decisions.max-size</code> or <code>--decisions.max-age</code> is 0): what it sent is not in this table.".to_owned()));
-        }
-        let names: Vec<String> = silent.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
-        (!names.is_empty()).then(|| Html(format!("Without {}, which did not answer.", names.join(", "))))
-    }
-
-    fn node_facts(&self, scene: &Scene, ask: &Ask) -> Vec<(&'static str, Html)> {
-        let (metrics, when) = (&self.api.metrics, &ask.when);
-        let tag = |class: &str, icon: &'static str, word: &str| {
-            format!("<span class=\"tag {class}\">{}{word}</span>", Icon(icon, ""))
-        };
-        let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
-        let loaded =
-            loaded.filter(|at| at.timestamp() > 0).map(|at| format!(" {}", when.clock(at))).unwrap_or_default();
-        let reload = if metrics.config_last_reload_successful.get() == 1 {
-            format!("{}{loaded}", tag("good", "ok", "loaded"))
-        } else {
-            format!(
-                "{} the last reload failed; what was loaded{loaded} goes on. The log says why.",
-                tag("crit", "fail", "not as in the file")
-            )
-        };
-        let disk = if metrics.store_degraded.get() == 0 {
-            format!(
-                "{} {} commits, {} writes wait",
-                tag("good", "ok", "durable"),
-                metrics.store_commits_total.get(),
-                metrics.store_queue_length.get()
-            )
-        } else {
-            format!(
-                "{} {} writes failed; silences made now are in effect, but would not survive a restart",
-                tag("crit", "fail", "refuses writes"),
-                metrics.store_write_errors_total.get()
-            )
-        };
-        let counts = self.api.silences.counts(scene.now);
-        let limits: u64 = ["rate", "connections", "body_size", "bodies_size"]
-            .iter()
-            .map(|limit| metrics.http_limit_reached_total.with_label_values(&[limit]).get())
-            .sum();
-        let build = self.api.build;
-        let held = self.api.dispatcher.held_ends(scene.now).map(|held| {
-            let peers: Vec<String> = held.peers.iter().map(|peer| format!("<bdi>{}</bdi>", Shown(peer))).collect();
-            let text = format!(
-                "{} What ran out is not notified as resolved before {}: {} may know better. If they are gone for good, stop \
-                 this node, remove <code>carillon.peers</code> from its <code>--storage.path</code>, and start it without them.",
-                tag("warn", "wait", "nodes out of sight"),
-                when.clock(held.until),
-                peers.join(", ")
-            );
-            ("ends", Html(text))
-        });
-        let mut facts = vec![
-            (
-                "version",
-                Html(format!(
-                    "Carillon {} ({}), compatible with Alertmanager {}",
-                    env!("CARGO_PKG_VERSION"),
-                    Shown(build.revision),
-                    Shown(build.version)
-                )),
-            ),
-            ("up since", Html(format!("{}, {}", when.clock(self.api.started_at), when.ago(self.api.started_at)))),
-            ("configuration", Html(reload)),
-            ("disk", Html(disk)),
-            (
-                "alerts",
-                Html(format!(
-                    "{} in {} groups, {} of them firing",
-                    number(scene.alerts.len()),
-                    number(scene.groups.len()),
-                    number(scene.firing())
-                )),
-            ),
-            (
-                "silences",
-                Html(format!(
-                    "{} active, {} pending, {} expired",
-                    number(counts.active),
-                    number(counts.pending),
-                    number(counts.expired)
-                )),
-            ),
-            ("under way", Html(format!("{} attempts to tell", metrics.notifications_in_flight.get()))),
-            (
-                "limits",
-                Html(if limits == 0 {
-                    "none reached".to_owned()
-                } else {
-                    format!(
-                        "requests were refused {limits} times; see <code>alertmanager_http_limit_reached_total</code>"
-                    )
-                }),
-            ),
-        ];
-        facts.extend(held);
-        facts
-    }
+                format!("requests were refused {limits} times; see <code>alertmanager_http_limit_reached_total</code>")
+            }),
+        ),
+    ];
+    facts.extend(held);
+    facts
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "seconds since 1970")]
@@ -226,12 +237,12 @@ fn seconds(timestamp: f64) -> i64 {
 
 type Key = (Arc<str>, String);
 
-fn note(deeds: &mut BTreeMap<Key, Deeds>, decision: &Decision, now: Time) {
+fn note(attempts: &mut BTreeMap<Key, Attempts>, decision: &Decision, now: Time) {
     let Some(slot) = &decision.integration else { return };
-    let entry = deeds.entry((decision.receiver.clone(), format!("{}/{}", slot.kind, slot.index))).or_default();
+    let entry = attempts.entry((decision.receiver.clone(), format!("{}/{}", slot.kind, slot.index))).or_default();
     let age = usize::try_from((now - decision.at).num_minutes() / 30).unwrap_or(SLOTS);
-    let slots = if decision.outcome == Outcome::Failed { &mut entry.failed } else { &mut entry.told };
-    if let Some(slot) = SLOTS.checked_sub(age + 1).and_then(|place| slots.get_mut(place)) {
+    let slots = if decision.outcome == Outcome::Failed { &mut entry.failed } else { &mut entry.sent };
+    if let Some(slot) = SLOTS.checked_sub(age + 1).and_then(|index| slots.get_mut(index)) {
         *slot += 1;
     }
     let Some(attempt) = &decision.attempt else { return };
@@ -244,22 +255,22 @@ fn note(deeds: &mut BTreeMap<Key, Deeds>, decision: &Decision, now: Time) {
 }
 
 /// One for each integration of each receiver, also of those that sent nothing.
-fn rows(config: &Config, deeds: &BTreeMap<Key, Deeds>, when: &When) -> Vec<Row> {
-    let nothing = Deeds::default();
+fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -> Vec<Row> {
+    let nothing = Attempts::default();
     let mut rows = Vec::new();
     for receiver in &config.receivers {
         for integration in &receiver.integrations {
             let name = format!("{}/{}", integration.kind, integration.index);
-            let deed = deeds.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
-            rows.push(row(&receiver.name, &name, deed, when));
+            let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
+            rows.push(row(&receiver.name, &name, attempts, time));
         }
     }
     rows
 }
 
-fn row(receiver: &str, name: &str, deed: &Deeds, when: &When) -> Row {
-    let (sent, failed): (usize, usize) = (deed.told.iter().sum(), deed.failed.iter().sum());
-    let fails = deed.last.as_ref().is_some_and(|(_, error)| error.is_some());
+fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row {
+    let (sent, failed): (usize, usize) = (attempts.sent.iter().sum(), attempts.failed.iter().sum());
+    let fails = attempts.last.as_ref().is_some_and(|(_, error)| error.is_some());
     let outcome = match (sent, failed, fails) {
         (0, 0, _) => "<span class=\"dim\">nothing sent</span>".to_owned(),
         (_, _, true) => {
@@ -268,18 +279,18 @@ fn row(receiver: &str, name: &str, deed: &Deeds, when: &When) -> Row {
         (_, 0, _) => format!("<span class=\"tag good\">{}all answered</span>", Icon("ok", "")),
         _ => format!("<span class=\"tag warn\">{}answers, {} failed before</span>", Icon("half", ""), number(failed)),
     };
-    let mut times = deed.took.clone();
+    let mut times = attempts.took.clone();
     times.sort_unstable();
     let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
-    let last = deed.last.as_ref().map_or_else(String::new, |(at, error)| {
+    let last = attempts.last.as_ref().map_or_else(String::new, |(at, error)| {
         let words = error.as_ref().map_or_else(|| "taken".to_owned(), |error| Shown(&cut(error, 120)).to_string());
-        format!("{} {words}", when.short(*at))
+        format!("{} {words}", time.short(*at))
     });
     Row {
         receiver: Html(format!("<bdi>{}</bdi>", Shown(receiver))),
         integration: Html(Shown(name).to_string()),
         outcome: Html(outcome),
-        spark: spark(deed),
+        spark: spark(attempts),
         sent: number(sent),
         slowest: slowest.unwrap_or_default(),
         last: Html(last),
@@ -288,25 +299,25 @@ fn row(receiver: &str, name: &str, deed: &Deeds, when: &When) -> Row {
 }
 
 /// A line for what was sent, bars for what failed.
-fn spark(deed: &Deeds) -> Html {
-    let most = deed.told.iter().chain(&deed.failed).copied().max().unwrap_or(0);
+fn spark(attempts: &Attempts) -> Html {
+    let most = attempts.sent.iter().chain(&attempts.failed).copied().max().unwrap_or(0);
     if most == 0 {
         return Html::default();
     }
     let height = |n: usize| n * 20 / most;
     let mut out =
         String::from("<svg class=\"spark\" viewBox=\"0 0 240 24\" preserveAspectRatio=\"none\" aria-hidden=\"true\">");
-    for (place, n) in deed.failed.iter().enumerate().filter(|(_, n)| **n > 0) {
+    for (index, n) in attempts.failed.iter().enumerate().filter(|(_, n)| **n > 0) {
         let height = height(*n).max(2);
         let _ = write!(
             out,
             "<rect class=\"ko\" x=\"{}\" y=\"{}\" width=\"4\" height=\"{height}\"/>",
-            place * 5,
+            index * 5,
             24 - height
         );
     }
     let points: Vec<String> =
-        deed.told.iter().enumerate().map(|(place, n)| format!("{},{}", place * 5 + 2, 22 - height(*n))).collect();
+        attempts.sent.iter().enumerate().map(|(index, n)| format!("{},{}", index * 5 + 2, 22 - height(*n))).collect();
     let _ = write!(out, "<polyline class=\"ok\" points=\"{}\"/></svg>", points.join(" "));
     Html(out)
 }

@@ -1,18 +1,18 @@
 //! What follows a text that is being typed: labels that exist under the present filter, most frequent first.
 
-use std::{collections::HashMap, sync::Arc};
+use std::collections::HashMap;
 
 use askama::Template;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::{Scene, Seen},
-    ask::Ask,
+    context::Context,
     filter::{contains, may_have_value},
     html::{Shown, cut, matcher_text, number},
-    list_query::Wish,
-    page, receivers,
+    list_query::ListQuery,
+    receivers,
+    response::render,
+    snapshot::{ShownAlert, Snapshot},
 };
 use crate::{
     alert::{
@@ -33,7 +33,7 @@ const SAMPLE: usize = 20_000;
     source = "<ul>{% for (filter, shown, n) in offered %}<li data-filter=\"{{ filter }}\"><b>{{ shown }}</b> <i>{{ n }}</i></li>{% endfor %}</ul>{% if let Some(wrong) = wrong %}<p data-wrong>{{ wrong }}</p>{% endif %}",
     ext = "html"
 )]
-struct SuggestPiece {
+struct SuggestFragment {
     /// The matcher, how it is shown, how many alerts it fits.
     offered: Vec<(String, String, String)>,
     wrong: Option<String>,
@@ -48,18 +48,17 @@ enum Typed<'t> {
     Value(&'t str, MatchOp, &'t str),
 }
 
-impl Ui {
-    pub(super) fn suggest_piece(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let text = ask.query.text("q").unwrap_or_default().trim();
-        if ask.query.text("what") == Some("receiver") {
-            let offered = receivers::offered(scene, &self.receiver_names(), text);
-            return page(StatusCode::OK, &SuggestPiece { offered, wrong: None });
-        }
-        let wish = Wish::read(ask, self.api.mode);
-        let typed = Typed::of(text);
-        let offered = offered(scene, &wish, &typed);
-        page(StatusCode::OK, &SuggestPiece { offered, wrong: mistake(text, &typed, self.api.mode) })
+pub fn fragment(cx: &Context<'_>) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let text = request.query.text("q").unwrap_or_default().trim();
+    if request.query.text("what") == Some("receiver") {
+        let offered = receivers::offered(snapshot, &receivers::sorted_names(cx.config), text);
+        return render(StatusCode::OK, &SuggestFragment { offered, wrong: None });
     }
+    let query = ListQuery::read(request, cx.mode);
+    let typed = Typed::of(text);
+    let offered = offered(snapshot, &query, &typed);
+    render(StatusCode::OK, &SuggestFragment { offered, wrong: mistake(text, &typed, cx.mode) })
 }
 
 impl<'t> Typed<'t> {
@@ -78,24 +77,24 @@ impl<'t> Typed<'t> {
     }
 }
 
-fn offered(scene: &Scene, wish: &Wish, typed: &Typed<'_>) -> Vec<(String, String, String)> {
-    let step = scene.alerts.len().div_ceil(SAMPLE).max(1);
-    let mut found = counted(scene, wish, typed, step);
+fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(String, String, String)> {
+    let step = snapshot.alerts.len().div_ceil(SAMPLE).max(1);
+    let mut found = counted(snapshot, query, typed, step);
     let is_short = matches!(typed, Typed::Word(word) if word.chars().count() < 2);
     let mut is_exact = step == 1;
     // What is rare is looked for among all.
     if !is_exact && found.len() < OFFERED && !is_short {
-        (found, is_exact) = (counted(scene, wish, typed, 1), true);
+        (found, is_exact) = (counted(snapshot, query, typed, 1), true);
     }
     if let (false, Typed::Value(name, ..)) = (is_exact, typed) {
-        count_again(scene, wish, name, &mut found);
+        count_again(snapshot, query, name, &mut found);
         is_exact = true;
     }
     let op = match typed {
         Typed::Word(_) => MatchOp::Equal,
         Typed::Value(_, op, _) => *op,
     };
-    let chosen: Vec<&String> = wish.filter.items.iter().map(|(text, _)| text).collect();
+    let chosen: Vec<&String> = query.filter.items.iter().map(|(text, _)| text).collect();
     let texts = found.into_iter().map(|((name, value), n)| {
         // A value that is offered for a regular expression means itself alone.
         let value = if op.is_regex() { super::lines::quoted(value) } else { value.to_owned() };
@@ -110,12 +109,12 @@ fn offered(scene: &Scene, wish: &Wish, typed: &Typed<'_>) -> Vec<(String, String
 }
 
 /// A name and a value, and how many alerts have it.
-type Counted<'s> = ((&'s str, &'s str), usize);
+type Counts<'s> = ((&'s str, &'s str), usize);
 
 /// Counts. What is typed mostly fits a few values that nearly all alerts have: those are found by a look, not by a hash.
 #[derive(Default)]
 struct Tally<'s> {
-    few: Vec<Counted<'s>>,
+    few: Vec<Counts<'s>>,
     others: HashMap<(&'s str, &'s str), usize>,
 }
 
@@ -133,24 +132,24 @@ impl<'s> Tally<'s> {
         }
     }
 
-    fn all(self) -> Vec<Counted<'s>> {
+    fn all(self) -> Vec<Counts<'s>> {
         self.few.into_iter().chain(self.others).collect()
     }
 }
 
 /// The most frequent first.
-fn by_count(a: &Counted<'_>, b: &Counted<'_>) -> std::cmp::Ordering {
+fn by_count(a: &Counts<'_>, b: &Counts<'_>) -> std::cmp::Ordering {
     b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0))
 }
 
 /// How many alerts really have these few values.
-fn count_again(scene: &Scene, wish: &Wish, name: &str, found: &mut [Counted<'_>]) {
+fn count_again(snapshot: &Snapshot, query: &ListQuery, name: &str, found: &mut [Counts<'_>]) {
     found.iter_mut().for_each(|(_, n)| *n = 0);
-    let mut places = Places::of(|names| names.names().position(|other| other == name));
-    for seen in &scene.alerts {
-        let Some(known) = value_of(seen, &mut places) else { continue };
+    let mut positions = PerNameSet::of(|names| names.names().position(|other| other == name));
+    for alert in &snapshot.alerts {
+        let Some(known) = value_of(alert, &mut positions) else { continue };
         if let Some((_, n)) = found.iter_mut().find(|((_, value), _)| *value == known)
-            && wish.filter.fits(seen)
+            && query.filter.matches(alert)
         {
             *n += 1;
         }
@@ -159,16 +158,16 @@ fn count_again(scene: &Scene, wish: &Wish, name: &str, found: &mut [Counted<'_>]
 }
 
 fn value_of<'s>(
-    seen: &'s Seen,
-    places: &mut Places<'s, Option<usize>, impl Fn(&Labels) -> Option<usize>>,
+    alert: &'s ShownAlert,
+    positions: &mut PerNameSet<'s, Option<usize>, impl Fn(&Labels) -> Option<usize>>,
 ) -> Option<&'s str> {
-    let labels = seen.labels();
-    let place = (*places.get(labels)?)?;
-    value_in(labels.values_text(), labels.len(), place)
+    let labels = alert.labels();
+    let position = (*positions.get(labels)?)?;
+    value_in(labels.values_text(), labels.len(), position)
 }
 
 /// What follows from the names of a label set, which many alerts have in common: found once for each.
-struct Places<'s, T, F> {
+struct PerNameSet<'s, T, F> {
     find: F,
     recent: Vec<(&'s Labels, T)>,
 }
@@ -176,9 +175,9 @@ struct Places<'s, T, F> {
 /// Different sets of names that are remembered.
 const RECENT: usize = 16;
 
-impl<'s, T, F: Fn(&Labels) -> T> Places<'s, T, F> {
+impl<'s, T, F: Fn(&Labels) -> T> PerNameSet<'s, T, F> {
     fn of(find: F) -> Self {
-        Places { find, recent: Vec::with_capacity(RECENT) }
+        PerNameSet { find, recent: Vec::with_capacity(RECENT) }
     }
 
     fn get(&mut self, labels: &'s Labels) -> Option<&T> {
@@ -195,18 +194,19 @@ impl<'s, T, F: Fn(&Labels) -> T> Places<'s, T, F> {
 }
 
 /// What fits, counted in one of `step` alerts.
-fn counted<'s>(scene: &'s Scene, wish: &Wish, typed: &Typed<'s>, step: usize) -> Vec<Counted<'s>> {
-    let alerts = scene.alerts.iter().step_by(step);
+fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, step: usize) -> Vec<Counts<'s>> {
+    let alerts = snapshot.alerts.iter().step_by(step);
     let mut pairs = Tally::default();
     match typed {
         Typed::Word(word) => {
             let word = word.to_lowercase();
-            let mut named = Places::of(|labels| labels.names().map(|name| contains(name, &word)).collect::<Vec<_>>());
-            for seen in alerts {
-                let labels = seen.labels();
+            let mut named =
+                PerNameSet::of(|labels| labels.names().map(|name| contains(name, &word)).collect::<Vec<_>>());
+            for alert in alerts {
+                let labels = alert.labels();
                 let Some(named) = named.get(labels) else { continue };
                 let has_value = may_have_value(labels, &word);
-                if (has_value || named.contains(&true)) && wish.filter.fits(seen) {
+                if (has_value || named.contains(&true)) && query.filter.matches(alert) {
                     for ((name, value), is_named) in labels.iter().zip(named) {
                         if *is_named || (has_value && contains(value, &word)) {
                             pairs.add((name, value));
@@ -217,11 +217,11 @@ fn counted<'s>(scene: &'s Scene, wish: &Wish, typed: &Typed<'s>, step: usize) ->
         }
         Typed::Value(name, _, value) => {
             let value = value.to_lowercase();
-            let mut places = Places::of(|labels| labels.names().position(|other| other == *name));
-            for seen in alerts {
-                if let Some(known) = value_of(seen, &mut places)
+            let mut positions = PerNameSet::of(|labels| labels.names().position(|other| other == *name));
+            for alert in alerts {
+                if let Some(known) = value_of(alert, &mut positions)
                     && contains(known, &value)
-                    && wish.filter.fits(seen)
+                    && query.filter.matches(alert)
                 {
                     pairs.add((*name, known));
                 }
@@ -229,7 +229,7 @@ fn counted<'s>(scene: &'s Scene, wish: &Wish, typed: &Typed<'s>, step: usize) ->
         }
     }
     let mut best = pairs.all();
-    let wanted = OFFERED + wish.filter.items.len();
+    let wanted = OFFERED + query.filter.items.len();
     if best.len() > wanted {
         best.select_nth_unstable_by(wanted, by_count);
         best.truncate(wanted);
@@ -271,7 +271,7 @@ mod tests {
         }
         let mut all = tally.all();
         all.sort_unstable_by_key(|(_, n)| *n);
-        let wanted: Vec<Counted<'_>> = names.iter().enumerate().map(|(n, name)| ((&**name, "v"), n + 1)).collect();
+        let wanted: Vec<Counts<'_>> = names.iter().enumerate().map(|(n, name)| ((&**name, "v"), n + 1)).collect();
         assert_eq!(all, wanted);
     }
 

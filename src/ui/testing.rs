@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{Request, header};
 use http_body_util::Full;
 
-use super::ask::escaped;
+use super::request::escaped;
 use crate::{
     api::{
         Api,
@@ -47,7 +47,7 @@ pub(super) struct Browser {
     pub(super) prefix: &'static str,
 }
 
-pub(super) struct Seen {
+pub(super) struct Reply {
     pub(super) status: u16,
     pub(super) location: Option<String>,
     pub(super) policy: Option<String>,
@@ -68,7 +68,7 @@ impl Browser {
         Browser { server, api, cookies: std::cell::RefCell::default(), login: None, prefix }
     }
 
-    pub(super) async fn send(&self, request: Request<Full<Bytes>>) -> Seen {
+    pub(super) async fn send(&self, request: Request<Full<Bytes>>) -> Reply {
         let answer = self.server.answer(request).await;
         for cookie in answer.headers().get_all(header::SET_COOKIE) {
             let pair = cookie.to_str().unwrap().split(';').next().unwrap().split_once('=').unwrap();
@@ -78,7 +78,7 @@ impl Browser {
         let of = |name: header::HeaderName| answer.headers().get(name).map(|value| value.to_str().unwrap().to_owned());
         let (location, policy) = (of(header::LOCATION), of(header::CONTENT_SECURITY_POLICY));
         let (status, text) = text(answer).await;
-        Seen { status, location, policy, text }
+        Reply { status, location, policy, text }
     }
 
     pub(super) fn request(&self, method: &str, path: &str) -> http::request::Builder {
@@ -96,21 +96,21 @@ impl Browser {
         builder
     }
 
-    pub(super) async fn get(&self, path: &str) -> Seen {
+    pub(super) async fn get(&self, path: &str) -> Reply {
         self.send(self.request("GET", path).body(Full::default()).unwrap()).await
     }
 
     pub(super) async fn page(&self, path: &str) -> String {
-        let seen = self.get(path).await;
-        assert_eq!(seen.status, 200, "{path}: {}", seen.text);
-        seen.text
+        let reply = self.get(path).await;
+        assert_eq!(reply.status, 200, "{path}: {}", reply.text);
+        reply.text
     }
 
-    pub(super) async fn post(&self, path: &str, fields: &[(String, String)]) -> Seen {
+    pub(super) async fn post(&self, path: &str, fields: &[(String, String)]) -> Reply {
         self.post_from(path, fields, "https://am.example").await
     }
 
-    pub(super) async fn post_from(&self, path: &str, fields: &[(String, String)], origin: &str) -> Seen {
+    pub(super) async fn post_from(&self, path: &str, fields: &[(String, String)], origin: &str) -> Reply {
         let body: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         let request = self.request("POST", path).header("origin", origin);
         self.send(request.body(Full::from(body.join("&"))).unwrap()).await
@@ -118,8 +118,8 @@ impl Browser {
 
     pub(super) async fn post_alerts(&self, json: &str) {
         let request = self.request("POST", "/api/v2/alerts").header("content-type", "application/json");
-        let seen = self.send(request.body(Full::from(json.to_owned())).unwrap()).await;
-        assert_eq!(seen.status, 200, "{}", seen.text);
+        let reply = self.send(request.body(Full::from(json.to_owned())).unwrap()).await;
+        assert_eq!(reply.status, 200, "{}", reply.text);
     }
 
     pub(super) async fn post_labels(&self, all: &[&[(&str, &str)]]) {

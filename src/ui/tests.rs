@@ -9,7 +9,7 @@ use http::header;
 use http_body_util::Full;
 
 use super::{
-    ask::escaped,
+    request::escaped,
     testing::{Browser, attribute, fields, links, resolved, set, without_values},
 };
 use crate::{api::testing::text, silence::State, web::WebOptions};
@@ -68,15 +68,15 @@ async fn hostile_labels_are_text_on_every_page() {
         "/ui/live".to_owned(),
         format!("/ui/preview?n=a&o=%3D&v={}&on=0", escaped(evil)),
     ] {
-        let seen = browser.get(&path).await;
-        assert_eq!(seen.status, 200, "{path}");
-        let lower = without_values(&seen.text).to_lowercase();
+        let reply = browser.get(&path).await;
+        assert_eq!(reply.status, 200, "{path}");
+        let lower = without_values(&reply.text).to_lowercase();
         for bad in ["<script>", "<img", "href=\"javascript", " onclick=", "\u{202e}", "\u{0}"] {
             assert!(!lower.contains(bad), "{path} has {bad:?}");
         }
-        assert!(seen.policy.unwrap().starts_with("default-src 'none'"), "{path}");
-        let own_scripts = seen.text.matches("<script").count();
-        assert!(own_scripts <= 1 && !seen.text.contains(" style=\""), "{path}");
+        assert!(reply.policy.unwrap().starts_with("default-src 'none'"), "{path}");
+        let own_scripts = reply.text.matches("<script").count();
+        assert!(own_scripts <= 1 && !reply.text.contains(" style=\""), "{path}");
     }
     assert!(browser.page("/").await.contains("<span class=\"esc\">\\u202e</span>"));
 }
@@ -95,16 +95,16 @@ async fn alerts_are_grouped_and_what_is_quiet_is_said_with_its_reason() {
         .await;
     let page = browser.page("/alerts").await;
     assert!(page.contains("<h1>3 firing</h1>"), "{page}");
-    let loud = page.split("id=\"quiet\"").next().unwrap();
+    let active = page.split("id=\"quiet\"").next().unwrap();
     assert!(
-        loud.contains("<bdi>DiskFull</bdi>")
-            && loud.contains("2 critical")
-            && loud.contains("i1")
-            && !loud.contains("<bdi>VmDown</bdi>")
+        active.contains("<bdi>DiskFull</bdi>")
+            && active.contains("2 critical")
+            && active.contains("i1")
+            && !active.contains("<bdi>VmDown</bdi>")
     );
-    let quiet = page.split("id=\"quiet\"").nth(1).unwrap();
-    assert!(quiet.contains("1 inhibited") && quiet.contains("HostDown") && quiet.contains(", rule 1"));
-    assert!(quiet.contains("1 muted by time") && quiet.contains("#intervals\">always"));
+    let suppressed = page.split("id=\"quiet\"").nth(1).unwrap();
+    assert!(suppressed.contains("1 inhibited") && suppressed.contains("HostDown") && suppressed.contains(", rule 1"));
+    assert!(suppressed.contains("1 muted by time") && suppressed.contains("#intervals\">always"));
     let muted = browser.page("/alerts?state=muted").await;
     assert!(muted.contains("<h1>1 muted by time</h1>") && muted.contains("Backup") && !muted.contains("<bdi>DiskFull"));
     let flat = browser.page("/alerts?view=flat&sort=name").await;
@@ -146,17 +146,17 @@ async fn every_group_is_on_exactly_one_page() {
     let labels: Vec<&[(&str, &str)]> = labels.iter().map(|labels| &labels[..]).collect();
     browser.post_labels(&labels).await;
     for first in ["/alerts", "/alerts?sort=name", "/alerts?view=flat"] {
-        let (mut path, mut seen, mut pages) = (first.to_owned(), Vec::new(), 0);
+        let (mut path, mut ids, mut pages) = (first.to_owned(), Vec::new(), 0);
         loop {
             let page = browser.page(&path).await;
             pages += 1;
             let marks = if first.contains("flat") { "<tr data-a=\"" } else { " data-g=\"" };
-            seen.extend(page.split(marks).skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()));
+            ids.extend(page.split(marks).skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()));
             let next = page.split("<a ").find(|link| link.split('>').next().unwrap().contains("rel=\"next\""));
             let Some(next) = next else { break };
             path = resolved("/alerts", &attribute(&format!(" {next}"), "href").unwrap());
         }
-        assert_eq!((pages, seen.len(), seen.iter().collect::<BTreeSet<_>>().len()), (3, 120, 120), "{first}");
+        assert_eq!((pages, ids.len(), ids.iter().collect::<BTreeSet<_>>().len()), (3, 120, 120), "{first}");
     }
     assert!(browser.page("/alerts").await.contains("firing in 120 groups"));
 }

@@ -18,16 +18,16 @@ const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Au
 
 /// The moment at which a page is made, and the zone of its reader.
 #[derive(Clone, Copy, Debug)]
-pub struct When {
+pub struct LocalTime {
     pub now: Time,
     pub zone: Tz,
 }
 
-impl When {
+impl LocalTime {
     /// `zone` as the browser calls it; anything unknown is UTC.
     #[must_use]
     pub fn new(now: Time, zone: Option<&str>) -> Self {
-        When { now, zone: zone.and_then(|name| Tz::from_str(name).ok()).unwrap_or(Tz::UTC) }
+        LocalTime { now, zone: zone.and_then(|name| Tz::from_str(name).ok()).unwrap_or(Tz::UTC) }
     }
 
     /// Whether there is such a zone.
@@ -123,8 +123,8 @@ impl When {
         let here = self.local(self.now);
         let at = NaiveTime::from_hms_opt(hour, 0, 0).unwrap_or_default();
         let days = (0..=7).filter_map(|days| here.date().checked_add_days(Days::new(days)));
-        let fits = |date: &NaiveDate| weekday.is_none_or(|day| date.weekday() == day) && date.and_time(at) > here;
-        days.into_iter().find(fits).map_or(self.now, |date| self.moment_of(date.and_time(at)))
+        let matches = |date: &NaiveDate| weekday.is_none_or(|day| date.weekday() == day) && date.and_time(at) > here;
+        days.into_iter().find(matches).map_or(self.now, |date| self.moment_of(date.and_time(at)))
     }
 }
 
@@ -205,22 +205,22 @@ mod tests {
     use super::*;
     use crate::alert::text::parse_time;
 
-    fn berlin(now: &str) -> When {
-        When::new(parse_time(now).unwrap(), Some("Europe/Berlin"))
+    fn berlin(now: &str) -> LocalTime {
+        LocalTime::new(parse_time(now).unwrap(), Some("Europe/Berlin"))
     }
 
     #[test]
     fn today_has_no_date_and_other_days_have_names() {
-        let when = berlin("2026-11-22T02:58:40Z");
-        let text = |at: &str| when.clock(parse_time(at).unwrap()).text;
+        let time = berlin("2026-11-22T02:58:40Z");
+        let text = |at: &str| time.clock(parse_time(at).unwrap()).text;
         assert_eq!(text("2026-11-22T02:44:26Z"), "03:44:26");
         assert_eq!(text("2026-11-20T21:10:00Z"), "Fri 22:10");
         assert_eq!(text("2026-11-23T11:00:00Z"), "Mon 12:00");
         assert_eq!(text("2026-11-12T08:00:00Z"), "12 Nov 09:00");
         assert_eq!(text("2025-11-12T08:00:00Z"), "12 Nov 2025 09:00");
-        assert_eq!(when.zone_text(), "Europe/Berlin (UTC+1)");
-        assert_eq!(When::new(when.now, Some("<script>")).zone_text(), "UTC");
-        assert_eq!(When::new(when.now, Some("Asia/Kolkata")).zone_text(), "Asia/Kolkata (UTC+5:30)");
+        assert_eq!(time.zone_text(), "Europe/Berlin (UTC+1)");
+        assert_eq!(LocalTime::new(time.now, Some("<script>")).zone_text(), "UTC");
+        assert_eq!(LocalTime::new(time.now, Some("Asia/Kolkata")).zone_text(), "Asia/Kolkata (UTC+5:30)");
     }
 
     #[test]
@@ -237,21 +237,21 @@ mod tests {
 
     #[test]
     fn fields_are_read_as_they_are_written_also_where_the_clock_jumps() {
-        let when = berlin("2026-11-22T02:58:40Z");
+        let time = berlin("2026-11-22T02:58:40Z");
         let at = parse_time("2026-11-22T04:58:00Z").unwrap();
-        assert_eq!(when.field(at), "2026-11-22T05:58");
-        assert_eq!(when.read_field(&when.field(at)), Some(at));
-        assert_eq!(when.read_field("2027-03-28T02:30"), parse_time("2027-03-28T01:00:00Z").ok(), "skipped in spring");
-        assert_eq!(when.read_field("2026-10-25T02:30"), parse_time("2026-10-25T00:30:00Z").ok(), "twice in autumn");
-        assert_eq!([when.read_field(""), when.read_field("x"), when.read_field("0001-01-01T00:00")], [None; 3]);
+        assert_eq!(time.field(at), "2026-11-22T05:58");
+        assert_eq!(time.read_field(&time.field(at)), Some(at));
+        assert_eq!(time.read_field("2027-03-28T02:30"), parse_time("2027-03-28T01:00:00Z").ok(), "skipped in spring");
+        assert_eq!(time.read_field("2026-10-25T02:30"), parse_time("2026-10-25T00:30:00Z").ok(), "twice in autumn");
+        assert_eq!([time.read_field(""), time.read_field("x"), time.read_field("0001-01-01T00:00")], [None; 3]);
     }
 
     #[test]
     fn the_next_morning_is_the_next_one() {
-        let when = berlin("2026-11-22T02:58:40Z");
-        assert_eq!(when.next(8, None), parse_time("2026-11-22T07:00:00Z").unwrap());
-        assert_eq!(when.next(3, None), parse_time("2026-11-23T02:00:00Z").unwrap());
-        assert_eq!(when.next(8, Some(chrono::Weekday::Mon)), parse_time("2026-11-23T07:00:00Z").unwrap());
-        assert_eq!(when.next(3, Some(chrono::Weekday::Sun)), parse_time("2026-11-29T02:00:00Z").unwrap());
+        let time = berlin("2026-11-22T02:58:40Z");
+        assert_eq!(time.next(8, None), parse_time("2026-11-22T07:00:00Z").unwrap());
+        assert_eq!(time.next(3, None), parse_time("2026-11-23T02:00:00Z").unwrap());
+        assert_eq!(time.next(8, Some(chrono::Weekday::Mon)), parse_time("2026-11-23T07:00:00Z").unwrap());
+        assert_eq!(time.next(3, Some(chrono::Weekday::Sun)), parse_time("2026-11-29T02:00:00Z").unwrap());
     }
 }

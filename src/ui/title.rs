@@ -5,9 +5,9 @@
 //! with its own: what is broken must be seen without opening anything.
 
 use super::{
-    alerts_view::Group,
     html::{Html, Shown, cut, label, shown_text},
     rows::Members,
+    snapshot::Group,
 };
 use crate::alert::Labels;
 
@@ -27,18 +27,19 @@ pub struct Title {
 impl Title {
     /// `members` in their order.
     pub fn of(members: &Members<'_>, group: &Group) -> Self {
-        let compared = members.seen.get(..COMPARED_MAX).unwrap_or(&members.seen);
-        let mut common: Vec<String> = group.look.labels.iter().map(|(name, _)| name.to_owned()).collect();
+        let compared = members.alerts.get(..COMPARED_MAX).unwrap_or(&members.alerts);
+        let mut common: Vec<String> = group.info.labels.iter().map(|(name, _)| name.to_owned()).collect();
         common.push("severity".to_owned());
         if let [first, others @ ..] = compared
             && !others.is_empty()
         {
-            let is_shared = |name: &str, value: &str| others.iter().all(|seen| seen.labels().get(name) == Some(value));
+            let is_shared =
+                |name: &str, value: &str| others.iter().all(|alert| alert.labels().get(name) == Some(value));
             let shared = first.labels().iter().filter(|(name, value)| is_shared(name, value));
             common.extend(shared.map(|(name, _)| name.to_owned()));
         }
         let mut names: Vec<String> = Vec::new();
-        for name in compared.iter().map(|seen| seen.name()) {
+        for name in compared.iter().map(|alert| alert.name()) {
             if !names.iter().any(|known| known == name) {
                 names.push(name.to_owned());
             }

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    ask::{Address, Ask, escaped},
-    plain, see_other,
+    context::Context,
+    editor,
+    request::{Address, PageRequest, escaped},
+    response::{plain, see_other},
 };
 use crate::{
     api::Answer,
     clock::Time,
-    silence::{Draft, MatcherText, Silence, State},
+    silence::{Draft, MatcherText, Silence, Silences, State},
 };
 
 /// Of more at once nothing is offered: the address would be too long.
@@ -34,50 +35,48 @@ fn parse(text: &str) -> Option<(&str, Time)> {
     Some((id, Time::from_timestamp(until.parse().ok()?, 0)?))
 }
 
-impl Ui {
-    /// What the form of the button holds; empty: there is nothing to undo, or not any more.
-    pub(super) fn undoable(&self, ask: &Ask) -> Vec<String> {
-        if !ask.may_write() {
-            return Vec::new();
-        }
-        let texts = ask.query.all("was").take(SILENCES_MAX);
-        texts.filter(|text| self.expired(ask, text).is_some()).map(str::to_owned).collect()
+/// What the form of the button holds; empty: there is nothing to undo, or not any more.
+pub fn undoable(silences: &Silences, request: &PageRequest) -> Vec<String> {
+    if !request.may_write() {
+        return Vec::new();
     }
+    let texts = request.query.all("was").take(SILENCES_MAX);
+    texts.filter(|text| expired(silences, request, text).is_some()).map(str::to_owned).collect()
+}
 
-    /// An expired silence that would still last, and until when.
-    fn expired(&self, ask: &Ask, text: &str) -> Option<(Arc<Silence>, Time)> {
-        let (id, until) = parse(text).filter(|(_, until)| *until > ask.when.now)?;
-        let (silence, state) = self.api.silences.get(id)?;
-        (state == State::Expired && silence.matchers().is_some()).then_some((silence, until))
+/// An expired silence that would still last, and until when.
+fn expired(silences: &Silences, request: &PageRequest, text: &str) -> Option<(Arc<Silence>, Time)> {
+    let (id, until) = parse(text).filter(|(_, until)| *until > request.time.now)?;
+    let (silence, state) = silences.get(id)?;
+    (state == State::Expired && silence.matchers().is_some()).then_some((silence, until))
+}
+
+/// Makes them again.
+pub async fn restore(cx: &Context<'_>, silences: &Silences, trusted: bool) -> Answer {
+    let request = cx.request;
+    if !trusted {
+        let words = "Nothing was changed: this page was opened by another browser, or a long time ago. Go back, load it anew and try again.";
+        return plain(StatusCode::FORBIDDEN, words);
     }
-
-    /// Makes them again.
-    pub(super) async fn restore(&self, ask: &Ask, trusted: bool) -> Answer {
-        if !trusted {
-            let words = "Nothing was changed: this page was opened by another browser, or a long time ago. Go back, load it anew and try again.";
-            return plain(StatusCode::FORBIDDEN, words);
-        }
-        let wanted: Vec<_> =
-            ask.form.all("was").take(SILENCES_MAX).filter_map(|text| self.expired(ask, text)).collect();
-        let mut made = Vec::new();
-        for (silence, until) in &wanted {
-            match self.api.silences.set(again(ask, silence, *until)).await {
-                Ok(id) => made.push(id),
-                Err(error) => {
-                    self.stage.clear();
-                    return self.not_restored(&self.scene().await, ask, silence, &error);
-                }
+    let wanted: Vec<_> =
+        request.form.all("was").take(SILENCES_MAX).filter_map(|text| expired(silences, request, text)).collect();
+    let mut made = Vec::new();
+    for (silence, until) in &wanted {
+        match silences.set(again(request, silence, *until)).await {
+            Ok(id) => made.push(id),
+            Err(error) => {
+                return editor::not_restored(cx, silence, &error);
             }
         }
-        self.stage.clear();
-        match &*made {
-            [id] => see_other(&ask.to(&format!("silences/{}", escaped(id.as_str()))).with("done", "created").done()),
-            _ => see_other(&ask.to("silences").with("restored", &made.len().to_string()).done()),
-        }
+    }
+
+    match &*made {
+        [id] => see_other(&request.to(&format!("silences/{}", escaped(id.as_str()))).with("done", "created").done()),
+        _ => see_other(&request.to("silences").with("restored", &made.len().to_string()).done()),
     }
 }
 
-fn again(ask: &Ask, silence: &Silence, until: Time) -> Draft {
+fn again(request: &PageRequest, silence: &Silence, until: Time) -> Draft {
     let matchers = silence.matchers().unwrap_or_default().iter();
     let text = |m: &crate::alert::matcher::Matcher| MatcherText {
         op: m.op(),
@@ -87,9 +86,9 @@ fn again(ask: &Ask, silence: &Silence, until: Time) -> Draft {
     Draft {
         id: None,
         matchers: matchers.map(text).collect(),
-        starts_at: Some(silence.starts_at).filter(|start| *start > ask.when.now),
+        starts_at: Some(silence.starts_at).filter(|start| *start > request.time.now),
         ends_at: Some(until),
-        created_by: ask.visitor.login.clone().unwrap_or_else(|| silence.created_by.to_string()),
+        created_by: request.visitor.login.clone().unwrap_or_else(|| silence.created_by.to_string()),
         comment: silence.comment.to_string(),
         annotations: silence.annotations.clone(),
     }

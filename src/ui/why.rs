@@ -6,40 +6,39 @@
 use std::{fmt::Write as _, sync::Arc};
 
 use askama::Template;
-use chrono::TimeDelta;
 use http::StatusCode;
 
 use super::{
-    Ui,
-    alerts_view::{Group, Quiet, Scene, Seen},
-    ask::Ask,
+    context::Context,
     decision_text::{self, Event},
     html::{self, Html, Icon, LabelLink, Plain, Shown, count, cut, is_web_url, matcher},
-    list_query::Wish,
-    page,
-    receivers::Receivers,
-    rows::{Writing, alert_words, annotations},
-    shell::{Shell, Tab},
+    layout::{Layout, Tab},
+    list_query::ListQuery,
+    request::PageRequest,
+    response::render,
+    rows::{RowWriter, annotations},
+    snapshot::{AlertState, Group, ShownAlert, Snapshot},
     times::length,
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
+    alert_store::Alerts,
     api::Answer,
     clock::{Time, delta},
     config::Route,
-    decision_log::{Answered, Cursor, Decision, Outcome, Page, Pattern, Query},
-    dispatch::Hearing,
+    decision_log::{Cursor, Decision, Outcome, Query, Reader},
+    dispatch::{Dispatcher, Hearing},
 };
 
 /// Decisions that are read for one alert.
-const STORY_MAX: usize = 100;
+const DECISIONS_MAX: usize = 100;
 /// Groups of one alert that are told in full.
 const GROUPS_MAX: usize = 8;
 
 #[derive(Template)]
 #[template(path = "why.html")]
 struct WhyPage {
-    shell: Shell,
+    layout: Layout,
     name: Html,
     labels: Vec<Html>,
     verdict: Verdict,
@@ -50,22 +49,6 @@ struct WhyPage {
     events_note: Html,
     more: Option<String>,
     annotations: Vec<(Html, Html)>,
-}
-
-#[derive(Template)]
-#[template(path = "why_search.html")]
-struct SearchPage {
-    shell: Shell,
-    filter: String,
-    receivers: Receivers,
-    outcomes: Vec<(&'static str, &'static str, bool)>,
-    spans: Vec<(&'static str, &'static str, bool)>,
-    errors: Vec<String>,
-    alerts: Vec<(String, Html, Html)>,
-    events: Vec<Event>,
-    events_note: Html,
-    next: Option<String>,
-    off: bool,
 }
 
 struct Verdict {
@@ -84,182 +67,89 @@ struct Step {
 }
 
 /// All that is known of the alert that is asked about.
-struct Case<'s> {
-    ask: &'s Ask,
-    writing: &'s Writing<'s>,
+struct Explanation<'s> {
+    request: &'s PageRequest,
+    writer: &'s RowWriter<'s>,
     alert: Option<Alert>,
-    seen: Option<&'s Seen>,
+    shown: Option<&'s ShownAlert>,
     /// Its groups, with how each integration stands with this alert.
     groups: Vec<(&'s Group, Vec<Hearing>)>,
     decisions: &'s [Decision],
 }
 
-impl Ui {
-    /// One alert, also one that is gone, as long as the record remembers it.
-    pub(super) async fn why_page(&self, scene: &Arc<Scene>, ask: &Ask, id: &str) -> Answer {
-        let Some(fingerprint) = u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16).map(Fingerprint) else {
-            return self.missing(
-                scene,
-                ask,
-                "This is no fingerprint of an alert: it has 16 digits and letters from a to f.",
-            );
-        };
-        let alert = self.api.alerts.get(fingerprint).map(|entry| entry.alert());
-        let cursor = ask.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
-        let query = Query {
-            fingerprint: Some(fingerprint),
-            labels: alert.as_ref().map(|alert| alert.labels.clone()),
-            limit: STORY_MAX,
-            cursor,
-            ..Query::default()
-        };
-        let found = self.api.decisions.everywhere(&query).await;
-        let remembered = found.decisions.iter().flat_map(|decision| &decision.alerts);
-        let remembered =
-            remembered.filter(|known| known.fingerprint == fingerprint).find_map(|known| known.labels.clone());
-        let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
-            return self.missing(
-                scene,
-                ask,
-                "No alert of this fingerprint is known, and no decision about one is remembered.",
-            );
-        };
-        let wish = Wish::read(ask, self.api.mode);
-        let writing = Writing { api: &self.api, ask, wish: &wish, scene, nodes: self.node_names() };
-        let seen = scene.find(fingerprint);
-        let groups = seen
-            .map(|_| scene.groups.iter().filter(|group| has(scene, group, fingerprint)).take(GROUPS_MAX))
-            .into_iter()
-            .flatten();
-        let groups = groups.map(|group| (group, self.api.dispatcher.hearings_of(&group.look, Some(&labels)))).collect();
-        let case = Case { ask, writing: &writing, alert, seen, groups, decisions: &found.decisions };
-        let name = labels.get("alertname").unwrap_or("an alert");
-        let verdict = case.verdict();
-        let page_ = WhyPage {
-            shell: self.shell(scene, ask, Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
-            name: Html(format!("<bdi>{}</bdi>", Shown(name))),
-            labels: labels
-                .iter()
-                .map(|(name, value)| {
-                    Html::of(LabelLink {
-                        name,
-                        value,
-                        href: &ask.to("alerts").with("filter", &html::matcher_text(MatchOp::Equal, name, value)).done(),
-                    })
+/// One alert, also one that is gone, as long as the record remembers it.
+pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatcher: &Dispatcher, id: &str) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let Some(fingerprint) = u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16).map(Fingerprint) else {
+        return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f.");
+    };
+    let alert = alerts.get(fingerprint).map(|entry| entry.alert());
+    let cursor = request.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
+    let log_query = Query {
+        fingerprint: Some(fingerprint),
+        labels: alert.as_ref().map(|alert| alert.labels.clone()),
+        limit: DECISIONS_MAX,
+        cursor,
+        ..Query::default()
+    };
+    let found = decisions.everywhere(&log_query).await;
+    let remembered = found.decisions.iter().flat_map(|decision| &decision.alerts);
+    let remembered = remembered.filter(|known| known.fingerprint == fingerprint).find_map(|known| known.labels.clone());
+    let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
+        return cx.not_found("No alert of this fingerprint is known, and no decision about one is remembered.");
+    };
+    let query = ListQuery::read(request, cx.mode);
+    let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: cx.node_names() };
+    let shown = snapshot.find(fingerprint);
+    let groups = shown
+        .map(|_| snapshot.groups.iter().filter(|group| has(snapshot, group, fingerprint)).take(GROUPS_MAX))
+        .into_iter()
+        .flatten();
+    let groups = groups.map(|group| (group, dispatcher.hearings_of(&group.info, Some(&labels)))).collect();
+    let explanation = Explanation { request, writer: &writer, alert, shown, groups, decisions: &found.decisions };
+    let name = labels.get("alertname").unwrap_or("an alert");
+    let verdict = explanation.verdict();
+    let page = WhyPage {
+        layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
+        name: Html(format!("<bdi>{}</bdi>", Shown(name))),
+        labels: labels
+            .iter()
+            .map(|(name, value)| {
+                Html::of(LabelLink {
+                    name,
+                    value,
+                    href: &request.to("alerts").with("filter", &html::matcher_text(MatchOp::Equal, name, value)).done(),
                 })
-                .collect(),
-            silence: (ask.may_write() && seen.is_some())
-                .then(|| ask.to("silences/new").with("from", &fingerprint.to_string()).done()),
-            source: case.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
-            steps: case.steps(&labels, &self.path_of(&labels)),
-            events: decision_text::events(ask, &found, Some(fingerprint)),
-            events_note: self.record_words(&found, ask),
-            more: found
-                .next
-                .as_ref()
-                .map(|next| ask.to(&format!("why/{fingerprint}")).with("after", &next.to_string()).done()),
-            annotations: case.alert.as_ref().map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
-            verdict,
-        };
-        page(StatusCode::OK, &page_)
-    }
-
-    /// The decisions of all nodes, newest first; and the alerts that fit the filter now.
-    pub(super) async fn why_search(&self, scene: &Arc<Scene>, ask: &Ask) -> Answer {
-        let mut errors = Vec::new();
-        let mut query = Query { limit: 50, ..Query::default() };
-        let text = ask.query.text("filter").unwrap_or_default().trim().to_owned();
-        if !text.is_empty() {
-            match decision_text::read_matchers(&text, self.api.mode) {
-                Ok(matchers) => query.matchers = matchers,
-                Err(error) => errors.push(error),
-            }
-        }
-        let receiver = ask.query.text("receiver").unwrap_or_default().to_owned();
-        if !receiver.is_empty() {
-            match Pattern::new(&receiver) {
-                Ok(pattern) => query.receiver = Some(pattern),
-                Err(error) => errors.push(error.to_string()),
-            }
-        }
-        let outcome = ask.query.text("outcome").unwrap_or_default();
-        query.outcomes = match (outcome, outcome.parse::<Outcome>()) {
-            ("all", _) => Vec::new(),
-            (_, Ok(outcome)) => vec![outcome],
-            // Looks that found nothing new are most of the record.
-            (_, Err(_)) => Outcome::ALL.into_iter().filter(|outcome| *outcome != Outcome::NotDue).collect(),
-        };
-        let span = ask.query.text("since").unwrap_or("24h");
-        let hours = match span {
-            "1h" => 1,
-            "168h" => 168,
-            _ => 24,
-        };
-        query.since = Some(ask.when.now - TimeDelta::hours(hours));
-        query.cursor = ask.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
-        let is_filtered = !query.matchers.is_empty();
-        let fitting: Vec<&Seen> = if is_filtered && query.cursor.is_none() {
-            scene
-                .alerts
-                .iter()
-                .filter(|seen| query.matchers.iter().all(|matcher| matcher.matches(seen.labels())))
-                .take(20)
-                .collect()
-        } else {
-            Vec::new()
-        };
-        let alerts = fitting.iter().map(|seen| {
-            let href = ask.to(&format!("why/{}", seen.entry.fingerprint())).done();
-            (href, seen.severity.mark(), Html(Shown(&alert_words(seen.labels())).to_string()))
-        });
-        let found = self.api.decisions.everywhere(&query).await;
-        let outcomes = [
-            ("", "All but “nothing new”"),
-            ("all", "Any outcome"),
-            ("told", "told"),
-            ("failed", "failed"),
-            ("quiet", "quiet"),
-            ("left", "left to another node"),
-            ("not_due", "not due"),
-            ("noted", "only noted"),
-            ("stopped", "cut off by a stop"),
-        ];
-        let spans = [("1h", "Last hour"), ("24h", "Last 24 h"), ("168h", "Last week")];
-        let next = found.next.as_ref().map(|next| {
-            let to =
-                [("filter", text.as_str()), ("receiver", receiver.as_str()), ("outcome", outcome), ("since", span)];
-            let to = to
-                .into_iter()
-                .filter(|(_, value)| !value.is_empty())
-                .fold(ask.to("why"), |to, (name, value)| to.with(name, value));
-            to.with("after", &next.to_string()).done()
-        });
-        let page_ = SearchPage {
-            shell: self.shell(scene, ask, Tab::Why, "Why"),
-            alerts: alerts.collect(),
-            events: decision_text::events(ask, &found, None),
-            events_note: self.record_words(&found, ask),
-            next,
-            filter: text,
-            receivers: self.receivers(ask, &receiver),
-            outcomes: outcomes.map(|(value, word)| (value, word, value == outcome)).into(),
-            spans: spans.map(|(value, word)| (value, word, value == span)).into(),
-            errors,
-            off: !self.api.decisions.is_on(),
-        };
-        page(StatusCode::OK, &page_)
-    }
-
-    /// The routes from the root to where an alert of these labels ends.
-    fn path_of(&self, labels: &Labels) -> Vec<Vec<Arc<Route>>> {
-        let ends = self.api.dispatcher.routes_of(labels);
-        let root = self.api.config.load().config.route.clone();
-        ends.iter().filter_map(|end| path_to(&root, *end)).collect()
-    }
+            })
+            .collect(),
+        silence: (request.may_write() && shown.is_some())
+            .then(|| request.to("silences/new").with("from", &fingerprint.to_string()).done()),
+        source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
+        steps: explanation.steps(&labels, &route_paths(dispatcher, &cx.config.route, &labels)),
+        events: decision_text::events(request, &found, Some(fingerprint)),
+        events_note: decision_text::sources_note(cx, &found),
+        more: found
+            .next
+            .as_ref()
+            .map(|next| request.to(&format!("why/{fingerprint}")).with("after", &next.to_string()).done()),
+        annotations: explanation.alert.as_ref().map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
+        verdict,
+    };
+    render(StatusCode::OK, &page)
 }
 
-fn has(scene: &Scene, group: &Group, fingerprint: Fingerprint) -> bool {
-    group.members.iter().any(|at| scene.alerts.get(*at).is_some_and(|seen| seen.entry.fingerprint() == fingerprint))
+/// The routes from the root to where an alert of these labels ends.
+fn route_paths(dispatcher: &Dispatcher, root: &Arc<Route>, labels: &Labels) -> Vec<Vec<Arc<Route>>> {
+    let ends = dispatcher.routes_of(labels);
+
+    ends.iter().filter_map(|end| path_to(root, *end)).collect()
+}
+
+fn has(snapshot: &Snapshot, group: &Group, fingerprint: Fingerprint) -> bool {
+    group
+        .members
+        .iter()
+        .any(|at| snapshot.alerts.get(*at).is_some_and(|shown| shown.entry.fingerprint() == fingerprint))
 }
 
 /// The routes above and including number `wanted` in depth-first order.
@@ -278,45 +168,12 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
     walk(root, &mut next, wanted, &mut path).then_some(path)
 }
 
-impl Ui {
-    /// Whose record this is, and what is missing from it.
-    fn record_words(&self, found: &Page, ask: &Ask) -> Html {
-        let of = |state: Answered| {
-            let names = found.nodes.iter().filter(|node| node.state == state);
-            names.map(|node| format!("<bdi>{}</bdi>", Shown(&node.node))).collect::<Vec<_>>().join(", ")
-        };
-        let mut out = String::from("newest first");
-        if found.nodes.len() > 1 {
-            let _ = write!(out, "; from {}", of(Answered::Yes));
-        }
-        let answered = found.nodes.iter().filter(|node| node.state == Answered::Yes);
-        if let Some(oldest) = answered.filter_map(|node| node.oldest).max() {
-            let _ = write!(out, "; the record begins {}", ask.when.short(oldest));
-        }
-        for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
-            let _ = write!(out, "; <b class=\"warn\"><bdi>{}</bdi> did not answer</b>", Shown(&silent.node));
-            // Until then the others know at least what it told them.
-            let members = (self.api.cluster)().members.into_iter();
-            if let Some(ago) =
-                members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange)
-            {
-                let _ = write!(out, ", heard last at {}", ask.when.clock(ask.when.now - delta(ago)));
-            }
-        }
-        let off = of(Answered::Off);
-        if !off.is_empty() {
-            let _ = write!(out, "; {off} keeps no record");
-        }
-        Html(out)
-    }
-}
-
-impl Case<'_> {
+impl Explanation<'_> {
     /// When a receiver was last told that it fires: time, receiver and integration.
     fn told(&self) -> Option<(Time, String)> {
         let told = self.groups.iter().flat_map(|(group, hearings)| {
             hearings.iter().filter_map(|hearing| {
-                Some((hearing.fired?, format!("{} ({}/{})", group.look.receiver.name, hearing.kind, hearing.index)))
+                Some((hearing.fired?, format!("{} ({}/{})", group.info.receiver.name, hearing.kind, hearing.index)))
             })
         });
         told.max_by_key(|(at, _)| *at)
@@ -331,23 +188,23 @@ impl Case<'_> {
     }
 
     fn verdict(&self) -> Verdict {
-        let Some(seen) = self.seen else { return self.gone() };
-        if seen.quiet() != Quiet::No {
-            return self.quiet(seen);
+        let Some(shown) = self.shown else { return self.resolved() };
+        if shown.state() != AlertState::Active {
+            return self.suppressed(shown);
         }
-        let when = &self.ask.when;
+        let time = &self.request.time;
         if let Some((group, hearing)) = self.failing() {
             let debt = hearing.debt.as_ref();
             let tries = debt.map_or(0, |debt| debt.failures as usize);
             let error = debt.and_then(|debt| debt.error.clone()).unwrap_or_default();
             let next = debt
                 .and_then(|debt| debt.next_try)
-                .map(|at| format!("The next try is at {}.", when.clock(at)))
+                .map(|at| format!("The next try is at {}.", time.clock(at)))
                 .unwrap_or_default();
             return Verdict {
                 class: " c",
                 icon: Icon("fail", "crit"),
-                title: Html(format!("Not told: {} has not taken it.", Shown(&group.look.receiver.name))),
+                title: Html(format!("Not told: {} has not taken it.", Shown(&group.info.receiver.name))),
                 texts: vec![
                     Html(format!(
                         "{} in vain, the last answer of {}/{}: <b>{}</b>",
@@ -365,17 +222,17 @@ impl Case<'_> {
         if let Some((at, to)) = self.told() {
             let mut texts = Vec::new();
             if let Some((group, _)) = self.groups.first() {
-                let repeat = at + delta(group.look.route.repeat_interval);
-                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Looked at again at {}.", when.clock(repeat), length(delta(group.look.route.repeat_interval)), when.clock(group.look.next_look))));
+                let repeat = at + delta(group.info.route.repeat_interval);
+                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Looked at again at {}.", time.clock(repeat), length(delta(group.info.route.repeat_interval)), time.clock(group.info.next_look))));
             }
             return Verdict {
                 class: "",
                 icon: Icon("ok", "good"),
-                title: Html(format!("Told at {}, to {}.", when.clock(at), Shown(&to))),
+                title: Html(format!("Told at {}, to {}.", time.clock(at), Shown(&to))),
                 texts,
             };
         }
-        let next = self.groups.iter().map(|(group, _)| group.look.next_look).min();
+        let next = self.groups.iter().map(|(group, _)| group.info.next_look).min();
         let silent = self.groups.iter().all(|(_, hearings)| hearings.is_empty());
         if silent {
             return Verdict {
@@ -386,7 +243,7 @@ impl Case<'_> {
             };
         }
         let texts = next
-            .map(|at| vec![Html(format!("Its group looks at {}; what is due then is told.", when.clock(at)))])
+            .map(|at| vec![Html(format!("Its group looks at {}; what is due then is told.", time.clock(at)))])
             .unwrap_or_default();
         Verdict {
             class: " w",
@@ -396,45 +253,45 @@ impl Case<'_> {
         }
     }
 
-    fn quiet(&self, seen: &Seen) -> Verdict {
-        let quiet = seen.quiet();
+    fn suppressed(&self, shown: &ShownAlert) -> Verdict {
+        let state = shown.state();
         let group = self.groups.first().map(|(group, _)| *group);
-        let by = group.map(|group| self.writing.quiet_by(seen, group)).unwrap_or_default();
+        let by = group.map(|group| self.writer.suppressed_by(shown, group)).unwrap_or_default();
         let told = self.told();
-        let title = match (quiet, &told) {
-            (Quiet::Silenced, None) => "Not told: silenced",
-            (Quiet::Inhibited, None) => "Not told: inhibited",
-            (Quiet::Muted, None) => "Not told: muted by time",
-            (Quiet::Silenced, Some(_)) => "Quiet now: silenced",
-            (Quiet::Inhibited, Some(_)) => "Quiet now: inhibited",
+        let title = match (state, &told) {
+            (AlertState::Silenced, None) => "Not told: silenced",
+            (AlertState::Inhibited, None) => "Not told: inhibited",
+            (AlertState::Muted, None) => "Not told: muted by time",
+            (AlertState::Silenced, Some(_)) => "Quiet now: silenced",
+            (AlertState::Inhibited, Some(_)) => "Quiet now: inhibited",
             _ => "Quiet now: muted by time",
         };
         let mut texts = Vec::new();
         if let Some((at, to)) = told {
-            texts.push(Html(format!("Before that it was told, at {} to {}.", self.ask.when.clock(at), Shown(&to))));
+            texts.push(Html(format!("Before that it was told, at {} to {}.", self.request.time.clock(at), Shown(&to))));
         }
         if let Some(group) = group {
-            let interval = length(delta(group.look.route.group_interval));
+            let interval = length(delta(group.info.route.group_interval));
             texts.push(Html(format!(
                 "When that ends and it still fires, <b><bdi>{}</bdi></b> is told at the next look, within {interval}.",
-                Shown(&group.look.receiver.name)
+                Shown(&group.info.receiver.name)
             )));
         }
-        Verdict { class: " q", icon: Icon(quiet.id(), "quiet"), title: Html(format!("{title} {by}.")), texts }
+        Verdict { class: " q", icon: Icon(state.id(), "quiet"), title: Html(format!("{title} {by}.")), texts }
     }
 
     /// It does not fire any more.
-    fn gone(&self) -> Verdict {
-        let when = &self.ask.when;
+    fn resolved(&self) -> Verdict {
+        let time = &self.request.time;
         let told = self.decisions.iter().find(|decision| decision.outcome == Outcome::Notified);
         let title = match &self.alert {
-            Some(alert) => format!("It is over since {}.", when.clock(alert.ends_at.unwrap_or(alert.updated_at))),
+            Some(alert) => format!("It is over since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
             None => "It is over, and forgotten but for the record.".to_owned(),
         };
         let text = match told {
             Some(decision) => format!(
                 "Told last at {} to <bdi>{}</bdi>, by <bdi>{}</bdi>.",
-                when.clock(decision.at),
+                time.clock(decision.at),
                 Shown(&decision.receiver),
                 Shown(&decision.node)
             ),
@@ -445,34 +302,34 @@ impl Case<'_> {
 
     fn steps(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Step> {
         let mut steps = vec![self.received(), self.routed(labels, paths)];
-        let Some(seen) = self.seen else { return steps };
+        let Some(shown) = self.shown else { return steps };
         steps.push(self.grouped());
-        let quiet = seen.quiet();
-        steps.push(self.loudness(seen));
-        let is_quiet = quiet != Quiet::No;
-        steps.push(self.turn(is_quiet));
-        steps.push(self.outcome(is_quiet));
+        let state = shown.state();
+        steps.push(self.suppression(shown));
+        let is_suppressed = state != AlertState::Active;
+        steps.push(self.node_order(is_suppressed));
+        steps.push(self.outcome(is_suppressed));
         steps
     }
 
     fn received(&self) -> Step {
-        let when = &self.ask.when;
+        let time = &self.request.time;
         let texts = match &self.alert {
             Some(alert) => {
                 let end = match alert.ends_at {
-                    Some(end) if end <= when.now => format!(
+                    Some(end) if end <= time.now => format!(
                         "It ended {}{}.",
-                        when.clock(end),
+                        time.clock(end),
                         if alert.explicit { ", as its sender said" } else { ", since nobody refreshed it" }
                     ),
-                    Some(end) => format!("If nobody refreshes it, it ends at {}.", when.clock(end)),
+                    Some(end) => format!("If nobody refreshes it, it ends at {}.", time.clock(end)),
                     None => String::new(),
                 };
                 vec![Html(format!(
                     "First at {}, refreshed {} ago; fires since {}. {end}",
-                    when.clock(alert.accepted_at),
-                    when.ago(alert.updated_at),
-                    when.clock(alert.starts_at)
+                    time.clock(alert.accepted_at),
+                    time.ago(alert.updated_at),
+                    time.clock(alert.starts_at)
                 ))]
             }
             None => vec![Html("Long ago; the alert itself is forgotten.".to_owned())],
@@ -503,15 +360,15 @@ impl Case<'_> {
             .iter()
             .map(|(name, value)| format!("{}={}", crate::alert::text::quote(name), crate::alert::text::quote(value)))
             .collect();
-        let href = self.ask.to("routes").with("labels", &pairs.join(" ")).done();
+        let href = self.request.to("routes").with("labels", &pairs.join(" ")).done();
         texts.push(Html(format!("<a href=\"{}\">Show in the tree</a>", Plain(&href))));
         Step { class: "ok", icon: "route", title: "Routed".to_owned(), texts }
     }
 
     fn grouped(&self) -> Step {
-        let when = &self.ask.when;
+        let time = &self.request.time;
         let texts = self.groups.iter().map(|(group, _)| {
-            let route = &group.look.route;
+            let route = &group.info.route;
             let by = if route.group_by_all {
                 "all labels".to_owned()
             } else if route.group_by.is_empty() {
@@ -521,46 +378,46 @@ impl Case<'_> {
             };
             Html(format!(
                 "For <bdi>{}</bdi> with {} by {}. Wait {}, then every {}; repeat after {}. Next look at {}.",
-                Shown(&group.look.receiver.name),
+                Shown(&group.info.receiver.name),
                 count(group.members.len() - 1, "other alert", "other alerts"),
                 Shown(&by),
                 length(delta(route.group_wait)),
                 length(delta(route.group_interval)),
                 length(delta(route.repeat_interval)),
-                when.clock(group.look.next_look)
+                time.clock(group.info.next_look)
             ))
         });
         Step { class: "ok", icon: "group", title: "Grouped".to_owned(), texts: texts.collect() }
     }
 
-    fn loudness(&self, seen: &Seen) -> Step {
-        let quiet = seen.quiet();
+    fn suppression(&self, shown: &ShownAlert) -> Step {
+        let state = shown.state();
         let Some((group, _)) = self.groups.first() else {
             return Step { class: "off", icon: "ok", title: "Not quiet".to_owned(), texts: Vec::new() };
         };
-        if quiet == Quiet::No {
+        if state == AlertState::Active {
             let text = format!(
                 "No silence, no inhibiting alert, no muting interval fits now, {}.",
-                self.ask.when.clock(self.ask.when.now)
+                self.request.time.clock(self.request.time.now)
             );
             return Step { class: "ok", icon: "ok", title: "Not quiet".to_owned(), texts: vec![Html(text)] };
         }
-        let mut texts = vec![Html(format!("{} {}.", capital(quiet.word()), self.writing.quiet_by(seen, group)))];
+        let mut texts = vec![Html(format!("{} {}.", capital(state.word()), self.writer.suppressed_by(shown, group)))];
         // It may be quiet for one more reason, which counts when the first one ends.
-        if quiet == Quiet::Silenced && seen.inhibited_by.is_some() {
-            let only = Seen { silenced_by: Vec::new(), ..seen.clone() };
+        if state == AlertState::Silenced && shown.inhibited_by.is_some() {
+            let only = ShownAlert { silenced_by: Vec::new(), ..shown.clone() };
             texts.push(Html(format!(
                 "It would be quiet for one more reason: inhibited {}.",
-                self.writing.quiet_by(&only, group)
+                self.writer.suppressed_by(&only, group)
             )));
         }
-        if group.look.muted_by.is_some() && quiet != Quiet::Muted {
+        if group.info.muted_by.is_some() && state != AlertState::Muted {
             texts.push(Html("Its route is muted by time as well.".to_owned()));
         }
-        Step { class: "stop", icon: quiet.id(), title: format!("Quiet: {}", quiet.word()), texts }
+        Step { class: "stop", icon: state.id(), title: format!("Quiet: {}", state.word()), texts }
     }
 
-    fn turn(&self, is_quiet: bool) -> Step {
+    fn node_order(&self, is_suppressed: bool) -> Step {
         let order = self
             .groups
             .iter()
@@ -568,7 +425,7 @@ impl Case<'_> {
             .map(|hearing| &hearing.order)
             .find(|order| !order.is_empty());
         let mut texts = match order {
-            _ if is_quiet => vec![Html("Not reached.".to_owned())],
+            _ if is_suppressed => vec![Html("Not reached.".to_owned())],
             Some(order) => {
                 let names: Vec<String> = order.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
                 vec![Html(format!("The order is {}.", names.join(", ")))]
@@ -576,20 +433,20 @@ impl Case<'_> {
             None => vec![Html("There is no other node to ask.".to_owned())],
         };
         let holder = self.groups.iter().flat_map(|(_, hearings)| hearings).find_map(|hearing| hearing.holder.as_ref());
-        if let Some((name, _)) = holder.filter(|_| !is_quiet) {
+        if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
             texts.push(Html(format!("<bdi>{}</bdi> holds the claim.", Shown(name))));
         }
-        Step { class: if is_quiet { "off" } else { "ok" }, icon: "nodes", title: "Turn".to_owned(), texts }
+        Step { class: if is_suppressed { "off" } else { "ok" }, icon: "nodes", title: "Turn".to_owned(), texts }
     }
 
-    fn outcome(&self, is_quiet: bool) -> Step {
-        let when = &self.ask.when;
+    fn outcome(&self, is_suppressed: bool) -> Step {
+        let time = &self.request.time;
         let mut texts = Vec::new();
         let (mut told, mut failed) = (false, false);
         for (group, hearings) in &self.groups {
             for hearing in hearings {
                 let name =
-                    format!("<bdi>{}</bdi> {}/{}", Shown(&group.look.receiver.name), hearing.kind, hearing.index);
+                    format!("<bdi>{}</bdi> {}/{}", Shown(&group.info.receiver.name), hearing.kind, hearing.index);
                 told |= hearing.fired.is_some();
                 if let Some(debt) = hearing.debt.as_ref().filter(|debt| debt.failures > 0) {
                     failed = true;
@@ -600,11 +457,11 @@ impl Case<'_> {
                     )));
                 } else {
                     let words = match (hearing.fired, hearing.resolved) {
-                        (Some(at), None) => format!("told at {}", when.clock(at)),
+                        (Some(at), None) => format!("told at {}", time.clock(at)),
                         (Some(fired), Some(over)) if over > fired => {
-                            format!("told that it was over at {}, before it fired again", when.clock(over))
+                            format!("told that it was over at {}, before it fired again", time.clock(over))
                         }
-                        (Some(at), Some(_)) => format!("told at {}", when.clock(at)),
+                        (Some(at), Some(_)) => format!("told at {}", time.clock(at)),
                         (None, _) => "has not heard of it".to_owned(),
                     };
                     texts.push(Html(format!("{name}: {words}")));
@@ -618,7 +475,7 @@ impl Case<'_> {
             "bad"
         } else if told {
             "ok"
-        } else if is_quiet {
+        } else if is_suppressed {
             "off"
         } else {
             ""

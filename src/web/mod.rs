@@ -138,7 +138,7 @@ impl Web {
         let mut stopping = stop;
         loops.spawn(async move {
             serve::stopped(&mut stopping).await;
-            ui.hang_up();
+            ui.close_streams();
         });
         loops.join_all().await;
     }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use http::Method;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use crate::{api, go_url, ui::Place};
+use crate::{api, go_url, ui::Endpoint};
 
 /// A page outside the API and the web interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub(super) enum Target<'p> {
     /// The API, with the rest of the path after `/api/v2`, still escaped.
     Api(&'p str),
     /// A page of the web interface.
-    Ui(Place<'p>),
+    Ui(Endpoint<'p>),
     /// One of the server's own pages, with its label for metrics.
     Page(Page, &'static str),
     /// The path contains doubled slashes or dots: a permanent redirect for all methods.
@@ -90,8 +90,8 @@ impl Routes {
                 return Target::Api(rest);
             }
         }
-        if let Some(place) = path.strip_prefix(self.prefix.as_str()).and_then(Place::of) {
-            return Target::Ui(place);
+        if let Some(endpoint) = path.strip_prefix(self.prefix.as_str()).and_then(Endpoint::of) {
+            return Target::Ui(endpoint);
         }
         let decoded = percent_decode_str(path).decode_utf8_lossy();
         let clean = cleaned(&decoded);
@@ -116,7 +116,7 @@ impl Routes {
     pub fn label(&self, method: &Method, path: &str) -> Option<&'static str> {
         match self.target(method, path) {
             Target::Api(path) => Some(api::handler_label(path)),
-            Target::Ui(place) => Some(place.label()),
+            Target::Ui(endpoint) => Some(endpoint.label()),
             Target::Page(_, label) => Some(label),
             _ => None,
         }
@@ -150,7 +150,7 @@ impl Routes {
     }
 
     fn is_ui(&self, path: &str) -> bool {
-        path.strip_prefix(self.prefix.as_str()).and_then(Place::of).is_some()
+        path.strip_prefix(self.prefix.as_str()).and_then(Endpoint::of).is_some()
     }
 
     /// The methods of a known path and OPTIONS, sorted.

@@ -191,10 +191,10 @@ impl Service {
                 let answer = Box::pin(self.api.handle(path, uri.path(), request)).await;
                 self.observed(api::handler_label(path), &method, started, answer)
             }
-            Target::Ui(place) => {
+            Target::Ui(endpoint) => {
                 let visitor = request.extensions().get::<Visitor>().cloned().unwrap_or_default();
                 let compress = pages::takes_gzip(request.headers());
-                let (label, answer) = (place.label(), Box::pin(self.ui.handle(place, request, visitor)).await);
+                let (label, answer) = (endpoint.label(), Box::pin(self.ui.handle(endpoint, request, visitor)).await);
                 let answer = if compress { Box::pin(pages::compressed(answer)).await } else { answer };
                 self.observed_with_size(label, &method, started, without_body(&method, answer))
             }

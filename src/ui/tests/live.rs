@@ -22,8 +22,8 @@ fn live(page: &str, shown: &str) -> String {
     )
 }
 
-fn item<'p>(piece: &'p str, mark: &str, id: &str) -> Option<&'p str> {
-    let (_, rest) = piece.split_once(&format!("<li {mark}=\"{id}\""))?;
+fn item<'p>(fragment: &'p str, mark: &str, id: &str) -> Option<&'p str> {
+    let (_, rest) = fragment.split_once(&format!("<li {mark}=\"{id}\""))?;
     Some(rest.split("<li ").next().unwrap())
 }
 
@@ -49,12 +49,12 @@ async fn each_alert_before_the_reader_is_told_as_it_is_now() {
     assert_eq!(browser.post(&resolved("/silences/new", &action), &form).await.status, 303);
 
     for (view, page) in [("", page), ("?view=flat", browser.page("/alerts?view=flat").await)] {
-        let piece = browser.page(&live(&browser.page(&format!("/alerts{view}")).await, &page)).await;
-        assert!(item(&piece, "data-a", &gone).is_none(), "{piece}");
-        assert!(item(&piece, "data-a", &silenced).unwrap().contains("“swap” (mira)"), "{piece}");
-        assert!(item(&piece, "data-a", &silenced).unwrap().contains("aria-label=\"silenced\""), "{piece}");
-        assert!(!item(&piece, "data-a", &stays).unwrap().contains("silenced"), "{piece}");
-        assert!(!view.is_empty() || piece.contains(" data-new=\"1\""), "i4 came: {piece}");
+        let fragment = browser.page(&live(&browser.page(&format!("/alerts{view}")).await, &page)).await;
+        assert!(item(&fragment, "data-a", &gone).is_none(), "{fragment}");
+        assert!(item(&fragment, "data-a", &silenced).unwrap().contains("“swap” (mira)"), "{fragment}");
+        assert!(item(&fragment, "data-a", &silenced).unwrap().contains("aria-label=\"silenced\""), "{fragment}");
+        assert!(!item(&fragment, "data-a", &stays).unwrap().contains("silenced"), "{fragment}");
+        assert!(!view.is_empty() || fragment.contains(" data-new=\"1\""), "i4 came: {fragment}");
     }
 }
 
@@ -70,11 +70,11 @@ async fn what_was_pushed_off_the_page_is_not_called_gone() {
     for (view, new) in [("", 100..103), ("?view=flat", 103..106)] {
         let before = browser.page(&format!("/alerts{view}")).await;
         post(new, "critical").await;
-        let piece = browser.page(&live(&before, &before)).await;
+        let fragment = browser.page(&live(&before, &before)).await;
         let mark = if view.is_empty() { "data-g" } else { "data-a" };
         let shown = ids(&before, mark);
-        assert!(shown.len() >= 50 && shown.iter().all(|id| item(&piece, mark, id).is_some()), "{piece}");
-        assert_eq!(piece.matches(" data-off").count(), 3, "{piece}");
+        assert!(shown.len() >= 50 && shown.iter().all(|id| item(&fragment, mark, id).is_some()), "{fragment}");
+        assert_eq!(fragment.matches(" data-off").count(), 3, "{fragment}");
     }
 }
 

@@ -1,16 +1,6 @@
 //! What stands around each page: tabs, the state of the cluster in words, who and when.
 
-use askama::Template;
-use http::StatusCode;
-
-use super::{
-    Ui,
-    alerts_view::Scene,
-    ask::Ask,
-    html::{self, number},
-    page,
-};
-use crate::api::{Answer, ClusterStatus};
+use crate::api::ClusterStatus;
 
 /// The tabs; [`Tab::None`] is a page beside them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,11 +15,11 @@ pub enum Tab {
 }
 
 /// For the layout.
-pub struct Shell {
+pub struct Layout {
     pub title: String,
     pub root: &'static str,
     pub tab: Tab,
-    pub assets: String,
+    pub assets: &'static str,
     pub firing: String,
     pub silences: String,
     pub health: Health,
@@ -45,7 +35,7 @@ pub struct Shell {
     pub version: &'static str,
 }
 
-impl Shell {
+impl Layout {
     /// For `aria-current`.
     pub fn is(&self, tab: Tab) -> bool {
         self.tab == tab
@@ -96,47 +86,6 @@ impl Health {
 
 fn good(short: &str, long: &str) -> Health {
     Health { is_bad: false, icon: "up", tint: "good", short: short.to_owned(), long: long.to_owned() }
-}
-
-impl Ui {
-    pub(super) fn shell(&self, scene: &Scene, ask: &Ask, tab: Tab, title: impl Into<String>) -> Shell {
-        let cluster = (self.api.cluster)();
-        Shell {
-            title: title.into(),
-            root: ask.root,
-            tab,
-            assets: self.assets.clone(),
-            firing: number(scene.firing()),
-            silences: number(self.api.silences.counts(scene.now).active),
-            health: Health::of(&cluster, self.api.metrics.store_degraded.get() != 0),
-            login: ask.visitor.login.clone(),
-            read_only: ask.visitor.read_only,
-            token: ask.token.clone(),
-            node: cluster.name,
-            made: ask.when.clock(ask.when.now),
-            zone: ask.when.zone_text(),
-            zone_name: ask.when.zone.name(),
-            version: env!("CARGO_PKG_VERSION"),
-        }
-    }
-
-    /// A page that says why there is nothing else to see.
-    pub(super) fn missing(&self, scene: &Scene, ask: &Ask, text: &str) -> Answer {
-        let shell = self.shell(scene, ask, Tab::None, "Not found");
-        page(StatusCode::NOT_FOUND, &MissingPage { shell, text: text.to_owned() })
-    }
-
-    /// The names of the nodes that may have written into the log.
-    pub(super) fn node_names(&self) -> Vec<String> {
-        (self.api.cluster)().members.into_iter().map(|member| member.name).collect()
-    }
-}
-
-#[derive(Template)]
-#[template(path = "missing.html")]
-struct MissingPage {
-    shell: Shell,
-    text: String,
 }
 
 #[cfg(test)]

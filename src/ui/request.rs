@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use http::{HeaderMap, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::times::When;
+use super::times::LocalTime;
 
 /// Left as they are in a value of an address: what is often there and harmless.
 const KEPT: &AsciiSet =
@@ -104,11 +104,11 @@ pub struct Visitor {
 }
 
 /// One request, read.
-pub struct Ask {
+pub struct PageRequest {
     pub query: Pairs,
     /// The body of a form.
     pub form: Pairs,
-    pub when: When,
+    pub time: LocalTime,
     pub visitor: Visitor,
     /// What this browser called its user last.
     pub author: Option<String>,
@@ -118,7 +118,7 @@ pub struct Ask {
     pub token: String,
 }
 
-impl Ask {
+impl PageRequest {
     /// An address of this interface, as it is reached from the page.
     #[must_use]
     pub fn to(&self, path: &str) -> Address {

@@ -1,0 +1,61 @@
+//! Opens the state that survives reloads and restarts: alerts, silences and the notification log.
+
+use std::sync::Arc;
+
+use super::{Env, StartError};
+use crate::{
+    alert_store::{Alerts, AlertsConfig},
+    coordination::GracePeriods,
+    nflog::{Nflog, NflogConfig, Writer},
+    outbox::Outbox,
+    replication::AlertKeeper,
+    silence::{Dependencies, Silences, SilencesConfig},
+    storage::Store,
+};
+
+pub(super) struct State {
+    pub alerts: Arc<Alerts>,
+    pub silences: Arc<Silences>,
+    pub nflog: Arc<Nflog>,
+    pub keeper: AlertKeeper,
+}
+
+impl State {
+    /// Reads everything from `store`. Also returns the grace periods of the restored alerts.
+    pub fn open(env: &Env, node: &str, outbox: &Outbox, store: &Store) -> Result<(Self, GracePeriods), StartError> {
+        let Env { options, clock, random, metrics, .. } = env;
+        let silences = Silences::open(
+            SilencesConfig {
+                retention: options.retention,
+                count_max: options.max_silences,
+                size_bytes_max: options.max_silence_size_bytes,
+                log_changes: options.log_silences,
+                mode: options.features.parse_mode(),
+            },
+            Dependencies {
+                store: store.clone(),
+                outbox: outbox.clone(),
+                clock: clock.clone(),
+                random: random.clone(),
+                metrics: Arc::clone(metrics),
+            },
+        )?;
+        let nflog = Nflog::open(
+            NflogConfig { retention: options.retention, writer: Writer::named(node) },
+            store.clone(),
+            outbox.clone(),
+            clock.clone(),
+            Arc::clone(metrics),
+        )?;
+        let alerts = Arc::new(Alerts::new(AlertsConfig {
+            per_alertname_limit: options.per_alertname_limit,
+            retention: options.retention,
+        }));
+        let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
+        let now = clock.now();
+        let restored = keeper.load(&nflog, now)?;
+        let grace_periods = GracePeriods::of(&restored, now);
+        alerts.restore(restored, now);
+        Ok((State { alerts, silences, nflog, keeper }, grace_periods))
+    }
+}

@@ -1,0 +1,84 @@
+//! What every page gets: the request, the alerts and the configuration of this moment, and the layout.
+
+use askama::Template;
+use http::StatusCode;
+
+use super::{
+    html::{self, number},
+    layout::{Health, Layout, Tab},
+    request::PageRequest,
+    response::{assets_version, render},
+    snapshot::Snapshot,
+};
+use crate::{
+    alert::matcher::ParseMode,
+    api::{Answer, ClusterStatus, Handles},
+    clock::Time,
+    config::Config,
+};
+
+/// Read-only. A page that needs a store or the dispatcher gets it as an argument from the router.
+pub struct Context<'a> {
+    pub request: &'a PageRequest,
+    pub snapshot: &'a Snapshot,
+    pub config: &'a Config,
+    pub mode: ParseMode,
+    /// When this process started.
+    pub started_at: Time,
+    handles: &'a Handles,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(handles: &'a Handles, config: &'a Config, request: &'a PageRequest, snapshot: &'a Snapshot) -> Self {
+        Context { request, snapshot, config, mode: handles.mode, started_at: handles.started_at, handles }
+    }
+
+    pub fn cluster(&self) -> ClusterStatus {
+        (self.handles.cluster)()
+    }
+
+    /// Whether writes to the disk fail.
+    pub fn store_is_degraded(&self) -> bool {
+        self.handles.metrics.store_degraded.get() != 0
+    }
+
+    pub fn layout(&self, tab: Tab, title: impl Into<String>) -> Layout {
+        let Context { request, snapshot, .. } = *self;
+        let cluster = self.cluster();
+        Layout {
+            title: title.into(),
+            root: request.root,
+            tab,
+            assets: assets_version(),
+            firing: number(snapshot.firing()),
+            silences: number(self.handles.silences.counts(snapshot.now).active),
+            health: Health::of(&cluster, self.store_is_degraded()),
+            login: request.visitor.login.clone(),
+            read_only: request.visitor.read_only,
+            token: request.token.clone(),
+            node: cluster.name,
+            made: request.time.clock(request.time.now),
+            zone: request.time.zone_text(),
+            zone_name: request.time.zone.name(),
+            version: env!("CARGO_PKG_VERSION"),
+        }
+    }
+
+    /// A page that says why there is nothing else to see.
+    pub fn not_found(&self, text: &str) -> Answer {
+        let layout = self.layout(Tab::None, "Not found");
+        render(StatusCode::NOT_FOUND, &MissingPage { layout, text: text.to_owned() })
+    }
+
+    /// The names of the nodes that may have written into the log.
+    pub fn node_names(&self) -> Vec<String> {
+        self.cluster().members.into_iter().map(|member| member.name).collect()
+    }
+}
+
+#[derive(Template)]
+#[template(path = "missing.html")]
+struct MissingPage {
+    layout: Layout,
+    text: String,
+}

@@ -1,0 +1,95 @@
+//! Builds responses: pages with their security headers, redirects, plain text and the static files.
+
+use std::sync::LazyLock;
+
+use askama::Template;
+use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
+use xxhash_rust::xxh64::xxh64;
+
+use super::paths::Endpoint;
+use crate::api::{Answer, Body};
+
+pub const STYLE: &str = include_str!("assets/style.css");
+pub const SCRIPT: &str = include_str!("assets/script.js");
+
+const POLICY: HeaderValue = HeaderValue::from_static(
+    "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
+     base-uri 'none'; frame-ancestors 'none'",
+);
+
+/// A hash of the static files. It is part of their URLs, so that browsers can cache them forever.
+pub fn assets_version() -> &'static str {
+    static VERSION: LazyLock<String> =
+        LazyLock::new(|| format!("{:08x}", xxh64(STYLE.as_bytes(), xxh64(SCRIPT.as_bytes(), 0)) >> 32));
+    &VERSION
+}
+
+/// A page that a template writes.
+pub fn render(status: StatusCode, template: &impl Template) -> Answer {
+    match template.render() {
+        Ok(text) => html_answer(status, text),
+        Err(error) => {
+            tracing::error!(component = "ui", err = %error, "A page could not be written");
+            plain(StatusCode::INTERNAL_SERVER_ERROR, "The page could not be written.")
+        }
+    }
+}
+
+pub fn html_answer(status: StatusCode, text: String) -> Answer {
+    let mut answer = Response::new(Body::whole(text));
+    *answer.status_mut() = status;
+    add_page_headers(answer.headers_mut());
+    answer
+}
+
+/// What every page says to the browser.
+pub fn add_page_headers(headers: &mut HeaderMap) {
+    for (name, value) in [
+        (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
+        (header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY")),
+        (header::REFERRER_POLICY, HeaderValue::from_static("same-origin")),
+        (header::CACHE_CONTROL, HeaderValue::from_static("no-cache, no-store, must-revalidate")),
+    ] {
+        headers.insert(name, value);
+    }
+}
+
+pub fn plain(status: StatusCode, text: &str) -> Answer {
+    let mut answer = Response::new(Body::whole(format!("{text}\n")));
+    *answer.status_mut() = status;
+    add_page_headers(answer.headers_mut());
+    answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    answer
+}
+
+pub fn asset(text: &'static str, content_type: &'static str) -> Answer {
+    let mut answer = Response::new(Body::whole(text));
+    let headers = answer.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    // Pages name the version of the files.
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, max-age=31536000, immutable"));
+    answer
+}
+
+pub fn not_allowed(endpoint: Endpoint<'_>) -> Answer {
+    let mut answer = plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+    let methods = endpoint.methods().iter().map(Method::as_str).collect::<Vec<_>>().join(", ");
+    if let Ok(value) = HeaderValue::from_str(&methods) {
+        answer.headers_mut().insert(header::ALLOW, value);
+    }
+    answer
+}
+
+/// On to another page, by GET.
+pub fn see_other(to: &str) -> Answer {
+    let mut answer = Response::new(Body::empty());
+    *answer.status_mut() = StatusCode::SEE_OTHER;
+    add_page_headers(answer.headers_mut());
+    if let Ok(value) = HeaderValue::from_str(to) {
+        answer.headers_mut().insert(header::LOCATION, value);
+    }
+    answer
+}

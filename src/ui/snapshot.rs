@@ -1,0 +1,463 @@
+//! Everything that is shown of alerts at one moment: each alert once, with what keeps it quiet, and the groups in
+//! which they are told. Made once for a page; with very many alerts kept for two seconds and shared by readers.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::{task::JoinHandle, time::Instant};
+
+use super::severities::Severity;
+use crate::{
+    alert::{Entry, Fingerprint, FingerprintMap, Labels},
+    alert_store::Alerts,
+    api::Handles,
+    clock::{Clock, Time},
+    dispatch::{Dispatcher, GroupLook},
+    silence::{Silence, SilenceId, Silences},
+};
+
+/// With more alerts than this a scene is kept for a moment.
+const CACHE_FROM: usize = 5_000;
+const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
+/// So old it still says which labels there are.
+const STALE_AGE_MAX: Duration = Duration::from_secs(300);
+
+/// See the module.
+pub struct Snapshot {
+    pub now: Time,
+    pub alerts: Vec<ShownAlert>,
+    pub groups: Vec<Group>,
+    by_fingerprint: FingerprintMap<usize>,
+    /// Of the silences that quiet something.
+    pub silences: HashMap<SilenceId, Arc<Silence>>,
+    /// When any alert was last posted or refreshed.
+    pub last_update: Option<Time>,
+    firing: usize,
+}
+
+/// An alert, and what keeps it quiet whoever its receivers are.
+#[derive(Clone)]
+pub struct ShownAlert {
+    pub entry: Arc<Entry>,
+    pub severity: Severity,
+    pub starts_at: Time,
+    pub silenced_by: Vec<SilenceId>,
+    /// The source, and the index of the rule.
+    pub inhibited_by: Option<(Fingerprint, usize)>,
+    /// It is in a group that is not muted by time.
+    pub is_unmuted: bool,
+    /// Its first group; every alert has one.
+    pub group: usize,
+}
+
+/// A group and its alerts.
+pub struct Group {
+    pub info: GroupLook,
+    pub id: Fingerprint,
+    /// Indices of [`Snapshot::alerts`], in no order.
+    pub members: Vec<usize>,
+    /// Made by the reader, not by a route.
+    pub is_custom: bool,
+}
+
+/// Why nobody is told.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AlertState {
+    Active,
+    Silenced,
+    Inhibited,
+    Muted,
+}
+
+impl AlertState {
+    /// Name of the icon, and in the address.
+    pub fn id(self) -> &'static str {
+        match self {
+            AlertState::Active => "active",
+            AlertState::Silenced => "silenced",
+            AlertState::Inhibited => "inhibited",
+            AlertState::Muted => "muted",
+        }
+    }
+
+    pub fn word(self) -> &'static str {
+        match self {
+            AlertState::Active => "firing",
+            AlertState::Silenced => "silenced",
+            AlertState::Inhibited => "inhibited",
+            AlertState::Muted => "muted by time",
+        }
+    }
+}
+
+impl ShownAlert {
+    pub fn labels(&self) -> &Labels {
+        self.entry.labels()
+    }
+
+    pub fn name(&self) -> &str {
+        self.labels().get("alertname").unwrap_or("")
+    }
+
+    /// The first reason; `muted` is that of the group as part of which it is looked at.
+    pub fn state_in(&self, muted: bool) -> AlertState {
+        if !self.silenced_by.is_empty() {
+            AlertState::Silenced
+        } else if self.inhibited_by.is_some() {
+            AlertState::Inhibited
+        } else if muted {
+            AlertState::Muted
+        } else {
+            AlertState::Active
+        }
+    }
+
+    /// The first reason for which no receiver is told.
+    pub fn state(&self) -> AlertState {
+        self.state_in(!self.is_unmuted)
+    }
+}
+
+impl Group {
+    /// Why nobody is told of the alert as part of this group.
+    pub fn state(&self, alert: &ShownAlert) -> AlertState {
+        alert.state_in(self.mutes(alert))
+    }
+
+    /// Whether it is muted by time.
+    pub fn mutes(&self, alert: &ShownAlert) -> bool {
+        if self.is_custom { !alert.is_unmuted } else { self.info.muted_by.is_some() }
+    }
+
+    /// What names it: its `alertname`, or else all that it is grouped by.
+    pub fn name(&self) -> Option<&str> {
+        self.info.labels.get("alertname")
+    }
+}
+
+impl Snapshot {
+    /// As of now.
+    fn of(sources: &Sources) -> Self {
+        let now = sources.clock.now();
+        let inhibitor = sources.dispatcher.inhibitor();
+        let mut snapshot = Snapshot {
+            now,
+            alerts: Vec::with_capacity(sources.alerts.len()),
+            groups: Vec::new(),
+            by_fingerprint: FingerprintMap::with_capacity_and_hasher(sources.alerts.len(), Default::default()),
+            silences: HashMap::new(),
+            last_update: None,
+            firing: 0,
+        };
+        for mut info in sources.dispatcher.survey(now) {
+            let entries = std::mem::take(&mut info.entries);
+            let (index, unmuted) = (snapshot.groups.len(), info.muted_by.is_none());
+            let mut members = Vec::with_capacity(entries.len());
+            for entry in entries {
+                if let Some(at) = snapshot.by_fingerprint.get(&entry.fingerprint()).copied() {
+                    if let Some(alert) = snapshot.alerts.get_mut(at) {
+                        alert.is_unmuted |= unmuted;
+                    }
+                    members.push(at);
+                    continue;
+                }
+                let (starts_at, ends_at, updated_at) = {
+                    let alert = entry.lock();
+                    (alert.starts_at, alert.ends_at, alert.updated_at)
+                };
+                if ends_at.is_some_and(|end| end < now) {
+                    continue;
+                }
+                snapshot.last_update = snapshot.last_update.max(Some(updated_at));
+                let fingerprint = entry.fingerprint();
+                members.push(snapshot.alerts.len());
+                snapshot.by_fingerprint.insert(fingerprint, snapshot.alerts.len());
+                snapshot.alerts.push(ShownAlert {
+                    severity: Severity::of(entry.labels()),
+                    starts_at,
+                    silenced_by: sources.silences.silenced_by(fingerprint, entry.labels(), now),
+                    inhibited_by: inhibitor.inhibited_by(entry.labels(), now),
+                    is_unmuted: unmuted,
+                    group: index,
+                    entry,
+                });
+            }
+            if !members.is_empty() {
+                snapshot.groups.push(Group { id: info.id(), info, members, is_custom: false });
+            }
+        }
+        snapshot.find_silences(&sources.silences);
+        snapshot.firing = snapshot.alerts.iter().filter(|alert| alert.state() == AlertState::Active).count();
+        snapshot
+    }
+
+    /// The same alerts in groups of those with equal `labels`.
+    pub fn regrouped(&self, labels: impl Fn(&Labels) -> Labels) -> Snapshot {
+        let mut indices: HashMap<Labels, usize> = HashMap::new();
+        let mut groups: Vec<Group> = Vec::new();
+        for (at, alert) in self.alerts.iter().enumerate() {
+            let Some(routed) = self.groups.get(alert.group) else { continue };
+            let labels = labels(alert.labels());
+            let index = *indices.entry(labels.clone()).or_insert_with(|| {
+                let mut info = routed.info.clone();
+                (info.muted_by, info.labels) = (None, labels.clone());
+                groups.push(Group { info, id: labels.fingerprint(), members: Vec::new(), is_custom: true });
+                groups.len() - 1
+            });
+            if let Some(group) = groups.get_mut(index) {
+                group.members.push(at);
+            }
+        }
+        Snapshot {
+            now: self.now,
+            alerts: self.alerts.clone(),
+            groups,
+            by_fingerprint: self.by_fingerprint.clone(),
+            silences: self.silences.clone(),
+            last_update: self.last_update,
+            firing: self.firing,
+        }
+    }
+
+    fn find_silences(&mut self, silences: &Silences) {
+        for id in self.alerts.iter().flat_map(|alert| &alert.silenced_by) {
+            if !self.silences.contains_key(id)
+                && let Some((silence, _)) = silences.get(id.as_str())
+            {
+                self.silences.insert(id.clone(), silence);
+            }
+        }
+    }
+
+    pub fn find(&self, fingerprint: Fingerprint) -> Option<&ShownAlert> {
+        self.by_fingerprint.get(&fingerprint).and_then(|at| self.alerts.get(*at))
+    }
+
+    pub fn group(&self, id: Fingerprint) -> Option<&Group> {
+        self.groups.iter().find(|group| group.id == id)
+    }
+
+    /// Alerts of which somebody is, or will be, told.
+    pub fn firing(&self) -> usize {
+        self.firing
+    }
+}
+
+/// The last scene, where it is worth keeping.
+#[derive(Clone)]
+pub struct SnapshotCache {
+    sources: Arc<Sources>,
+    state: Arc<Mutex<CacheState>>,
+}
+
+/// What snapshots are taken from.
+struct Sources {
+    clock: Clock,
+    alerts: Arc<Alerts>,
+    silences: Arc<Silences>,
+    dispatcher: Dispatcher,
+}
+
+#[derive(Default)]
+struct CacheState {
+    cached: Option<Cached>,
+    /// Rises with each [`SnapshotCache::clear`]: what was begun before is not kept.
+    generation: u64,
+    /// Somebody makes a new scene in the background.
+    is_refreshing: bool,
+}
+
+struct Cached {
+    made_at: Instant,
+    snapshot: Arc<Snapshot>,
+}
+
+impl SnapshotCache {
+    pub fn new(handles: &Handles) -> Self {
+        let sources = Sources {
+            clock: handles.clock.clone(),
+            alerts: Arc::clone(&handles.alerts),
+            silences: Arc::clone(&handles.silences),
+            dispatcher: handles.dispatcher.clone(),
+        };
+        SnapshotCache { sources: Arc::new(sources), state: Arc::default() }
+    }
+
+    /// Whether there are so many alerts that snapshots are cached.
+    pub fn is_large(&self) -> bool {
+        self.sources.alerts.len() >= CACHE_FROM
+    }
+
+    /// The scene as of now, or as of a moment ago.
+    pub async fn snapshot(&self) -> Arc<Snapshot> {
+        if !self.is_large() {
+            return Arc::new(Snapshot::of(&self.sources));
+        }
+        match self.cached(CACHE_AGE_MAX) {
+            Some((snapshot, _)) => snapshot,
+            None => self.refresh(self.generation()).await,
+        }
+    }
+
+    /// For suggestions, which must come while somebody types: the last scene, even if it is some minutes old; then a new
+    /// one is made meanwhile.
+    pub async fn stale_snapshot(&self) -> (Arc<Snapshot>, Option<JoinHandle<()>>) {
+        if !self.is_large() {
+            return (Arc::new(Snapshot::of(&self.sources)), None);
+        }
+        match self.cached(STALE_AGE_MAX) {
+            Some((snapshot, age)) if age <= CACHE_AGE_MAX => (snapshot, None),
+            Some((snapshot, _)) => (snapshot, self.refresh_in_background()),
+            None => (self.refresh(self.generation()).await, None),
+        }
+    }
+
+    fn refresh_in_background(&self) -> Option<JoinHandle<()>> {
+        if std::mem::replace(&mut self.lock().is_refreshing, true) {
+            return None;
+        }
+        let (cache, generation) = (self.clone(), self.generation());
+        Some(tokio::spawn(async move {
+            cache.refresh(generation).await;
+            cache.lock().is_refreshing = false;
+        }))
+    }
+
+    /// `generation`: as they were when it was begun.
+    async fn refresh(&self, generation: u64) -> Arc<Snapshot> {
+        let worker = Arc::clone(&self.sources);
+        let made = tokio::task::spawn_blocking(move || Arc::new(Snapshot::of(&worker))).await;
+        let snapshot = made.unwrap_or_else(|_| Arc::new(Snapshot::of(&self.sources)));
+        let mut state = self.lock();
+        if state.generation == generation {
+            state.cached = Some(Cached { made_at: self.sources.clock.monotonic(), snapshot: Arc::clone(&snapshot) });
+        }
+        snapshot
+    }
+
+    /// What the reader has just changed must be seen at once.
+    pub fn clear(&self) {
+        let mut state = self.lock();
+        state.cached = None;
+        state.generation += 1;
+    }
+
+    /// The last one, if it is not older than that, and its age.
+    fn cached(&self, age_max: Duration) -> Option<(Arc<Snapshot>, Duration)> {
+        let state = self.lock();
+        let cached = state.cached.as_ref()?;
+        let age = self.sources.clock.monotonic().saturating_duration_since(cached.made_at);
+        (age <= age_max).then(|| (Arc::clone(&cached.snapshot), age))
+    }
+
+    fn generation(&self) -> u64 {
+        self.lock().generation
+    }
+
+    fn lock(&self) -> MutexGuard<'_, CacheState> {
+        self.state.lock()
+    }
+}
+
+/// What happened to a group, in one line.
+pub struct Delivery {
+    pub kind: DeliveryState,
+    pub receiver: String,
+    pub next_look: Time,
+}
+
+/// See [`Delivery`].
+#[derive(Hash)]
+pub enum DeliveryState {
+    /// When, and by which node if that is known.
+    Notified { at: Time, by: Option<String> },
+    /// Since when, what the last answer was, how many tries, and when the next one is.
+    Failing { since: Time, error: String, tries: u32, next: Option<Time> },
+    /// It is being told just now.
+    Sending,
+    /// Nothing was told yet; the first look is at `next_look`.
+    Waiting,
+    /// Looked at, and nothing was told: all of it is quiet, or another node tells.
+    NotSent,
+    /// Its receiver has no integration.
+    NoIntegration,
+}
+
+impl Delivery {
+    /// `nodes`: the names by which writers of the log are known.
+    pub fn of(dispatcher: &Dispatcher, info: &GroupLook, now: Time, nodes: &[String]) -> Self {
+        let hearings = dispatcher.hearings(info);
+        let failing = hearings.iter().find_map(|hearing| {
+            let debt = hearing.debt.as_ref().filter(|debt| debt.failures > 0)?;
+            let error = debt.error.clone().unwrap_or_else(|| "no answer".to_owned());
+            let error = format!("{} {error}", hearing.kind);
+            Some(DeliveryState::Failing { since: debt.since, error, tries: debt.failures, next: debt.next_try })
+        });
+        let told =
+            hearings.iter().filter_map(|hearing| hearing.told.filter(|_| hearing.is_open)).max_by_key(|(at, _)| *at);
+        let told = told.map(|(at, writer)| DeliveryState::Notified {
+            at,
+            by: nodes.iter().find(|name| crate::nflog::Writer::named(name) == writer).cloned(),
+        });
+        let is_sending = hearings.iter().any(|hearing| hearing.debt.as_ref().is_some_and(|debt| debt.is_running));
+        let kind = failing.or(told).unwrap_or(if hearings.is_empty() {
+            DeliveryState::NoIntegration
+        } else if is_sending {
+            DeliveryState::Sending
+        } else if !info.has_looked && info.next_look > now - TimeDelta::seconds(5) {
+            DeliveryState::Waiting
+        } else {
+            DeliveryState::NotSent
+        });
+        Delivery { kind, receiver: (*info.receiver.name).to_owned(), next_look: info.next_look }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{api::testing::api, ui::testing::post_many};
+
+    const CONFIG: &str = "{route: {receiver: x, group_by: [alertname]}, receivers: [{name: x}]}";
+
+    #[tokio::test(start_paused = true)]
+    async fn who_types_is_shown_the_last_scene_while_the_next_one_is_made() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+        let count = |snapshot: &Snapshot| snapshot.alerts.len() - CACHE_FROM;
+        let (first, refresh) = cache.stale_snapshot().await;
+        assert!(count(&first) == 0 && refresh.is_none(), "there is none to show");
+        post_many(&api, "b", 7).await;
+        assert_eq!(count(&cache.stale_snapshot().await.0), 0, "of a moment ago");
+        tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
+        let (old, refresh) = cache.stale_snapshot().await;
+        assert!(count(&old) == 0 && cache.stale_snapshot().await.1.is_none(), "one is made, not two");
+        refresh.unwrap().await.unwrap();
+        assert_eq!(count(&cache.stale_snapshot().await.0), 7);
+        // Whoever looks at alerts sees none that is older than a moment.
+        post_many(&api, "c", 2).await;
+        tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
+        assert_eq!(count(&*cache.snapshot().await), 9);
+        // After hours a new one is waited for.
+        post_many(&api, "d", 1).await;
+        tokio::time::advance(STALE_AGE_MAX + Duration::from_millis(1)).await;
+        let (snapshot, refresh) = cache.stale_snapshot().await;
+        assert!(count(&snapshot) == 10 && refresh.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn what_was_begun_before_a_change_is_not_kept() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+        cache.stale_snapshot().await;
+        tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
+        let (_, refresh) = cache.stale_snapshot().await;
+        cache.clear();
+        refresh.unwrap().await.unwrap();
+        assert!(cache.cached(STALE_AGE_MAX).is_none());
+        assert!(!cache.lock().is_refreshing);
+    }
+}
