@@ -1,5 +1,5 @@
-//! `carillon demo`: three nodes on this machine, a receiver that prints what it hears, and a node that is killed and
-//! comes back. The nodes are processes of their own, started from this very program, so that a kill is one.
+//! `carillon demo`: three local nodes and a receiver that prints its notifications. One node is killed and restarted,
+//! so the nodes are child processes.
 
 use std::{
     io,
@@ -25,7 +25,7 @@ use tokio::{
 
 use crate::clock::Clock;
 
-/// First argument of a node, before the process number of the demonstration and its flags.
+/// First argument of a node, before the process id of the demonstration and its flags.
 pub const NODE: &str = "demo-node";
 const NODES: usize = 3;
 const CONFIGURATION: &str = "route:
@@ -39,10 +39,10 @@ receivers:
       - url: http://127.0.0.1:PORT/
         send_resolved: true
 ";
-/// How long anything of the demonstration may take.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// How long the nodes get to end.
-const GOODBYE_TENTHS: u32 = 80;
+/// The timeout of each step.
+const STEP_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the nodes get to stop, in tenths of a second.
+const STOP_TENTHS: u32 = 80;
 const BODY_BYTES_MAX: u64 = 1 << 20;
 
 /// Why the demonstration cannot go on.
@@ -53,7 +53,7 @@ pub enum DemoError {
     #[error("the nodes have not become one cluster; their logs are in {0}")]
     NotFormed(String),
     #[error("no notification came; the logs of the nodes are in {0}")]
-    Silent(String),
+    NoNotification(String),
 }
 
 fn failed(what: impl Into<String>) -> impl FnOnce(io::Error) -> DemoError {
@@ -61,27 +61,27 @@ fn failed(what: impl Into<String>) -> impl FnOnce(io::Error) -> DemoError {
     move |source| DemoError::Io { what, source }
 }
 
-/// What the receiver heard.
-struct Heard {
+/// A notification that the receiver got.
+struct Received {
     node: String,
     status: String,
     alert: String,
 }
 
-/// Everything that runs; ends with it.
-struct Stage {
+/// The nodes, their ports and their directory.
+struct Demo {
     directory: PathBuf,
     web: Vec<u16>,
     cluster: Vec<u16>,
     nodes: Vec<Option<Child>>,
 }
 
-/// Where the demonstration of this process number keeps everything.
+/// Where the demonstration of this process id keeps everything.
 fn folder_of(process: u32) -> PathBuf {
     std::env::temp_dir().join(format!("carillon-demo-{process}"))
 }
 
-/// Removes what the demonstration of this process number has written.
+/// Removes what the demonstration of this process id has written.
 pub fn remove(process: u32) {
     // What is left is in the directory for temporary files.
     let _ = std::fs::remove_dir_all(folder_of(process));
@@ -96,7 +96,7 @@ pub fn end_with_parent() -> io::Result<Arc<AtomicBool>> {
     let is_orphan = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&is_orphan);
     thread::Builder::new().name("demo".to_owned()).spawn(move || {
-        // Nothing is ever written there: it ends with the process that holds the other side.
+        // Stdin is a pipe that closes when the parent exits.
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         flag.store(true, Ordering::Relaxed);
         let _ = kill_process(getpid(), Signal::TERM);
@@ -109,15 +109,15 @@ pub fn end_with_parent() -> io::Result<Arc<AtomicBool>> {
 /// # Errors
 /// When this machine cannot do it.
 pub async fn run() -> Result<(), DemoError> {
-    let (mut heard, port) = receiver().await?;
-    let mut stage = Stage::set(port).await?;
+    let (mut received, port) = receiver().await?;
+    let mut demo = Demo::prepare(port).await?;
     let shown = async {
-        stage.show(&mut heard).await?;
+        demo.show(&mut received).await?;
         println!("\nThe three nodes go on until Ctrl-C. Try it yourself, on any of them:");
-        println!("  curl -H 'Content-Type: application/json' http://127.0.0.1:{}/api/v2/alerts \\", stage.web[0]);
+        println!("  curl -H 'Content-Type: application/json' http://127.0.0.1:{}/api/v2/alerts \\", demo.web[0]);
         println!("    -d '[{{\"labels\":{{\"alertname\":\"Mine\"}}}}]'\n");
-        while let Some(heard) = heard.recv().await {
-            print(&heard);
+        while let Some(received) = received.recv().await {
+            print(&received);
         }
         Ok(())
     };
@@ -126,12 +126,12 @@ pub async fn run() -> Result<(), DemoError> {
         _ = tokio::signal::ctrl_c() => Ok(()),
     };
     println!("\nThe nodes end …");
-    stage.clear(outcome.is_ok()).await;
+    demo.stop(outcome.is_ok()).await;
     outcome
 }
 
-impl Stage {
-    async fn set(receiver: u16) -> Result<Self, DemoError> {
+impl Demo {
+    async fn prepare(receiver: u16) -> Result<Self, DemoError> {
         let directory = folder_of(std::process::id());
         let at = directory.display().to_string();
         std::fs::create_dir_all(&directory).map_err(failed(at.clone()))?;
@@ -140,11 +140,11 @@ impl Stage {
         let ports = free_ports(2 * NODES).await?;
         let (web, cluster) = ports.split_at(NODES);
         let nodes = (0..NODES).map(|_| None).collect();
-        Ok(Stage { directory, web: web.to_vec(), cluster: cluster.to_vec(), nodes })
+        Ok(Demo { directory, web: web.to_vec(), cluster: cluster.to_vec(), nodes })
     }
 
-    fn start(&mut self, place: usize) -> Result<(), DemoError> {
-        let home = self.directory.join(format!("node-{place}"));
+    fn start(&mut self, index: usize) -> Result<(), DemoError> {
+        let home = self.directory.join(format!("node-{index}"));
         std::fs::create_dir_all(&home).map_err(failed(home.display().to_string()))?;
         let program = std::env::current_exe().map_err(failed("this program"))?;
         let log =
@@ -156,58 +156,58 @@ impl Stage {
             .arg(std::process::id().to_string())
             .arg(format!("--config.file={}", self.directory.join("demo.yml").display()))
             .arg(format!("--storage.path={}", home.join("data").display()))
-            .arg(format!("--web.listen-address=127.0.0.1:{}", self.web[place]))
-            .arg(format!("--web.external-url=http://127.0.0.1:{}", self.web[place]))
-            .arg(format!("--cluster.listen-address=127.0.0.1:{}", self.cluster[place]))
-            .arg(format!("--cluster.advertise-address=127.0.0.1:{}", self.cluster[place]))
-            .arg(format!("--cluster.peer-name=node-{place}"))
+            .arg(format!("--web.listen-address=127.0.0.1:{}", self.web[index]))
+            .arg(format!("--web.external-url=http://127.0.0.1:{}", self.web[index]))
+            .arg(format!("--cluster.listen-address=127.0.0.1:{}", self.cluster[index]))
+            .arg(format!("--cluster.advertise-address=127.0.0.1:{}", self.cluster[index]))
+            .arg(format!("--cluster.peer-name=node-{index}"))
             .stdin(Stdio::piped())
             .stdout(log)
             .stderr(errors);
-        for other in (0..NODES).filter(|other| *other != place) {
+        for other in (0..NODES).filter(|other| *other != index) {
             command.arg(format!("--cluster.peer=127.0.0.1:{}", self.cluster[other]));
         }
-        self.nodes[place] = Some(command.spawn().map_err(failed("a node"))?);
+        self.nodes[index] = Some(command.spawn().map_err(failed("a node"))?);
         Ok(())
     }
 
     /// `kill -9`.
-    fn kill(&mut self, place: usize) {
-        if let Some(mut node) = self.nodes[place].take() {
+    fn kill(&mut self, index: usize) {
+        if let Some(mut node) = self.nodes[index].take() {
             // It may have ended by itself.
             let _ = node.kill();
             let _ = node.wait();
         }
     }
 
-    async fn show(&mut self, heard: &mut mpsc::Receiver<Heard>) -> Result<(), DemoError> {
-        for place in 0..NODES {
-            self.start(place)?;
+    async fn show(&mut self, received: &mut mpsc::Receiver<Received>) -> Result<(), DemoError> {
+        for index in 0..NODES {
+            self.start(index)?;
         }
         self.formed().await?;
         println!("Three nodes are one cluster:");
-        for (place, port) in self.web.iter().enumerate() {
-            println!("  node-{place}  http://127.0.0.1:{port}");
+        for (index, port) in self.web.iter().enumerate() {
+            println!("  node-{index}  http://127.0.0.1:{port}");
         }
-        println!("\n1. An alert is posted to all three. It is told once:");
+        println!("\n1. An alert is posted to all three. It is notified once:");
         self.post("Hello", false).await;
-        self.listen(heard).await?;
+        self.listen(received).await?;
 
         println!("\n2. Another one, and before it is due node-0, whose turn it would be, is killed (kill -9):");
         self.post("NodeZeroIsGone", false).await;
         sleep(Duration::from_secs(2)).await;
         self.kill(0);
-        self.listen(heard).await?;
+        self.listen(received).await?;
 
-        println!("\n3. node-0 comes back. Nothing is told again; the end of both alerts is told once:");
+        println!("\n3. node-0 comes back. Nothing is repeated; both alerts are notified as resolved once:");
         self.start(0)?;
         self.formed().await?;
         self.post("Hello", false).await;
         sleep(Duration::from_secs(2)).await;
         self.post("Hello", true).await;
         self.post("NodeZeroIsGone", true).await;
-        self.listen(heard).await?;
-        self.listen(heard).await
+        self.listen(received).await?;
+        self.listen(received).await
     }
 
     /// Waits until all see each other.
@@ -219,7 +219,7 @@ impl Stage {
                 }
             }
         };
-        timeout(PATIENCE, all).await.map_err(|_| DemoError::NotFormed(self.directory.display().to_string()))
+        timeout(STEP_TIMEOUT, all).await.map_err(|_| DemoError::NotFormed(self.directory.display().to_string()))
     }
 
     async fn members(&self, port: u16) -> Option<usize> {
@@ -231,9 +231,9 @@ impl Stage {
     }
 
     /// To every node that runs, as Prometheus does.
-    async fn post(&self, name: &str, over: bool) {
+    async fn post(&self, name: &str, resolved: bool) {
         let now = Clock::system().now().to_rfc3339();
-        let end = if over { format!(r#","endsAt":"{now}""#) } else { String::new() };
+        let end = if resolved { format!(r#","endsAt":"{now}""#) } else { String::new() };
         let body = format!(r#"[{{"labels":{{"alertname":"{name}"}}{end}}}]"#);
         for (port, _) in self.web.iter().zip(&self.nodes).filter(|(_, node)| node.is_some()) {
             if let Err(error) = request(*port, "POST", "/api/v2/alerts", &body).await {
@@ -242,35 +242,35 @@ impl Stage {
         }
     }
 
-    async fn listen(&self, heard: &mut mpsc::Receiver<Heard>) -> Result<(), DemoError> {
-        match timeout(PATIENCE, heard.recv()).await {
-            Ok(Some(heard)) => {
-                print(&heard);
+    async fn listen(&self, received: &mut mpsc::Receiver<Received>) -> Result<(), DemoError> {
+        match timeout(STEP_TIMEOUT, received.recv()).await {
+            Ok(Some(received)) => {
+                print(&received);
                 Ok(())
             }
-            _ => Err(DemoError::Silent(self.directory.display().to_string())),
+            _ => Err(DemoError::NoNotification(self.directory.display().to_string())),
         }
     }
 
     /// Ends the nodes as a service manager would, and removes what they wrote.
-    async fn clear(&mut self, all_well: bool) {
+    async fn stop(&mut self, succeeded: bool) {
         let running = self.nodes.iter().flatten();
         let _ = Command::new("kill").args(running.map(|node| node.id().to_string())).stderr(Stdio::null()).status();
-        for _ in 0..GOODBYE_TENTHS {
+        for _ in 0..STOP_TENTHS {
             if self.nodes.iter_mut().flatten().all(|node| matches!(node.try_wait(), Ok(Some(_)))) {
                 break;
             }
             sleep(Duration::from_millis(100)).await;
         }
-        (0..NODES).for_each(|place| self.kill(place));
-        if all_well {
+        (0..NODES).for_each(|index| self.kill(index));
+        if succeeded {
             remove(std::process::id());
         }
     }
 }
 
-fn print(heard: &Heard) {
-    println!("   {} says: {} is {}", heard.node, heard.alert, heard.status);
+fn print(received: &Received) {
+    println!("   {} says: {} is {}", received.node, received.alert, received.status);
 }
 
 /// Ports that nobody listens on at the moment.
@@ -283,11 +283,11 @@ async fn free_ports(count: usize) -> Result<Vec<u16>, DemoError> {
     Ok(ports.map(|address| address.port()).collect())
 }
 
-/// A webhook receiver; what it heard, and its port.
-async fn receiver() -> Result<(mpsc::Receiver<Heard>, u16), DemoError> {
+/// Starts a webhook receiver. Returns its notifications and its port.
+async fn receiver() -> Result<(mpsc::Receiver<Received>, u16), DemoError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed("the receiver"))?;
     let port = listener.local_addr().map_err(failed("the receiver"))?.port();
-    let (sender, heard) = mpsc::channel(64);
+    let (sender, received) = mpsc::channel(64);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let sender = sender.clone();
@@ -297,10 +297,10 @@ async fn receiver() -> Result<(mpsc::Receiver<Heard>, u16), DemoError> {
             });
         }
     });
-    Ok((heard, port))
+    Ok((received, port))
 }
 
-async fn serve(stream: TcpStream, heard: mpsc::Sender<Heard>) -> io::Result<()> {
+async fn serve(stream: TcpStream, received: mpsc::Sender<Received>) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
     loop {
         let mut length = 0;
@@ -320,16 +320,16 @@ async fn serve(stream: TcpStream, heard: mpsc::Sender<Heard>) -> io::Result<()> 
         let mut body = Vec::new();
         (&mut stream).take(length).read_to_end(&mut body).await?;
         if let Some(message) = read(&body) {
-            let _ = heard.send(message).await;
+            let _ = received.send(message).await;
         }
         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").await?;
     }
 }
 
-fn read(body: &[u8]) -> Option<Heard> {
+fn read(body: &[u8]) -> Option<Received> {
     let message: Value = serde_json::from_slice(body).ok()?;
     let text = |value: Option<&Value>| value.and_then(Value::as_str).map(str::to_owned);
-    Some(Heard {
+    Some(Received {
         node: text(message.get("externalURL"))?,
         status: text(message.get("status"))?,
         alert: text(message.pointer("/groupLabels/alertname"))?,
@@ -358,8 +358,8 @@ mod tests {
     #[test]
     fn what_a_node_sends_is_read() {
         let body = br#"{"externalURL":"http://x","status":"firing","groupLabels":{"alertname":"a"}}"#;
-        let heard = read(body).unwrap();
-        assert_eq!((heard.node, heard.status, heard.alert), ("http://x".into(), "firing".into(), "a".into()));
+        let received = read(body).unwrap();
+        assert_eq!((received.node, received.status, received.alert), ("http://x".into(), "firing".into(), "a".into()));
         assert!(read(b"{}").is_none());
     }
 }

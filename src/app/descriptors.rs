@@ -1,12 +1,10 @@
-//! How many files and connections the process may have open.
+//! Raises the limit of open files.
 //!
-//! Many systems start processes with a low limit that each may raise by itself, for the sake of programs that are older
-//! than large limits. A server that does not would run out of descriptors at a thousand idle clients, and then could
-//! neither write nor notify.
+//! The default soft limit is often 1,024. With that many idle clients the server could neither write nor notify.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the limit as far as it may be raised; the limit then, `None`: there is none.
+/// Raises the soft limit to the hard limit. Returns the limit in effect; `None` means unlimited.
 pub(super) fn raise() -> Option<u64> {
     let limit = getrlimit(Resource::Nofile);
     if limit.current == limit.maximum {

@@ -33,7 +33,7 @@ pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl
         return Err(ExternalUrlError::Scheme(given.to_owned()));
     }
     let (base, _) = given.split_once(['?', '#']).unwrap_or((given, ""));
-    // Written into links as it is: what has no place in a URL is encoded, and a variable that nobody replaced is refused.
+    // The text goes into links, so special characters are encoded and an unexpanded variable is an error.
     let written = go_url::Url::parse_http(base)
         .map_err(|error| ExternalUrlError::Invalid { url: given.to_owned(), reason: error.to_string() })?;
     Ok(ExternalUrl { text: written.to_string().trim_end_matches('/').to_owned(), path: prefix(parsed.path()) })

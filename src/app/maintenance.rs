@@ -1,4 +1,4 @@
-//! What has to be done from time to time: removing what is over, and writing Alertmanager's snapshot files.
+//! Periodic tasks: garbage collection, and writing Alertmanager's snapshot files.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -45,16 +45,16 @@ impl Maintenance {
             snapshots: Mutex::default(),
         });
         let mut tasks = JoinSet::new();
-        let it = Arc::clone(&janitor);
+        let worker = Arc::clone(&janitor);
         tasks.spawn(every(options.alerts_gc_interval, move || {
-            it.collect_alerts();
+            worker.collect_alerts();
             std::future::ready(())
         }));
-        let it = Arc::clone(&janitor);
-        tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&it).snapshot()));
-        let it = Arc::clone(&janitor);
+        let worker = Arc::clone(&janitor);
+        tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&worker).snapshot()));
+        let worker = Arc::clone(&janitor);
         tasks.spawn(every(options.dispatch_maintenance_interval, move || {
-            it.dispatcher.maintain();
+            worker.dispatcher.maintain();
             std::future::ready(())
         }));
         Maintenance { tasks, janitor }
@@ -66,7 +66,7 @@ impl Maintenance {
         Arc::clone(&self.janitor).snapshot().await;
     }
 
-    /// The last round, before the end.
+    /// Stops the tasks and saves the state.
     pub async fn finish(mut self, state: &State) {
         self.tasks.shutdown().await;
         self.save(state).await;
@@ -84,7 +84,7 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 }
 
 impl Janitor {
-    /// Drops alerts that are over and told.
+    /// Drops resolved alerts for which no notification is due.
     fn collect_alerts(&self) {
         let gone: Vec<Fingerprint> = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.still_owed(entry));
         self.keeper.remove(&gone);
@@ -92,14 +92,15 @@ impl Janitor {
         gone.into_iter().for_each(|fingerprint| self.silences.forget(fingerprint));
     }
 
-    /// Cleans up silences and log and writes their snapshot files. The disk is waited for elsewhere.
+    /// Collects garbage in silences and the notification log and writes their snapshots, on a blocking thread.
     async fn snapshot(self: Arc<Self>) {
         let _one_at_a_time = self.snapshots.lock().await;
-        let it = Arc::clone(&self);
+        let worker = Arc::clone(&self);
         let written = tokio::task::spawn_blocking(move || {
-            let now = it.clock.now();
-            let alive: HashSet<AlertHash> = it.alerts.snapshot().iter().map(|e| AlertHash::of(e.labels())).collect();
-            (it.silences.maintain(now), it.nflog.maintain(now, &|hash| alive.contains(&hash)))
+            let now = worker.clock.now();
+            let alive: HashSet<AlertHash> =
+                worker.alerts.snapshot().iter().map(|e| AlertHash::of(e.labels())).collect();
+            (worker.silences.maintain(now), worker.nflog.maintain(now, &|hash| alive.contains(&hash)))
         });
         let Ok((silences, nflog)) = written.await else { return };
         for (what, outcome) in [("silences", silences), ("nflog", nflog)] {

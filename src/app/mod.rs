@@ -1,8 +1,8 @@
-//! Build, wire, run, drain: the one place that knows every part.
+//! Starts, connects and stops the parts of the server.
 //!
-//! [`run`] opens the store, reads what it holds, loads the configuration, starts the dispatcher and the web
-//! server, and then waits for signals and reload requests. At the end it goes the way back: no new requests, what
-//! is being sent gets time to finish, state is written. Decisions are made in the parts; here is only their order.
+//! [`run`] opens the data directory (`node`), loads the configuration and starts the dispatcher (`pipeline`), then
+//! serves HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight,
+//! write the state.
 
 mod cluster_setup;
 pub mod demo;
@@ -72,13 +72,14 @@ pub const BUILD: BuildInfo = BuildInfo {
     tags: "unknown",
 };
 
-/// How long notifications under way get at the end of a node alone: nobody takes alerts meanwhile.
+/// How long a single node waits for notifications in flight at shutdown. Short, because no node accepts alerts
+/// meanwhile.
 const DRAIN_ALONE: Duration = Duration::from_secs(5);
-/// … and of one among others: they take the alerts, and would tell again what is cut off. Kubernetes kills after 30 s.
+/// The same with peers, which accept alerts and would repeat an interrupted notification. Kubernetes kills after 30 s.
 const DRAIN_AMONG_PEERS: Duration = Duration::from_secs(20);
-/// How long outputs of events get at the end.
+/// How long shutdown waits for the event recorder's outputs.
 const EVENTS_GRACE: Duration = Duration::from_secs(5);
-/// How long requests under way get at the end.
+/// How long shutdown waits for requests in flight.
 const WEB_GRACE: Duration = Duration::from_secs(2);
 
 /// Why the server does not start.
@@ -286,7 +287,7 @@ async fn reload_until_stopped(
     }
 }
 
-/// How long notifications under way get at the end.
+/// How long shutdown waits for notifications in flight.
 #[must_use]
 pub fn drain_time(coordinator: Option<&Coordinator>) -> Duration {
     let has_peers =
@@ -303,7 +304,7 @@ fn serving(is_reloaded: bool) -> &'static str {
     }
 }
 
-/// The event recorder, if its feature is on, and who tells it of silences.
+/// Starts the event recorder, if its feature is on, and subscribes it to changes of silences.
 fn recorder(
     options: &Options,
     clock: &Clock,

@@ -1,5 +1,5 @@
-//! Test notifications through one receiver of the running configuration. They are built and sent beside the pipeline:
-//! no group, no log, no counters, so that nothing that is owed changes.
+//! Sends test notifications to a receiver of the running configuration. They bypass groups, the notification log and
+//! metrics, so real notifications are not affected.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,12 +23,12 @@ use crate::{
 };
 
 const ALERTNAME: &str = "CarillonReceiverTest";
-/// A second one shows whether a failure passes.
+/// A second attempt shows whether a failure is transient.
 const ATTEMPTS_MAX: usize = 2;
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What tests are made with.
+/// Runs receiver tests.
 #[derive(Clone)]
 pub(super) struct Tester {
     pub current: Arc<ArcSwap<Loaded>>,
@@ -39,22 +39,22 @@ pub(super) struct Tester {
 
 impl Tester {
     pub fn into_handle(self) -> TestReceiver {
-        Arc::new(move |receiver, order| {
+        Arc::new(move |receiver, request| {
             let tester = self.clone();
-            Box::pin(async move { tester.run(receiver, &order).await })
+            Box::pin(async move { tester.run(receiver, &request).await })
         })
     }
 
-    async fn run(&self, name: String, order: &TestRequest) -> Result<TestReport, TestError> {
+    async fn run(&self, name: String, request: &TestRequest) -> Result<TestReport, TestError> {
         let loaded = self.current.load_full();
         let receiver = loaded.config.receiver(&name).cloned();
         let receiver = receiver.ok_or_else(|| TestError::NoSuchReceiver(name.clone()))?;
         let templates = Templates::load(&loaded.config.templates).map_err(|error| unusable(&error))?;
         let templates = Arc::new(templates.with_clock(self.clock.clone()));
-        let notification = self.notification(&name, order);
-        tracing::info!(component = "api", receiver = name, dry_run = order.dry_run, "a receiver is tested");
+        let notification = self.notification(&name, request);
+        tracing::info!(component = "api", receiver = name, dry_run = request.dry_run, "a receiver is tested");
         let tests =
-            receiver.integrations.iter().map(|config| self.integration(config, &templates, &notification, order));
+            receiver.integrations.iter().map(|config| self.integration(config, &templates, &notification, request));
         let attempts = join_all(tests).await.concat();
         Ok(TestReport { receiver: name, attempts })
     }
@@ -65,10 +65,10 @@ impl Tester {
         config: &IntegrationConfig,
         templates: &Arc<Templates>,
         notification: &Notification,
-        order: &TestRequest,
+        request: &TestRequest,
     ) -> Vec<TestAttempt> {
         let started = self.clock.monotonic();
-        let told = |attempt, outcome, message: String| TestAttempt {
+        let report = |attempt, outcome, message: String| TestAttempt {
             integration: config.kind,
             index: config.index,
             attempt,
@@ -76,22 +76,22 @@ impl Tester {
             message,
             seconds: (self.clock.monotonic() - started).as_secs_f64(),
         };
-        if order.resolved && !config.send_resolved {
-            return vec![told(
+        if request.resolved && !config.send_resolved {
+            return vec![report(
                 1,
                 TestOutcome::Skipped,
-                "send_resolved is false: it is never told of an end".to_owned(),
+                "send_resolved is false: resolved alerts are not sent".to_owned(),
             )];
         }
-        let rehearsal = order.dry_run.then(Rehearsal::default);
+        let rehearsal = request.dry_run.then(Rehearsal::default);
         let notifier = match self.build(config, templates, rehearsal.clone()) {
             Ok(notifier) => notifier,
-            Err(error) => return vec![told(1, TestOutcome::Failed, error)],
+            Err(error) => return vec![report(1, TestOutcome::Failed, error)],
         };
         let mut attempts = Vec::new();
         for attempt in 1..=ATTEMPTS_MAX {
             let (outcome, message, again) = self.attempt(&*notifier, notification, rehearsal.as_ref(), started).await;
-            attempts.push(told(attempt, outcome, message));
+            attempts.push(report(attempt, outcome, message));
             if !again || attempt == ATTEMPTS_MAX {
                 break;
             }
@@ -129,22 +129,22 @@ impl Tester {
         trial::integration(config, templates, (&self.clock, &self.random), user_agent, rehearsal)
     }
 
-    /// Always of the same group, so that the end of a test closes what its beginning has opened.
-    fn notification(&self, receiver: &str, order: &TestRequest) -> Notification {
-        let mut labels = order.labels.clone();
+    /// Always uses the same group, so that a resolved test closes the incident of a firing one.
+    fn notification(&self, receiver: &str, request: &TestRequest) -> Notification {
+        let mut labels = request.labels.clone();
         labels.insert("alertname".to_owned(), ALERTNAME.to_owned());
         let mut annotations = BTreeMap::from([
             ("summary".to_owned(), format!("Test of the receiver {receiver:?}: nothing is wrong")),
             ("description".to_owned(), "Somebody has asked this Alertmanager for a test notification.".to_owned()),
         ]);
-        annotations.extend(order.annotations.clone());
+        annotations.extend(request.annotations.clone());
         let trial = Trial {
             receiver,
             labels: Labels::from_pairs(labels),
             annotations: Labels::from_pairs(annotations),
             generator_url: Arc::clone(&self.external_url),
             external_url: Arc::clone(&self.external_url),
-            is_resolved: order.resolved,
+            is_resolved: request.resolved,
         };
         trial.notification(self.clock.now())
     }
@@ -179,8 +179,8 @@ mod tests {
     async fn a_test_is_really_sent_and_marked() {
         let server = Server::start(|_| Answer::ok()).await;
         let tester = tester(&format!("  webhook_configs: [{{url: '{}'}}]\n", server.url("/hook")));
-        let order = TestRequest { labels: BTreeMap::from([("team".into(), "a".into())]), ..TestRequest::default() };
-        let report = tester.run("r".into(), &order).await.unwrap();
+        let request = TestRequest { labels: BTreeMap::from([("team".into(), "a".into())]), ..TestRequest::default() };
+        let report = tester.run("r".into(), &request).await.unwrap();
         assert_eq!(report.attempts.len(), 1);
         assert_eq!(report.attempts[0].outcome, TestOutcome::Sent);
         let body = server.last().body;
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_end_of_a_test_is_for_those_who_hear_of_ends() {
+    async fn a_resolved_test_is_skipped_without_send_resolved() {
         let tester = tester("  webhook_configs: [{url: 'http://127.0.0.1:1/', send_resolved: false}]\n");
         let report = tester.run("r".into(), &TestRequest { resolved: true, ..TestRequest::default() }).await.unwrap();
         assert_eq!(report.attempts[0].outcome, TestOutcome::Skipped);
@@ -217,8 +217,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_failure_is_told_with_its_reason() {
-        let tester = tester("  webhook_configs: [{url: 'http://127.0.0.1:1/'}]\n");
+    async fn a_failure_is_reported_with_its_reason() {
+        // Bound but not listening, so connections are refused.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let tester = tester(&format!("  webhook_configs: [{{url: 'http://{}/'}}]\n", socket.local_addr().unwrap()));
         let report = tester.run("r".into(), &TestRequest::default()).await.unwrap();
         assert_eq!(report.attempts.len(), ATTEMPTS_MAX);
         assert!(report.attempts[1].message.contains("connection refused"), "{:?}", report.attempts);

@@ -1,5 +1,4 @@
-//! From a loaded configuration to a running one, at start and at every reload. Whatever is wrong with the new
-//! one leaves the old one running, whole.
+//! Applies a configuration, at the start and on each reload. After any error the old configuration stays in effect.
 
 use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
@@ -44,7 +43,7 @@ pub enum ReloadError {
     Apply(#[from] ApplyError),
 }
 
-/// What is needed to make a configuration ready.
+/// Builds the dispatcher's [`Plan`] from a configuration.
 pub(super) struct Planner {
     path: PathBuf,
     retention: std::time::Duration,
@@ -70,12 +69,12 @@ impl Planner {
         }
     }
 
-    /// The outputs of events at the start.
+    /// Opens the event recorder's outputs at the start.
     pub async fn begin_events(&self, loaded: &Loaded) {
         self.events.begin(loaded.config.event_recorder.as_ref(), &self.client_options()).await;
     }
 
-    /// The outputs of events from now on. What cannot be used does not fail a reload.
+    /// Replaces the event recorder's outputs. An error is logged and does not fail the reload.
     async fn apply_events(&self, loaded: &Loaded) {
         let applied = self.events.apply(loaded.config.event_recorder.as_ref(), &self.client_options()).await;
         if let Err(error) = applied {
@@ -87,8 +86,8 @@ impl Planner {
         integrations::client_options(BUILD.version, &self.clock, &self.random, &self.metrics)
     }
 
-    /// Builds templates, receivers in use and inhibition rules, logs what is odd, and puts the section `tracing` to
-    /// work: the last thing that can fail.
+    /// Builds templates, used receivers and inhibition rules, and logs warnings. Applies `tracing` as the last step
+    /// that can fail.
     pub fn plan(&self, loaded: &Loaded) -> Result<Plan, ApplyError> {
         let config = &loaded.config;
         let templates = Arc::new(Templates::load(&config.templates)?.with_clock(self.clock.clone()));
@@ -201,7 +200,7 @@ impl Reloader {
         Arc::clone(&self.current)
     }
 
-    /// Reads the file again and, if all is well, runs it from now on.
+    /// Reads the file again and applies it if it is valid.
     pub async fn reload(&self) -> Result<(), ReloadError> {
         let _reloading = self.reloading.lock().await;
         let file = self.planner.path.display().to_string();

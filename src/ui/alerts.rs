@@ -1,8 +1,7 @@
-//! Alerts: what is broken now, who has been told, what is quiet and why.
+//! The Alerts page: firing alerts, their notifications, and suppressed alerts with the reason.
 //!
-//! Grouped as they are routed, or by labels of the reader's choice, or as one table. The server filters, counts, sorts
-//! and sends 50 groups (or rows); numbers are exact, whatever is shown. What is quiet is folded at the foot of the page
-//! and never left out silently.
+//! Alerts are grouped by route or by labels that the user chooses, or shown as one table. A page has 50 groups or rows;
+//! the counts cover all pages. Suppressed groups are folded at the bottom.
 
 use askama::Template;
 use http::StatusCode;
@@ -32,10 +31,10 @@ use crate::{
 const PAGE: usize = 50;
 /// Rows that are opened from the start.
 const OPEN_ROWS: usize = 50;
-/// Quiet groups at the foot.
+/// Suppressed groups at the bottom of the page.
 const SUPPRESSED_GROUPS: usize = 20;
 
-/// What stands above the list.
+/// The counts above the list.
 pub struct Totals {
     pub title: String,
     /// Link, icon, number, word.
@@ -46,10 +45,10 @@ pub struct Totals {
 
 /// The filter bar.
 pub struct Bar {
-    /// The text, and the list without it.
+    /// Each filter, and the URL of the list without it.
     pub chips: Vec<(String, String)>,
     pub receivers: Receivers,
-    /// Kept when the form is sent.
+    /// Hidden fields of the form.
     pub kept: Vec<(&'static str, String)>,
     pub views: Vec<(&'static str, String, bool)>,
     pub silence: Option<String>,
@@ -198,12 +197,12 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     }
 }
 
-/// What there is under a filter, whatever is shown of it.
+/// Counts of the alerts that match the filter, over all pages.
 pub struct Counts {
     by_severity: [usize; 4],
     /// Silenced, inhibited, muted by time; each alert once.
     suppressed: [usize; 3],
-    /// Under the wanted states.
+    /// Alerts in the requested states.
     pub shown: usize,
 }
 
@@ -257,7 +256,7 @@ impl Counts {
         let suppressed = self.suppressed.iter().zip(states).filter(|(n, _)| **n > 0);
         let suppressed = suppressed
             .map(|(n, state)| {
-                (query.in_states(request, &[state]), Html::of(Icon(state.id(), "quiet")), number(*n), state.word())
+                (query.in_states(request, &[state]), Html::of(Icon(state.id(), "suppressed")), number(*n), state.word())
             })
             .collect();
         let title = match *query.filter.states {
@@ -279,7 +278,7 @@ pub struct Listed<'s> {
     has_more: bool,
 }
 
-/// Those of the page that is asked for, and on the first page the quiet ones.
+/// The groups of the requested page. Only the first page has suppressed groups.
 pub fn page_groups<'s>(writer: &RowWriter<'s>) -> Listed<'s> {
     let query = writer.query;
     let (mut active, mut suppressed) = chosen(query, writer.snapshot);
@@ -289,7 +288,6 @@ pub fn page_groups<'s>(writer: &RowWriter<'s>) -> Listed<'s> {
     Listed { active, suppressed, active_total, suppressed_total, has_more }
 }
 
-/// The groups of a page, and the quiet ones at its foot.
 fn fill_groups(page: &mut AlertsPage, writer: &RowWriter<'_>, counted: &Counts, notes: &mut Vec<Html>) {
     let (query, request) = (writer.query, writer.request);
     let listed = page_groups(writer);
@@ -304,14 +302,14 @@ fn fill_groups(page: &mut AlertsPage, writer: &RowWriter<'_>, counted: &Counts, 
     for (_, members) in listed.active {
         let wanted = query.open.contains(&members.group.id);
         let open = wanted || members.alerts.len() <= room || (room == OPEN_ROWS && total == 1);
-        // Once one does not fit, only what was asked for is opened: the rest would jump about.
+        // After the first closed group, only requested groups are opened, so that the open ones stay together.
         room = if open { room.saturating_sub(members.alerts.len()) } else { 0 };
         page.groups.push(writer.group(members, open));
     }
     page.suppressed_more =
         (!listed.suppressed.is_empty() && listed.suppressed_total > listed.suppressed.len()).then(|| {
             let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
-            let words = format!("{} more quiet groups", number(listed.suppressed_total - listed.suppressed.len()));
+            let words = format!("{} more suppressed groups", number(listed.suppressed_total - listed.suppressed.len()));
             (query.in_states(request, &states), words)
         });
     for (_, members) in listed.suppressed {
@@ -328,7 +326,7 @@ fn fill_groups(page: &mut AlertsPage, writer: &RowWriter<'_>, counted: &Counts, 
 
 pub type KeyedGroups<'s> = Vec<(SortKey, Members<'s>)>;
 
-/// All groups that are wanted: those with loud alerts, and the others. With states asked for, all are in the first.
+/// The matching groups: those with active alerts, and the others. With a state filter, all are in the first list.
 pub fn chosen<'s>(query: &'s ListQuery, snapshot: &'s Snapshot) -> (KeyedGroups<'s>, KeyedGroups<'s>) {
     let (mut active, mut suppressed) = (Vec::new(), Vec::new());
     for group in &snapshot.groups {
@@ -348,7 +346,7 @@ pub struct ListedRows {
     has_more: bool,
 }
 
-/// Those of the page that is asked for.
+/// The rows of the requested page.
 pub fn page_rows(writer: &RowWriter<'_>) -> ListedRows {
     let (query, snapshot) = (writer.query, writer.snapshot);
     let matches: Vec<bool> = snapshot.groups.iter().map(|group| query.filter.matches_group(group)).collect();
@@ -397,7 +395,7 @@ fn fill_table(page: &mut AlertsPage, writer: &RowWriter<'_>) {
             .filter(|(name, _)| !matches!(*name, "alertname" | "severity"))
             .map(|(name, value)| (rare(name, value), name, value))
             .collect();
-        // Those that set the alert apart first.
+        // Rare labels first, because they identify the alert.
         pairs.sort_unstable();
         let more = pairs.len().saturating_sub(4);
         row.labels = pairs
@@ -412,7 +410,7 @@ fn fill_table(page: &mut AlertsPage, writer: &RowWriter<'_>) {
     page.flat = Some(view);
 }
 
-/// The same alerts in groups of the reader's choice.
+/// The same alerts in groups of the user's choice.
 pub fn regrouped(snapshot: &Snapshot, by: &[String]) -> Snapshot {
     snapshot.regrouped(|labels: &Labels| labels.restricted(|name| by.iter().any(|by| by == name)))
 }

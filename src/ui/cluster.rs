@@ -1,4 +1,4 @@
-//! Cluster: is everybody there, who reaches whom, who tells next, and whether this node is ready, in words.
+//! The Cluster page: members, reachability, the order in which nodes notify, and this node's readiness.
 
 use askama::Template;
 use chrono::TimeDelta;
@@ -33,7 +33,7 @@ struct NodeView {
     position: String,
     tag: Html,
     is_bad: bool,
-    /// The same ones of every node; `None`: does not apply, or is not known.
+    /// The same names for every node; `None` if a value is unknown or does not apply.
     facts: Vec<(&'static str, Option<Html>)>,
 }
 
@@ -86,7 +86,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     render(StatusCode::OK, &page)
 }
 
-/// Who tells a group next, integration by integration.
+/// For each integration of the group, the order in which the nodes notify.
 fn orders(dispatcher: &Dispatcher, group: &Group, request: &PageRequest) -> Vec<(String, Html)> {
     let hearings = dispatcher.hearings(&group.info);
     hearings
@@ -123,21 +123,21 @@ fn order(hearing: &Hearing, time: &LocalTime) -> Html {
     match &hearing.debt {
         Some(debt) => {
             let doing = if debt.is_running {
-                "is being told by this node".to_owned()
+                "this node is sending".to_owned()
             } else {
-                format!("owed since {}", time.clock(debt.since))
+                format!("not delivered since {}", time.clock(debt.since))
             };
             let error = debt.error.as_ref().map(|error| format!(": {}", Shown(&cut(error, 120)))).unwrap_or_default();
             let next = debt
                 .next_try
-                .map(|next| format!("; this node looks again at {}", time.clock(next)))
+                .map(|next| format!("; this node checks again at {}", time.clock(next)))
                 .unwrap_or_default();
             parts.push(format!("{doing}{error}{next}"));
         }
-        None => parts.push("nothing is owed now".to_owned()),
+        None => parts.push("nothing is due now".to_owned()),
     }
     if let Some((at, _)) = hearing.told {
-        parts.push(format!("told last at {}", time.clock(at)));
+        parts.push(format!("last notified at {}", time.clock(at)));
     }
     Html(format!("{out}<p class=\"two s\">{}.</p>", parts.join("; ")))
 }
@@ -149,7 +149,7 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             icon: Icon("up", "good"),
             title: "One node, clustering is off.".into(),
             texts: vec![Html(
-                "If this node stops, nobody is told. For more, start a second one with <code>--cluster.peer</code>."
+                "If this node stops, nobody is notified. For more, start a second one with <code>--cluster.peer</code>."
                     .into(),
             )],
         };
@@ -177,7 +177,7 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             class: "",
             icon: Icon("up", "good"),
             title: "One node; it knows of no other.".into(),
-            texts: vec![Html("If this node stops, nobody is told.".into())],
+            texts: vec![Html("If this node stops, nobody is notified.".into())],
         };
     }
     if down.len() + 1 == total {
@@ -185,16 +185,16 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             class: " c",
             icon: Icon("fail", "crit"),
             title: format!("{} is alone: it reaches none of {}.", html::shown_text(name), count(down.len(), "other node", "other nodes")),
-            texts: vec![Html("It tells everything itself. If the others are alive, people hear twice. Silences that are made here are not known there yet.".into())],
+            texts: vec![Html("It sends all notifications itself. If the others still run, people are notified twice. Silences that are made here are not known there yet.".into())],
         };
     }
     if down.is_empty() {
         let behind = cluster.members.iter().map(|member| member.unacknowledged).max().unwrap_or_default();
         let sync_state = if behind == 0 {
-            "everybody is in step".to_owned()
+            "All nodes agree".to_owned()
         } else {
             format!(
-                "at most {} on their way",
+                "At most {} on the way",
                 count(usize::try_from(behind).unwrap_or(usize::MAX), "change is", "changes are")
             )
         };
@@ -202,18 +202,23 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             class: "",
             icon: Icon("up", "good"),
             title: format!("{total} of {total} nodes are alive."),
-            texts: vec![Html(format!("Notifications go on; {sync_state}."))],
+            texts: vec![Html(format!("Notifications work. {sync_state}."))],
         };
     }
     let alive = total - down.len();
     Verdict {
         class: " w",
         icon: Icon("half", "warn"),
-        title: format!("{alive} of {total} nodes are alive. Notifications go on."),
+        title: format!("{alive} of {total} nodes are alive. Notifications work."),
         texts: vec![
             Html(format!(
-                "{} out of sight. If it is alive but cut off, it tells too: people may hear twice.",
-                names(&down) + if down.len() == 1 { " is" } else { " are" }
+                "{}, people may be notified twice.",
+                names(&down)
+                    + if down.len() == 1 {
+                        " does not answer. If it still runs"
+                    } else {
+                        " do not answer. If they still run"
+                    }
             )),
             Html(format!("Nothing is lost: silences and the log are on {}.", count(alive, "live node", "live nodes"))),
         ],
@@ -224,7 +229,7 @@ fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
     let tag = match member.state {
         "alive" => format!("<span class=\"tag good\">{}alive</span>", Icon("up", "")),
         "suspect" => format!("<span class=\"tag warn\">{}does not answer, maybe down</span>", Icon("half", "")),
-        _ => format!("<span class=\"tag crit\">{}out of sight</span>", Icon("down", "")),
+        _ => format!("<span class=\"tag crit\">{}unreachable</span>", Icon("down", "")),
     };
     let version =
         if member.version.is_empty() { "not known yet".to_owned() } else { Shown(&member.version).to_string() };
@@ -237,7 +242,7 @@ fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
         ("address", Some(Html(Shown(&member.address).to_string()))),
         ("version", Some(Html(if member.is_self { format!("{version}, this node") } else { version }))),
         ("clock", of_others(member.clock_offset.map(clock_offset))),
-        ("in step", of_others(Some(sync_state(member)))),
+        ("in sync", of_others(Some(sync_state(member)))),
         ("last exchange", of_others(Some(exchange))),
         ("round trip", of_others(member.round_trip.map(round_trip))),
     ];

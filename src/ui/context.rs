@@ -64,7 +64,7 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// A page that says why there is nothing else to see.
+    /// A 404 page with an explanation.
     pub fn not_found(&self, text: &str) -> Answer {
         let layout = self.layout(Tab::None, "Not found");
         render(StatusCode::NOT_FOUND, &MissingPage { layout, text: text.to_owned() })

@@ -1,17 +1,16 @@
-//! Whether a change was asked for on a page of ours.
+//! Protection against cross-site request forgery.
 //!
-//! Two conditions, both needed. The browser must not say that the request comes from elsewhere: `Sec-Fetch-Site`
-//! has to be `same-origin`, and where a browser does not send that, `Origin` has to be this server (the `Host` of the
-//! request, or `--web.external-url`). And the form must carry the token of the browser's cookie, which no other
-//! site can read. The token is masked anew on each page, so that compressed pages do not give it away bit by bit.
-//! Every node accepts the forms of every other: nothing is kept on the server.
+//! A change must pass two checks. `Sec-Fetch-Site` must be `same-origin`; without that header, `Origin` must be the
+//! request's `Host` or `--web.external-url`. And the form's token must match the browser's cookie, which other sites
+//! cannot read. The token is masked differently on each page, so that compression does not leak it. The server keeps no
+//! state, so every node accepts the forms of every other.
 
 use http::{HeaderMap, header};
 
 use super::request::cookie;
 use crate::random::Random;
 
-/// Kept by the browser; `Lax`, so that a link from a chat does not make a new one and the open forms useless.
+/// `SameSite=Lax`, so that following a link from another site does not replace the cookie and invalidate open forms.
 pub const COOKIE: &str = "carillon_csrf";
 
 /// What the cookie holds.
@@ -35,7 +34,7 @@ impl Secret {
         format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax", hex(&self.0))
     }
 
-    /// For one page.
+    /// A newly masked token for one page.
     #[must_use]
     pub fn token(&self, random: &Random) -> String {
         let pad = u128_of(random);
@@ -46,7 +45,7 @@ impl Secret {
     pub fn accepts(&self, token: &str) -> bool {
         let halves = token.split_at_checked(32);
         let read = halves.and_then(|(pad, masked)| Some(xor(unhex(pad)?, unhex(masked)?)));
-        // Compared without stopping early.
+        // Constant-time comparison.
         read.is_some_and(|read| read.iter().zip(self.0).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0)
     }
 }
@@ -69,7 +68,7 @@ fn unhex(text: &str) -> Option<[u8; 16]> {
     is_hex.then(|| u128::from_str_radix(text, 16).ok()).flatten().map(u128::to_be_bytes)
 }
 
-/// Whether the browser says, or does not deny, that the request comes from a page of this server.
+/// False if the headers show that the request comes from another origin.
 #[must_use]
 pub fn is_same_origin(headers: &HeaderMap, external_origin: &str) -> bool {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
@@ -117,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn other_sites_are_told_by_either_header() {
+    fn either_header_reveals_another_origin() {
         let external = "https://am.example";
         for (pairs, want) in [
             (&[("sec-fetch-site", "same-origin")][..], true),

@@ -1,4 +1,4 @@
-//! Decisions in words, one line each.
+//! Formats entries of the decision log, one line each.
 
 use std::fmt::Write as _;
 
@@ -24,7 +24,7 @@ pub struct Event {
     pub small: Html,
 }
 
-/// `about`: the alert whose story it is; without one, each line says which group it is about.
+/// `about` is the alert that the page explains. Without one, each line names its group.
 pub fn events(request: &PageRequest, found: &Page, about: Option<Fingerprint>) -> Vec<Event> {
     let several = found.nodes.len() > 1;
     found.decisions.iter().map(|decision| event(request, decision, about, several)).collect()
@@ -52,7 +52,7 @@ fn event(request: &PageRequest, decision: &Decision, about: Option<Fingerprint>,
     }
 }
 
-/// Which group, with a link to the story of its first alert.
+/// The decision's group, linked to the Why page of its first alert.
 fn subject(request: &PageRequest, decision: &Decision) -> String {
     let labels = &decision.group.labels;
     let name = labels.get("alertname").map(|name| cut(name, 60));
@@ -78,7 +78,7 @@ fn target(decision: &Decision) -> String {
 
 fn totals(decision: &Decision) -> String {
     let totals = decision.totals;
-    let parts = [(totals.firing, "firing"), (totals.resolved, "resolved"), (totals.muted, "quiet")];
+    let parts = [(totals.firing, "firing"), (totals.resolved, "resolved"), (totals.muted, "suppressed")];
     let parts: Vec<String> =
         parts.into_iter().filter(|(n, _)| *n > 0).map(|(n, word)| format!("{} {word}", number(n as usize))).collect();
     parts.join(", ")
@@ -92,7 +92,7 @@ fn words(
 ) -> (Icon, String, Vec<String>) {
     let (time, to) = (&request.time, target(decision));
     let until = |words: &str| decision.until.map(|at| format!("{words} {}", time.clock(at)));
-    let took = decision.attempt.as_ref().map(|attempt| format!("after {}", took(attempt.took))).unwrap_or_default();
+    let took = decision.attempt.as_ref().map(|attempt| took(attempt.took));
     let attempt = decision.attempt.as_ref().map(|attempt| format!("attempt {}", attempt.number));
     let ended = decision.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(request, id)));
     let reason = ended.unwrap_or_else(|| Shown(decision.why.as_str()).to_string());
@@ -102,23 +102,23 @@ fn words(
             small.extend(attempt);
             small.extend([reason, totals(decision)]);
             let fault = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref());
-            small.extend(fault.map(|fault| format!("plain words were sent: {}", Shown(&cut(fault, 200)))));
+            small.extend(fault.map(|fault| format!("a fallback text was sent: {}", Shown(&cut(fault, 200)))));
             let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
-            (icon, format!("<b>{to} took it</b> {took}"))
+            (icon, format!("<b>Delivered to {to}</b>{}", took.map(|took| format!(" in {took}")).unwrap_or_default()))
         }
         Outcome::LoggedOnly => {
-            small.extend([reason, "this integration sends no ends".to_owned()]);
-            (Icon("ok", "dim"), format!("Noted the end for {to}, sent nothing"))
+            small.extend([reason, "send_resolved is off".to_owned()]);
+            (Icon("ok", "dim"), format!("Recorded as resolved for {to}, nothing sent"))
         }
         Outcome::Failed => {
             let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).unwrap_or("no answer");
             small.extend(attempt);
-            small.push(took);
+            small.extend(took.map(|took| format!("after {took}")));
             small.extend(until("next at"));
             if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
                 small.push("the next node may try at once".to_owned());
             }
-            (Icon("fail", "crit"), format!("<b>{to} did not take it</b>: {}", Shown(&cut(error, 200))))
+            (Icon("fail", "crit"), format!("<b>Not delivered to {to}</b>: {}", Shown(&cut(error, 200))))
         }
         Outcome::Muted => {
             small.push(totals(decision));
@@ -128,18 +128,18 @@ fn words(
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
                 .map_or(("silenced", String::new()), |muted| muted_by(request, muted));
-            (Icon(icon, "quiet"), format!("Quiet for {to}{by}"))
+            (Icon(icon, "suppressed"), format!("Not sent to {to}{by}"))
         }
         Outcome::Deferred => deferred(request, decision, &to, &mut small),
         Outcome::NotDue => {
             small.extend(until("not due before"));
-            let words = if decision.why == Why::NoLongerDue { "no longer owed" } else { "nothing new" };
-            (Icon("wait", "dim"), format!("Looked for {to}: {words}"))
+            let words = if decision.why == Why::NoLongerDue { "no longer due" } else { "nothing new" };
+            (Icon("wait", "dim"), format!("Checked {to}: {words}"))
         }
-        Outcome::Stopped => (Icon("fail", "warn"), format!("The program ended while {to} was being told")),
+        Outcome::Stopped => (Icon("fail", "warn"), format!("Sending to {to} was interrupted by a restart")),
     };
     if let Some(log) = &decision.log {
-        small.push(format!("written down at {}", time.clock(log.at)));
+        small.push(format!("recorded at {}", time.clock(log.at)));
     }
     if decision.omitted() > 0 {
         small.push(format!("{} not listed", count(decision.omitted(), "alert is", "alerts are")));
@@ -158,17 +158,17 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
         let names: Vec<String> = decision.order.iter().map(|name| Shown(name).to_string()).collect();
         small.push(format!("the order is {}", names.join(", ")));
     }
-    small.extend(decision.until.map(|at| format!("looks again at {}", request.time.clock(at))));
+    small.extend(decision.until.map(|at| format!("checks again at {}", request.time.clock(at))));
     match decision.why {
-        Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: {holder} has told it")),
+        Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: sent by {holder}")),
         Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which holds the claim on {to}")),
-        Why::EarlierPosition => (Icon("wait", "info"), format!("Waits for its turn to tell {to}")),
+        Why::EarlierPosition => (Icon("wait", "info"), format!("Waits for its turn to notify {to}")),
         Why::BackOff => (Icon("wait", "warn"), format!("Waits after its own failure with {to}")),
         Why::PeersUnreachable => (
             Icon("wait", "warn"),
-            format!("The end is not sent to {to} yet: nodes that may know better are out of sight"),
+            format!("Not sent to {to} as resolved yet: nodes that may have newer alerts are unreachable"),
         ),
-        _ => (Icon("wait", "info"), format!("Left for now: {to}")),
+        _ => (Icon("wait", "info"), format!("Postponed: {to}")),
     }
 }
 
@@ -196,7 +196,7 @@ fn muted_by(request: &PageRequest, muted: &Muted) -> (&'static str, String) {
     }
 }
 
-/// A link to it.
+/// A link to the silence.
 fn silence(request: &PageRequest, id: &str) -> String {
     let href = request.to(&format!("silences/{}", super::request::escaped(id))).done();
     format!("<a href=\"{}\">{}</a>", Plain(&href), Shown(&cut(id, 8)))
@@ -206,7 +206,7 @@ fn named(names: &[std::sync::Arc<str>]) -> String {
     names.iter().map(|name| Shown(name).to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// Whose record this is, and what is missing from it.
+/// Which nodes' decision logs were read, and which are missing.
 pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
     let request = cx.request;
     let of = |state: Answered| {
@@ -223,11 +223,11 @@ pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
     }
     for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
         let _ = write!(out, "; <b class=\"warn\"><bdi>{}</bdi> did not answer</b>", Shown(&silent.node));
-        // Until then the others know at least what it told them.
+        // Its notifications up to the last exchange are known to the other nodes.
         let members = cx.cluster().members.into_iter();
         if let Some(ago) = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange)
         {
-            let _ = write!(out, ", heard last at {}", request.time.clock(request.time.now - delta(ago)));
+            let _ = write!(out, ", last contact at {}", request.time.clock(request.time.now - delta(ago)));
         }
     }
     let off = of(Answered::Off);

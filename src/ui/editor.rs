@@ -1,8 +1,6 @@
-//! The silence editor: what exactly goes quiet, how long, why; the preview is the point of the page.
+//! The silence editor: the page, and saving its form. The matchers are in `lines`, their effect in `preview`.
 //!
-//! The form is plain: ticks and fields, which the script only makes livelier. Whatever was typed comes back with the
-//! page when something is wrong. This file is the page and what is done with its form; the lines are `lines`, what
-//! they would quiet is `preview`.
+//! The form works without the script. After an error it is shown again with everything that was typed.
 
 use std::sync::Arc;
 
@@ -28,24 +26,24 @@ use crate::{
     silence::{Draft, SetError, Silence, Silences, State},
 };
 
-/// Values of the field `d` that are lengths.
+/// Durations in the field `d`: value, text, minutes.
 const LENGTHS: [(&str, &str, i64); 4] =
     [("30m", "30 min", 30), ("1h", "1 h", 60), ("2h", "2 h", 120), ("8h", "8 h", 480)];
 const LENGTH: &str = "2h";
-/// Beyond this nobody means it.
+/// The longest duration that is filled in.
 const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
 
-/// A silence as it stands in the form.
+/// The fields of the form.
 pub struct Form {
     pub lines: Lines,
-    /// One of [`LENGTHS`], `morning`, `monday` or `x`: as the fields say.
+    /// One of [`LENGTHS`], `morning`, `monday`, or `x` for the time in `ends`.
     pub length: String,
     pub starts: String,
     pub ends: String,
     pub comment: String,
     pub author: String,
     pub annotations: Vec<(String, String)>,
-    /// It was asked once more whether everything is meant.
+    /// The user confirmed a silence that matches everything.
     pub sure: bool,
 }
 
@@ -54,7 +52,7 @@ enum Subject {
     New,
     /// Of a silence that is active or pending.
     Edit(Arc<Silence>, State),
-    /// A new one like an expired one.
+    /// A copy of an expired silence.
     Again(Arc<Silence>),
 }
 
@@ -84,13 +82,13 @@ struct PreviewFragment {
     preview: Preview,
 }
 
-/// The form is not from a page of this server, or from one that is too old.
+/// The error for a form that fails the CSRF check.
 pub fn stale_form() -> Html {
     Html("<b>Nothing was changed.</b> This form was not opened on this server, or by another browser, or a long time ago. Look it over and send it once more.".to_owned())
 }
 
 impl Form {
-    /// As a browser sends it.
+    /// Parses a submitted form.
     fn read(pairs: &Pairs, request: &PageRequest) -> Self {
         let text = |name: &str| pairs.last(name).unwrap_or_default().to_owned();
         let annotations =
@@ -129,7 +127,7 @@ impl Form {
         form
     }
 
-    /// Of a silence that is there. `extend`: with its end moved by as much.
+    /// The form of an existing silence. The query parameter `extend` moves its end.
     fn of(request: &PageRequest, silence: &Silence, state: State) -> Self {
         let time = &request.time;
         let mut form = Form {
@@ -229,7 +227,7 @@ fn subject(silences: &Silences, id: Option<&str>) -> Option<Subject> {
     Some(if state == State::Expired { Subject::Again(silence) } else { Subject::Edit(silence, state) })
 }
 
-/// The form of a new silence, or of one that is there.
+/// The form of a new silence, or of the silence `id`.
 pub fn page(cx: &Context<'_>, silences: &Silences, id: Option<&str>) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let Some(subject) = subject(silences, id) else {
@@ -238,7 +236,7 @@ pub fn page(cx: &Context<'_>, silences: &Silences, id: Option<&str>) -> Answer {
     if !request.may_write() {
         return cx.not_found("You may read. To silence, sign in with a login that may.");
     }
-    // Without a script the preview is the same page with the form in its address.
+    // Without a script the preview is the same page with the form in its URL.
     let (form, lead) = if request.query.has("n") {
         (Form::read(&request.query, request), Html::default())
     } else {
@@ -312,19 +310,18 @@ fn form_page(
     render(status, &page)
 }
 
-/// What the form would quiet, for the script.
+/// The preview alone, for the script.
 pub fn preview(cx: &Context<'_>, silences: &Silences) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let mut form = Form::read(&request.query, request);
     let own = request.query.text("own").and_then(|id| silences.get(id)).map(|(silence, _)| silence);
     let times = form.times(&request.time, own.as_deref());
-    // Links start where the page of the editor does, which names its root.
     let preview =
         Preview::of(snapshot, request, &mut form.lines, times, own.as_ref().map(|silence| &silence.id), cx.mode);
     render(StatusCode::OK, &PreviewFragment { preview })
 }
 
-/// The form was sent.
+/// Saves the posted form. `trusted`: it passed the CSRF check.
 pub async fn save(cx: &Context<'_>, silences: &Silences, id: Option<&str>, trusted: bool) -> Answer {
     let request = cx.request;
 
@@ -365,7 +362,7 @@ pub async fn save(cx: &Context<'_>, silences: &Silences, id: Option<&str>, trust
     }
 }
 
-/// An expired silence could not be made again: its form, and why.
+/// The form of an expired silence that could not be recreated, with the error.
 pub fn not_restored(cx: &Context<'_>, old: &Arc<Silence>, error: &SetError) -> Answer {
     let request = cx.request;
     let (status, words) = refusal(error);
@@ -373,7 +370,7 @@ pub fn not_restored(cx: &Context<'_>, old: &Arc<Silence>, error: &SetError) -> A
     form_page(cx, &Subject::Again(Arc::clone(old)), form, Html::default(), vec![words], status)
 }
 
-/// What is to be saved, or everything that is wrong with it.
+/// Validates the form. Returns all errors at once.
 fn draft(cx: &Context<'_>, subject: &Subject, form: &mut Form) -> Result<Draft, Vec<Html>> {
     let Context { request, snapshot, .. } = *cx;
     let time = &request.time;
@@ -398,7 +395,7 @@ fn draft(cx: &Context<'_>, subject: &Subject, form: &mut Form) -> Result<Draft, 
         Preview::of(snapshot, request, &mut form.lines, Times { start, end }, old.map(|old| &old.id), cx.mode);
     errors.extend(preview.blocks.iter().cloned());
     if errors.is_empty() && form.lines.errors().next().is_none() && preview.is_wide && !form.sure {
-        errors.push(Html("<b>This quiets everything.</b> If that is meant, say so below.".to_owned()));
+        errors.push(Html("<b>This silences everything.</b> If that is meant, say so below.".to_owned()));
     }
     if !errors.is_empty() || form.lines.errors().next().is_some() {
         return Err(errors);
@@ -420,7 +417,7 @@ fn monday_text(time: &LocalTime) -> String {
     format!("Mon {}", time.local(at).format("%H:%M"))
 }
 
-/// Why it was not saved, in words.
+/// The status and message for a failed save.
 fn refusal(error: &SetError) -> (StatusCode, Html) {
     let text = error.to_string();
     match error {

@@ -1,4 +1,4 @@
-//! What to say when a list is empty, too long, or cannot be made: always with a way out.
+//! Notes for a list of alerts that is empty, too long or has an invalid filter. Each suggests what to do.
 
 use std::{collections::HashMap, fmt::Write as _};
 
@@ -13,19 +13,19 @@ use super::{
 };
 use crate::{alert::matcher::MatchOp, api::ClusterStatus, clock::Time};
 
-/// Alerts that are looked at to find labels that narrow a long list.
+/// Alerts sampled to find labels that narrow a long list.
 const SAMPLE: usize = 4_000;
-/// Different values among which the nearest is looked for.
+/// Values compared to correct a typo.
 const VALUES_MAX: usize = 2_000;
 
-/// What stands in place of a list.
+/// Shown instead of an empty list.
 pub enum Nothing {
-    /// The answer of the page.
+    /// The page's headline.
     Verdict(Html),
     Note(Html),
 }
 
-/// Filters that cannot be read. The list shows what the others say.
+/// A note for each invalid filter. The other filters still apply.
 pub fn mistakes(query: &ListQuery) -> Vec<Html> {
     let note = |(text, why): (&str, &str)| {
         Html(format!(
@@ -38,18 +38,18 @@ pub fn mistakes(query: &ListQuery) -> Vec<Html> {
     query.filter.bad().map(note).collect()
 }
 
-/// A node that starts shows alerts and tells nobody.
+/// A warning while this node has not settled and therefore does not notify.
 pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Option<Html> {
     let name = cluster.name.as_ref().filter(|_| !cluster.settled)?;
     Some(Html(format!(
-        "<div class=\"note w\">{}<div><b><bdi>{}</bdi> is catching up.</b> It shows alerts and tells nobody until it has exchanged state with the nodes in reach{}. The others go on.</div></div>",
+        "<div class=\"note w\">{}<div><b><bdi>{}</bdi> is catching up.</b> It shows alerts and sends no notifications until it has exchanged state with the nodes in reach{}. The others go on.</div></div>",
         Icon("wait", ""),
         Shown(name),
         settles_by(cluster, time, started_at)
     )))
 }
 
-/// Nothing is loud, and nothing was filtered away.
+/// The headline when there is no filter and all alerts are suppressed.
 pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
     let request = writer.request;
     let received = match writer.snapshot.last_update {
@@ -58,13 +58,12 @@ pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
         }
         None => String::new(),
     };
-    let words = count(suppressed, "alert is", "alerts are");
-    verdict(
-        "",
-        Icon("ok", "good"),
-        "Nothing is firing.",
-        &format!("<p>{words} quiet; they are listed below with what keeps them quiet.</p>{received}"),
-    )
+    let critical = match writer.snapshot.alerts.iter().filter(|alert| alert.severity.rank() == 0).count() {
+        0 => String::new(),
+        n => format!(" ({} critical)", number(n)),
+    };
+    let title = format!("{}{critical}, but nobody is notified.", count(suppressed, "alert fires", "alerts fire"));
+    verdict(" q", Icon("silenced", "suppressed"), &title, &format!("<p>The reasons are listed below.</p>{received}"))
 }
 
 fn verdict(class: &str, icon: Icon, title: &str, body: &str) -> Html {
@@ -87,7 +86,7 @@ pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>) -> Nothin
             "",
             Icon("ok", "good"),
             "Nothing is firing.",
-            &format!("<p>Nothing is quiet either. {received}</p>"),
+            &format!("<p>Nothing is silenced, inhibited or muted. {received}</p>"),
         ));
     }
     Nothing::Verdict(verdict(
@@ -101,7 +100,7 @@ pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>) -> Nothin
 
 fn nothing_matches(writer: &RowWriter<'_>) -> Html {
     let (query, snapshot, request) = (writer.query, writer.snapshot, writer.request);
-    let mut out = format!("<div class=\"note\">{}<div><b>No alert fits</b> ", Icon("info", "f"));
+    let mut out = format!("<div class=\"note\">{}<div><b>No alert matches</b> ", Icon("info", "f"));
     for (index, (text, item)) in query.filter.items.iter().enumerate() {
         let _ = match item {
             Item::Matcher(m) => write!(out, "{} ", Label { name: m.name(), op: m.op().as_str(), value: m.value() }),
@@ -114,7 +113,7 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
         }
         let _ = write!(
             out,
-            "(<a href=\"{}\">without it: {}</a>) ",
+            "(<a href=\"{}\">{} without it</a>) ",
             Plain(&query.without_filter(request, index)),
             number(without.len())
         );
@@ -133,7 +132,7 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
     }
     let all_states = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
     if let Some((receiver, _)) = &query.filter.receiver {
-        let _ = write!(out, "told to <b>{}</b> ", Shown(receiver));
+        let _ = write!(out, "for the receiver <b>{}</b> ", Shown(receiver));
     }
     if !query.filter.states.is_empty() {
         let words: Vec<&str> = query.filter.states.iter().map(|state| state.word()).collect();
@@ -144,9 +143,13 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
             Plain(&query.in_states(request, &all_states))
         );
     }
+    out.truncate(out.trim_end().len());
+    if !out.ends_with('?') {
+        out.push('.');
+    }
     let _ = write!(
         out,
-        ". In all there are {}. <a href=\"{}\">Remove the filter</a></div></div>",
+        " In all: {}. <a href=\"{}\">Remove the filter</a></div></div>",
         count(snapshot.alerts.len(), "alert", "alerts"),
         Plain(&request.to("alerts").done())
     );
@@ -163,7 +166,7 @@ fn nearest<'s>(alerts: &[&'s ShownAlert], name: &str, value: &str) -> Option<&'s
     (near.0 > 0 && near.0 <= 1 + value.chars().count() / 3).then_some(near.1)
 }
 
-/// Letters to change, add or remove; two that were swapped count as one.
+/// Edit distance; a transposition counts as one edit.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().take(64).collect(), b.chars().take(64).collect());
     let mut before: Vec<usize> = Vec::new();
@@ -183,7 +186,7 @@ fn distance(a: &str, b: &str) -> usize {
     row.last().copied().unwrap_or(0)
 }
 
-/// More groups than a page holds: what makes most of it, and labels that narrow best.
+/// The note for a list of several pages: the most frequent alert names, and labels to filter by.
 pub fn too_many(writer: &RowWriter<'_>, active: usize, groups: usize, shown: usize) -> Html {
     let (query, request) = (writer.query, writer.request);
     let wanted: Vec<&ShownAlert> = writer

@@ -1,4 +1,4 @@
-//! Expire: asked once, naming what comes back and to whom. For one silence or several.
+//! Expires one or several silences, after a confirmation that names the receivers that will be notified.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -44,7 +44,7 @@ fn to_expire(silences: &Silences, ids: &[&str]) -> Chosen {
     found.filter(|(_, state)| *state != State::Expired).collect()
 }
 
-/// The question. `single`: the way back leads to the silence, not to the list.
+/// The confirmation page. With `single`, cancelling leads to the silence instead of the list.
 pub fn page(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: bool) -> Answer {
     confirmation(cx, silences, ids, single, None)
 }
@@ -56,7 +56,7 @@ fn confirmation(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: boo
         return cx.not_found("There is nothing to expire: no silence was chosen, or it is over already.");
     }
     let effects = Effects::of(snapshot);
-    // What comes back is the question here.
+    // This page does not show the history.
     let history = LastSilenced::default();
     let views: Vec<SilenceView> = chosen
         .iter()
@@ -89,7 +89,7 @@ fn confirmation(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: boo
     render(status, &page)
 }
 
-/// Does it.
+/// Expires the silences. `trusted`: the form passed the CSRF check.
 pub async fn submit(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: bool, trusted: bool) -> Answer {
     let request = cx.request;
 
@@ -119,10 +119,10 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences, ids: &[&str], single:
     see_other(&undo::remembered(to, &chosen).done())
 }
 
-/// What is told again, and to whom.
+/// Which alerts become active, and their receivers.
 fn effect_of_expiry(snapshot: &Snapshot, chosen: &Chosen) -> Html {
     let ends = |alert: &&ShownAlert| {
-        // Another silence, or something else, may keep it quiet.
+        // Another silence, an inhibition or a time interval may still suppress the alert.
         !alert.silenced_by.is_empty()
             && alert.silenced_by.iter().all(|id| chosen.iter().any(|(silence, _)| silence.id == *id))
             && alert.inhibited_by.is_none()
@@ -130,7 +130,7 @@ fn effect_of_expiry(snapshot: &Snapshot, chosen: &Chosen) -> Html {
     };
     let back: Vec<&ShownAlert> = snapshot.alerts.iter().filter(ends).collect();
     if back.is_empty() {
-        return Html("Nobody is told anything because of it: no alert is quiet by it alone.".to_owned());
+        return Html("Nobody will be notified because of this: no alert becomes active.".to_owned());
     }
     let critical = back.iter().filter(|alert| alert.severity.rank() == 0).count();
     let groups: BTreeSet<usize> = back.iter().map(|alert| alert.group).collect();

@@ -7,23 +7,23 @@ use crate::alert::{
     re2::Anchored,
 };
 
-/// One item of the filter as the reader wrote it.
+/// One item of the filter as the user wrote it.
 #[derive(Debug)]
 pub enum Item {
     Matcher(Matcher),
     /// In names, values and annotations; lower case.
     Word(String),
-    /// Why it cannot be read.
+    /// The parse error.
     Bad(String),
 }
 
-/// See the module.
+/// An alert must match all parts.
 #[derive(Debug, Default)]
 pub struct Filter {
-    /// The texts as they stand in the address, and what they mean.
+    /// Each item's text in the URL, and its parsed form.
     pub items: Vec<(String, Item)>,
     pub receiver: Option<(String, Result<Anchored, String>)>,
-    /// None: all, with quiet ones apart.
+    /// Empty: all states, with suppressed groups listed separately.
     pub states: Vec<AlertState>,
 }
 
@@ -63,7 +63,7 @@ impl Filter {
         })
     }
 
-    /// What could not be read: the text and why.
+    /// The invalid items: text and error.
     pub fn bad(&self) -> impl Iterator<Item = (&str, &str)> {
         let items = self.items.iter().filter_map(|(text, item)| match item {
             Item::Bad(why) => Some((text.as_str(), why.as_str())),
@@ -142,7 +142,7 @@ pub fn has_value(labels: &Labels, word: &str) -> bool {
     may_have_value(labels, word) && labels.iter().any(|(_, value)| contains(value, word))
 }
 
-/// Looks at all values at once: mostly that is enough to know that none has it.
+/// A fast check over the concatenated values. May return a false positive.
 pub fn may_have_value(labels: &Labels, word: &str) -> bool {
     let text = labels.values_text();
     !text.is_ascii() || !word.is_ascii() || has_bytes(text.as_bytes(), word.as_bytes())
@@ -156,7 +156,7 @@ pub fn contains(text: &str, word: &str) -> bool {
     has_bytes(text.as_bytes(), word.as_bytes())
 }
 
-/// Both ASCII, `word` in lower case. There are millions of texts to look at: first for its first byte.
+/// Both are ASCII, `word` in lower case. Searches for the first byte, because this runs on millions of texts.
 fn has_bytes(text: &[u8], word: &[u8]) -> bool {
     let Some((first, rest)) = word.split_first() else { return true };
     let upper = first.to_ascii_uppercase();
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn matchers_words_and_mistakes_are_told_apart() {
+    fn items_parse_as_matchers_words_or_errors() {
         assert_eq!(
             items(&["a=b", "Disk Full", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
             ["matcher a=\"b\"", "word disk full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]

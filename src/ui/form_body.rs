@@ -10,7 +10,7 @@ use crate::api::{Answer, BODY_TIME};
 
 /// A form is a few matchers and a comment.
 const FORM_BYTES_MAX: usize = 256 * 1024;
-/// So many are read at once; others wait.
+/// Forms read concurrently. Further ones wait.
 const FORMS_MAX: usize = 32;
 
 pub struct FormReader {

@@ -1,4 +1,4 @@
-//! Help: the keys and how to switch them off, the time zone of all pages, and what the signs mean.
+//! The Help page: keyboard shortcuts, the time zone setting and the legend of icons.
 
 use askama::Template;
 use http::{HeaderValue, StatusCode, header};
@@ -18,7 +18,7 @@ use crate::api::Answer;
 #[template(path = "help.html")]
 struct HelpPage {
     layout: Layout,
-    /// What was typed and is no zone.
+    /// The input, if it is not a time zone.
     unknown_zone: Option<String>,
 }
 
@@ -32,7 +32,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
     render(StatusCode::OK, &HelpPage { layout, unknown_zone: wanted.map(str::to_owned) })
 }
 
-/// The browser keeps the choice; an empty one is its own zone again.
+/// Stores the zone in a cookie. An empty name returns to the browser's zone.
 fn chosen(request: &PageRequest, zone: &str) -> Answer {
     let mut answer = see_other(&format!("{}#zone", request.to("help").done()));
     let age = if zone.is_empty() { 0 } else { 31_536_000 };

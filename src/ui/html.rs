@@ -1,8 +1,7 @@
-//! Pieces of HTML that more than one page needs: icons, labels, links, and text made visible.
+//! HTML that several pages need: icons, labels, links and escaped text.
 //!
-//! Whatever came from outside is escaped here or by the templates, and nowhere else. Labels are hostile: characters
-//! that cannot be seen, or that reorder what stands around them, are shown as escapes in a frame, so that no value
-//! can look like another or like a part of the page.
+//! All untrusted text is escaped here or by the templates. Invisible and direction-changing characters are shown as
+//! framed escapes, so that a value cannot imitate another value or a part of the page.
 
 use std::fmt::{self, Display, Write as _};
 
@@ -31,7 +30,7 @@ impl Html {
     }
 }
 
-/// What is inside a tag, escaped, as it is.
+/// Text with HTML escaping only.
 pub struct Plain<'a>(pub &'a str);
 
 impl HtmlSafe for Plain<'_> {}
@@ -56,7 +55,7 @@ impl Display for Plain<'_> {
     }
 }
 
-/// A name or value: what cannot be seen is shown as an escape.
+/// A name or value, with invisible characters shown as escapes.
 pub struct Shown<'a>(pub &'a str);
 
 impl HtmlSafe for Shown<'_> {}
@@ -111,7 +110,7 @@ pub fn shown_text(text: &str) -> String {
     out
 }
 
-/// Prose in which web addresses are links. Other schemes stay text.
+/// Prose in which URLs are links. Other schemes stay text.
 pub struct Linked<'a>(pub &'a str);
 
 impl HtmlSafe for Linked<'_> {}
@@ -140,7 +139,7 @@ fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
 }
 
-/// Where the next web address is, and how long.
+/// Where the next URL is, and how long.
 fn find_link(text: &str) -> Option<(usize, usize)> {
     let mut from = 0;
     while let Some(found) = text.get(from..)?.find("http") {
@@ -166,7 +165,7 @@ pub fn is_web_url(text: &str) -> bool {
         && url::Url::parse(text).is_ok_and(|url| url.has_host())
 }
 
-/// An icon that says nothing beside its neighbour.
+/// A decorative icon: id and CSS class.
 pub struct Icon(pub &'static str, pub &'static str);
 
 impl HtmlSafe for Icon {}
@@ -183,7 +182,7 @@ impl Display for Icon {
     }
 }
 
-/// An icon that stands alone: it has a name.
+/// An icon with a name for screen readers: id, CSS class and name.
 pub struct NamedIcon(pub &'static str, pub &'static str, pub String);
 
 impl HtmlSafe for NamedIcon {}
@@ -216,7 +215,7 @@ pub fn tinted(id: &'static str, class: &'static str) -> Icon {
     Icon(id, class)
 }
 
-/// Name, operator and value, as labels and matchers stand everywhere.
+/// A label or a matcher.
 pub struct Label<'a> {
     pub name: &'a str,
     pub op: &'a str,
@@ -274,7 +273,7 @@ pub fn icon_chev() -> Icon {
     Icon("chev", "chev")
 }
 
-/// The text of a matcher as it stands in a filter.
+/// A matcher in the syntax of filters.
 #[must_use]
 pub fn matcher_text(op: MatchOp, name: &str, value: &str) -> String {
     // Equality compiles nothing, and every other matcher was compiled before.
@@ -284,7 +283,7 @@ pub fn matcher_text(op: MatchOp, name: &str, value: &str) -> String {
     }
 }
 
-/// At most `chars` of a text, with a sign that something is missing.
+/// Truncates to `chars` characters and adds an ellipsis.
 #[must_use]
 pub fn cut(text: &str, chars: usize) -> String {
     match text.char_indices().nth(chars) {
@@ -321,7 +320,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cannot_be_seen_is_shown() {
+    fn invisible_characters_are_escaped() {
         assert_eq!(
             Shown("a<b>\u{202e}c\n").to_string(),
             "a&lt;b&gt;<span class=\"esc\">\\u202e</span>c<span class=\"esc\">\\n</span>"
@@ -346,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn attributes_cannot_be_left() {
+    fn values_cannot_break_out_of_attributes() {
         let link = LabelLink { name: "a", value: "\"><script>", href: "x?\"><script>" }.to_string();
         assert!(!link.contains("<script>"), "{link}");
     }

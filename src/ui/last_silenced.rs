@@ -1,5 +1,5 @@
-//! What a silence kept quiet last, in words: the newest look of a group, on any node that answers, that left firing
-//! alerts out because of it. A silence that fits firing alerts may have kept nothing quiet yet: nobody was about to be told.
+//! Describes when a silence last held back alerts: the newest flush, on any node that answers, that left out firing
+//! alerts because of it. A silence can match alerts and have no such flush yet.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::{
     silence::{Silence, State},
 };
 
-/// For some silences; by default nothing is known, and nothing said.
+/// The activity of some silences. The default knows of none.
 #[derive(Default)]
 pub struct LastSilenced(SilenceActivity);
 
@@ -23,39 +23,37 @@ impl LastSilenced {
         LastSilenced(decisions.silence_activity(&ids).await)
     }
 
-    /// Behind what it quiets now. Empty: there is nothing to say.
+    /// A short remark that follows the silence's current effect; may be empty.
     pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> String {
         let last = self.0.get(silence.id.as_str());
         match (state, last, self.0.since) {
             (State::Pending, ..) | (_, None, None) => String::new(),
             (State::Active, Some(last), _) => format!(", last {} ago: {}", time.ago(last.at), alerts(last)),
             (State::Expired, Some(last), _) => {
-                format!("kept quiet last {} ago: {}", time.ago(last.at), alerts(last))
+                format!("last held back {} ago: {}", time.ago(last.at), alerts(last))
             }
             (State::Active, None, Some(since)) if since <= silence.starts_at => {
-                " and has quieted nothing yet".to_owned()
+                " and has held back nothing yet".to_owned()
             }
-            (State::Expired, None, Some(since)) if since <= silence.starts_at => "kept nothing quiet".to_owned(),
-            (State::Active, None, Some(since)) => format!(" and has quieted nothing since {}", time.short(since)),
-            (State::Expired, None, Some(since)) => format!("kept nothing quiet since {}", time.short(since)),
+            (State::Expired, None, Some(since)) if since <= silence.starts_at => "held back nothing".to_owned(),
+            (State::Active, None, Some(since)) => format!(" and has held back nothing since {}", time.short(since)),
+            (State::Expired, None, Some(since)) => format!("held back nothing since {}", time.short(since)),
         }
     }
 
-    /// The same at length.
+    /// The long form, for the silence's own page.
     pub fn fact(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
         if state == State::Pending {
             return None;
         }
         let mut words = match (self.0.get(silence.id.as_str()), self.0.since) {
             (Some(last), _) => format!(
-                "{}, {} ago: {} of one group. <span class=\"two\">The newest look of a group, on any node, that left firing alerts out because of this silence.</span>",
+                "{}, {} ago: {} of one group. <span class=\"two\">The latest check of a group, on any node, that left firing alerts out because of this silence.</span>",
                 time.clock(last.at),
                 time.ago(last.at),
                 alerts(last)
             ),
-            (None, Some(since)) if since <= silence.starts_at => {
-                "never: no look of a group has left a firing alert out because of this silence.".to_owned()
-            }
+            (None, Some(since)) if since <= silence.starts_at => "Has not held back a notification yet.".to_owned(),
             (None, Some(since)) => {
                 format!("not since {}; what was before is not in the decision log any more.", time.clock(since))
             }
@@ -83,7 +81,7 @@ mod tests {
     use crate::{clock::Time, decision_log::NodeActivity};
 
     #[test]
-    fn what_was_kept_quiet_is_told_with_when_and_how_many() {
+    fn the_last_activity_has_its_time_and_count() {
         let now = Time::from_timestamp(1_800_000_000, 0).unwrap();
         let time = LocalTime::new(now, None);
         let silence = Silence::with_matchers("s", vec![], now - TimeDelta::days(10), now + TimeDelta::days(1), now);
@@ -95,16 +93,17 @@ mod tests {
         };
         let remark = |history: LastSilenced, state| history.remark(&time, &silence, state);
         assert_eq!(remark(history(20, Some((6, 3, false))), State::Active), ", last 6 d ago: 3 alerts");
-        assert_eq!(remark(history(5, Some((3, 1, true))), State::Expired), "kept quiet last 3 d ago: 1 alert or more");
-        assert_eq!(remark(history(20, None), State::Active), " and has quieted nothing yet");
-        assert_eq!(remark(history(20, None), State::Expired), "kept nothing quiet");
-        assert!(remark(history(5, None), State::Active).starts_with(" and has quieted nothing since <time"));
-        assert!(remark(history(5, None), State::Expired).starts_with("kept nothing quiet since <time"));
+        assert_eq!(remark(history(5, Some((3, 1, true))), State::Expired), "last held back 3 d ago: 1 alert or more");
+        assert_eq!(remark(history(20, None), State::Active), " and has held back nothing yet");
+        assert_eq!(remark(history(20, None), State::Expired), "held back nothing");
+        assert!(remark(history(5, None), State::Active).starts_with(" and has held back nothing since <time"));
+        assert!(remark(history(5, None), State::Expired).starts_with("held back nothing since <time"));
         assert_eq!(remark(history(5, None), State::Pending) + &remark(LastSilenced::default(), State::Active), "");
         let fact = |history: LastSilenced| history.fact(&time, &silence, State::Active).unwrap().0;
         assert!(fact(history(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
         assert!(
-            fact(history(20, None)).starts_with("never: ") && fact(history(5, None)).starts_with("not since <time")
+            fact(history(20, None)).starts_with("Has not held back")
+                && fact(history(5, None)).starts_with("not since <time")
         );
         let mut unanswered = SilenceActivity::default();
         unanswered.add(&"<n2>".into(), None, &[]);

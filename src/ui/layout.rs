@@ -1,4 +1,4 @@
-//! What stands around each page: tabs, the state of the cluster in words, who and when.
+//! The frame of every page: tabs, cluster health, login and time.
 
 use crate::api::ClusterStatus;
 
@@ -14,7 +14,7 @@ pub enum Tab {
     None,
 }
 
-/// For the layout.
+/// For `layout.html`.
 pub struct Layout {
     pub title: String,
     pub root: &'static str,
@@ -26,7 +26,7 @@ pub struct Layout {
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,
-    /// Of this node; none without a cluster.
+    /// This node's name; `None` without a cluster.
     pub node: Option<String>,
     pub made: super::times::Moment,
     pub zone: String,
@@ -42,7 +42,7 @@ impl Layout {
     }
 }
 
-/// Whether everybody is there, in words.
+/// The cluster's state in the header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
     pub is_bad: bool,
@@ -73,12 +73,12 @@ impl Health {
             [name] => bad(
                 "half",
                 format!("{} of {total} nodes", total - 1),
-                format!("{name} is out of sight; notifications go on"),
+                format!("{name} is unreachable; notifications work"),
             ),
             _ => bad(
                 "half",
                 format!("{} of {total} nodes", total - gone.len()),
-                "the others are out of sight; notifications go on".into(),
+                "the others are unreachable; notifications work".into(),
             ),
         }
     }
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_is_told_in_words() {
+    fn health_summarizes_the_cluster() {
         let of = |settled, members: Vec<MemberStatus>| {
             let name = Some("a".to_owned());
             Health::of(&ClusterStatus { name, settled, members, ..ClusterStatus::default() }, false)
@@ -122,6 +122,6 @@ mod tests {
         assert_eq!(of(true, vec![member("a", "alive"), member("b", "suspect")]).short, "2 nodes");
         let one_gone = of(true, vec![member("a", "alive"), member("b", "down"), member("c", "alive")]);
         assert_eq!((one_gone.short.as_str(), one_gone.is_bad), ("2 of 3 nodes", true));
-        assert!(one_gone.long.starts_with("b is out of sight"));
+        assert!(one_gone.long.starts_with("b is unreachable"));
     }
 }

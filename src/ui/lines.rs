@@ -1,5 +1,5 @@
-//! The lines of the silence editor: one for each label, ticked or not. Where they come from decides which are ticked:
-//! of a group its labels, of one alert what it takes to mean it alone, of a filter its matchers.
+//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a group, for selected
+//! alerts and for a filter.
 
 use std::collections::BTreeMap;
 
@@ -20,22 +20,22 @@ use crate::{
 const ALTERNATIVES_MAX: usize = 32;
 /// Lines of one form.
 const LINES_MAX: usize = 200;
-/// Alerts that are chosen by their ticks.
+/// Selected alerts that are read from the URL.
 const PICKED_MAX: usize = 200;
 
-/// One label, with a tick.
+/// One matcher, with a checkbox.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
     pub on: bool,
     pub name: String,
     pub op: MatchOp,
     pub value: String,
-    /// What it is worth: `without it: 19`.
+    /// How the line changes the number of alerts: `narrows to 3`.
     pub effect: String,
     pub error: Option<String>,
 }
 
-/// See the module.
+/// In the order of the form.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Lines(pub Vec<Line>);
 
@@ -48,7 +48,7 @@ impl Line {
         MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
     }
 
-    /// Fields of a form have one line: a value with line breaks stands there with `\n` for each.
+    /// Input fields have one line, so line breaks are written as `\n`.
     pub fn has_breaks(&self) -> bool {
         self.value.contains(['\n', '\r'])
     }
@@ -65,7 +65,7 @@ impl Line {
         self.op.as_str()
     }
 
-    /// In the words of the page: alternatives are counted.
+    /// The line's label. A long list of alternatives is shown as a count.
     pub fn shown(&self) -> Html {
         let alternatives = self.value.matches('|').count() + 1;
         let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
@@ -124,7 +124,7 @@ impl Lines {
         self.chosen().filter_map(|line| line.error.clone().map(Html))
     }
 
-    /// As the address of the page asks, and a sentence that says so.
+    /// The default lines for the editor's URL, and a sentence that says where they come from.
     pub fn from_query(query: &Pairs, snapshot: &Snapshot, mode: ParseMode) -> (Self, Html) {
         let picked: Vec<&ShownAlert> =
             query.all("pick").take(PICKED_MAX).filter_map(|id| snapshot.find(fingerprint(id)?)).collect();
@@ -147,9 +147,9 @@ impl Lines {
         let lead = match (lines.0.is_empty(), bad.is_empty()) {
             (_, false) => format!("Could not be read and was left out: <code>{}</code>.", Shown(&bad)),
             (true, true) if query.has("from") || query.has("pick") => {
-                "The alert is gone meanwhile. Say what is to be quiet.".to_owned()
+                "The alert is gone meanwhile. Enter the labels to silence.".to_owned()
             }
-            (true, true) => "Say what is to be quiet.".to_owned(),
+            (true, true) => "Enter the labels to silence.".to_owned(),
             (false, true) => "From a filter. Every matcher is ticked.".to_owned(),
         };
         if lines.0.is_empty() {
@@ -176,7 +176,7 @@ impl Lines {
         (Lines(lines), bad)
     }
 
-    /// The labels of the group are ticked; the others would quiet less.
+    /// Ticks the group's labels and offers the other labels of its alerts.
     fn of_group(group: &Labels, members: &[&ShownAlert]) -> (Self, Html) {
         let mut lines: Vec<Line> =
             group.iter().map(|(name, value)| Line::new(true, MatchOp::Equal, name, value)).collect();
@@ -184,7 +184,7 @@ impl Lines {
             if group.get(name).is_some() || values.len() > ALTERNATIVES_MAX {
                 continue;
             }
-            // A group by nothing is narrowed by the name of its alerts, if they have one.
+            // A group without labels is narrowed by its alert names.
             let on = group.is_empty() && name == "alertname";
             lines.push(alternatives(on, name, &values));
         }
@@ -195,9 +195,9 @@ impl Lines {
         }
         let words: Vec<String> = group.iter().map(|(name, value)| label(name, value).to_string()).collect();
         let lead = if words.is_empty() {
-            "From a group of all alerts. Tick more lines to quiet less.".to_owned()
+            "From a group of all alerts. Tick more lines to silence less.".to_owned()
         } else {
-            format!("From the group {}. Its labels are ticked; tick more to quiet less.", words.join(" "))
+            format!("From the group {}. Its labels are ticked; tick more to silence less.", words.join(" "))
         };
         (Lines(lines), Html(lead))
     }
@@ -235,7 +235,7 @@ impl Lines {
         lines.sort_by_key(|line| !line.on);
         let name = if alert.name().is_empty() { "an alert" } else { alert.name() };
         let lead = format!(
-            "From the alert <b><bdi>{}</bdi></b>. What means it alone is ticked; untick lines to quiet more.",
+            "From the alert <b><bdi>{}</bdi></b>. What means it alone is ticked; untick lines to suppressed more.",
             Shown(name)
         );
         (Lines(lines), Html(lead))
@@ -308,7 +308,7 @@ fn alternatives(on: bool, name: &str, values: &[&str]) -> Line {
     }
 }
 
-/// A value as a regular expression that means it alone.
+/// Escapes a value for use as a literal in a regular expression.
 pub fn quoted(value: &str) -> String {
     let mut out = String::with_capacity(value.len());
     for c in value.chars() {
@@ -325,7 +325,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quoted_value_means_itself_alone() {
+    fn a_quoted_value_matches_only_itself() {
         for value in ["a.b:9100", "x|y", "(a)[b]{c}^$*+?\\", "ü"] {
             let line = Line::new(true, MatchOp::Regex, "n", &quoted(value));
             let matcher = line.compile(ParseMode::Fallback).unwrap();

@@ -1,4 +1,4 @@
-//! Which alerts a reader wants to see, and in which form: the address of the list, read and written.
+//! The query string of the list of alerts: parses it and builds links to variations of the list.
 
 use std::cmp::Ordering;
 
@@ -20,7 +20,7 @@ pub enum View {
     Groups,
     /// One table.
     Flat,
-    /// Grouped by labels of the reader's choice.
+    /// Grouped by labels of the user's choice.
     Custom,
 }
 
@@ -31,7 +31,7 @@ pub enum Sort {
     Name,
 }
 
-/// See the module.
+/// Filter, layout and page of the list.
 #[derive(Debug)]
 pub struct ListQuery {
     pub filter: Filter,
@@ -44,7 +44,7 @@ pub struct ListQuery {
     pub after: Option<SortKey>,
 }
 
-/// Where something stands in a sorted list; the last one of a page is where the next begins.
+/// A position in a sorted list. The last key of a page is the cursor of the next.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SortKey {
     rank: u8,
@@ -107,7 +107,7 @@ impl ListQuery {
             Some("name") => Sort::Name,
             _ => Sort::Severity,
         };
-        // As in the old interface: none given is `alertname`, an empty one is no grouping.
+        // As in Alertmanager's pages, the default is `alertname` and an empty value means no grouping.
         let names = parameters.last("group").unwrap_or("alertname").split(',').map(str::trim);
         ListQuery {
             filter,
@@ -152,12 +152,12 @@ impl ListQuery {
         self.address(request, "alerts", &self.filters(), &self.filter.states)
     }
 
-    /// The same wish, for a piece of the page.
+    /// The URL of a fragment with the same query.
     pub fn fragment(&self, request: &PageRequest, path: &str) -> Address {
         self.address(request, path, &self.filters(), &self.filter.states)
     }
 
-    /// The list narrowed by one more matcher; the reader's own name of it, if it is there already, goes.
+    /// The list with `text` as its last filter, without a duplicate.
     pub fn with_filter(&self, request: &PageRequest, text: &str) -> String {
         let mut filters = self.filters();
         filters.retain(|filter| *filter != text);
@@ -207,7 +207,7 @@ impl ListQuery {
         .like(self, request)
     }
 
-    /// This layout with the filter of another wish.
+    /// This layout with the filter of `other`.
     fn like(mut self, other: &ListQuery, request: &PageRequest) -> String {
         self.filter.receiver = other.filter.receiver.as_ref().map(|(text, pattern)| (text.clone(), pattern.clone()));
         self.address(request, "alerts", &other.filters(), &other.filter.states).done()
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_read_back() {
+    fn sort_keys_round_trip() {
         for key in [key(1, 1_700_000_000_000, u64::MAX), SortKey::new(Sort::Name, 0, 5, "a.b.c", Fingerprint(1))] {
             assert_eq!(SortKey::parse(&key.text()), Some(key));
         }

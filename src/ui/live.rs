@@ -1,6 +1,7 @@
-//! What has changed on a list of alerts since the page was made: counts, what happened to each group and alert that the
-//! reader has before him, and what there is now that he has not. The script asks when [`super::stream`] says so, else
-//! every few seconds, and names what it shows; nothing is sent when nothing is new.
+//! Updates for an open list of alerts: counts, the state of each group and alert on the page, and new ones.
+//!
+//! The script requests them on an event from [`super::stream`], or else polls, and sends the ids that it shows. The
+//! response is empty if nothing has changed.
 
 use std::collections::HashSet;
 
@@ -24,7 +25,7 @@ use crate::{
     dispatch::Dispatcher,
 };
 
-/// More than a page has; an address is not longer than proxies take.
+/// Ids read from one request: more than a page shows, and few enough for the URL limits of proxies.
 const NAMED_MAX: usize = 400;
 
 #[derive(Template)]
@@ -39,7 +40,7 @@ struct LiveFragment {
 
 struct LiveGroup {
     id: String,
-    /// On the page as it would be made now; otherwise it is only still there.
+    /// False if the group still exists but has moved to another page.
     is_listed: bool,
     meta: Html,
     alerts: Vec<LiveAlert>,
@@ -51,11 +52,11 @@ struct LiveAlert {
     id: String,
     is_listed: bool,
     mark: Html,
-    /// What keeps it quiet; in the table, also what was told.
+    /// Why the alert is suppressed; in the table, also its delivery state.
     by: Option<Html>,
 }
 
-/// What the reader has before him.
+/// The groups and alerts that the browser shows.
 struct Shown {
     groups: HashSet<Fingerprint>,
     alerts: HashSet<Fingerprint>,
@@ -104,7 +105,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
 }
 
-/// Those of the page, and those that were pushed off it.
+/// The groups of the page, and those that have moved off it.
 fn groups(writer: &RowWriter<'_>, shown: &Shown) -> Vec<LiveGroup> {
     let listed = page_groups(writer);
     let listed: Vec<Members<'_>> =
@@ -127,7 +128,7 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, members: &Members<'_>, is_listed
         LiveAlert { id: alert.entry.fingerprint().to_string(), is_listed: true, mark, by }
     };
     let alerts: Vec<LiveAlert> = on_page.map(current).collect();
-    // Of a long list not all rows were sent, and of a closed group none.
+    // New alerts can be counted only if the browser has all rows of the group.
     let is_open = !alerts.is_empty() && members.alerts.len() <= ROWS_MAX;
     LiveGroup {
         id: members.group.id.to_string(),
@@ -138,7 +139,7 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, members: &Members<'_>, is_listed
     }
 }
 
-/// Those of the page, and those that were pushed off it.
+/// The rows of the page, and those that have moved off it.
 fn table(writer: &RowWriter<'_>, shown: &Shown) -> Vec<LiveAlert> {
     let (query, snapshot) = (writer.query, writer.snapshot);
     let listed: Vec<usize> = page_rows(writer).items.into_iter().map(|(_, at)| at).collect();

@@ -1,17 +1,16 @@
-//! The web pages: see, silence, understand.
+//! The web pages, rendered on the server from compiled-in templates.
 //!
-//! HTML is made here, by templates that are part of the program, from the same handles that the API has. Everything
-//! can be read, silenced and expired without a script; the one script (`assets/script.js`) adds live updates,
-//! suggestions and keys. One file a page: [`alerts`], [`silences`], [`editor`], [`expire`], [`why`], [`cluster`],
-//! [`routes`], [`status`]; what they share is in [`snapshot`] (what there is to show), [`filter`], [`layout`] (what stands
-//! around each page), [`html`], [`marks`] and [`time`].
+//! [`Ui`] is the router. It parses a request, checks permissions and calls a handler with a `context::Context` and the
+//! parts that the handler needs. Each page is one file: `alerts`, `silences`, `editor`, `expire`, `why`, `why_search`,
+//! `cluster`, `routes`, `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is
+//! silenced, inhibited or muted; the pages call a flush a *check*.
 //!
-//! All links are relative, so that the pages work below any prefix and behind a proxy that has a path of its own.
-//! Nothing here knows sockets, passwords or the cluster's ways: `web` hands in requests with the visitor's name.
+//! Every page works without a script. `assets/script.js` adds live updates (`stream`, `live`), suggestions (`suggest`)
+//! and shortcuts. Links are relative, so that they work below any prefix and behind proxies. Sockets and authentication
+//! belong to `web`.
 //!
-//! Labels, annotations and comments are hostile: [`html`] and the templates escape all of them, and the
-//! Content-Security-Policy allows no script, style or request but this server's own files. Changes need what [`csrf`]
-//! asks for.
+//! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
+//! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
 
 mod alerts;
 mod cluster;
@@ -79,8 +78,7 @@ use crate::{
     server_flags::ShownFlag,
 };
 
-/// The cookies of the time zone that the browser is in, of the one that its reader chose instead, and of the author of the
-/// last silence.
+/// Cookies: the browser's time zone, the zone that the user chose instead, and the author of the last silence.
 const ZONE_COOKIE: &str = "carillon_tz";
 const CHOSEN_ZONE_COOKIE: &str = "carillon_zone";
 const AUTHOR_COOKIE: &str = "carillon_author";
@@ -95,7 +93,7 @@ pub struct UiParts {
     pub flags: Vec<ShownFlag>,
 }
 
-/// See the module.
+/// Routes requests to the pages.
 pub struct Ui {
     api: Arc<Api>,
     random: Random,
@@ -124,7 +122,7 @@ impl Ui {
         })
     }
 
-    /// Answers a request for `place`.
+    /// Answers a request for `endpoint`.
     pub async fn handle<B>(&self, endpoint: Endpoint<'_>, http_request: Request<B>, visitor: Visitor) -> Answer
     where
         B: HttpBody<Data = Bytes>,
@@ -183,7 +181,7 @@ impl Ui {
         self.listeners.close();
     }
 
-    /// Calls the handler of `place` with the parts that it needs. `trusted` is `Some` for a POST, and says whether
+    /// Calls the handler of `endpoint` with the parts that it needs. `trusted` is `Some` for a POST, and says whether
     /// the form passed the CSRF check.
     async fn route(&self, endpoint: Endpoint<'_>, request: &PageRequest, trusted: Option<bool>) -> Answer {
         let Handles { alerts, silences, dispatcher, decisions, metrics, build, .. } = &**self.api;
@@ -234,7 +232,7 @@ fn zone(form: &Pairs, query: &Pairs, headers: &HeaderMap) -> Option<String> {
     named.or_else(|| cookie_text(headers, CHOSEN_ZONE_COOKIE)).or_else(|| cookie_text(headers, ZONE_COOKIE))
 }
 
-/// The preview is put into a page whose depth it is told.
+/// The preview's links are relative to the editor, which passes its depth as `up`.
 fn root_of_editor(parts: &http::request::Parts) -> &'static str {
     let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
     if query.text("up") == Some("2") { "../../" } else { "../" }

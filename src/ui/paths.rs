@@ -1,4 +1,4 @@
-//! The pages and what scripts ask for, by their paths.
+//! The paths of the pages and of the fragments that the script requests.
 
 use http::Method;
 
@@ -10,7 +10,7 @@ pub enum Endpoint<'p> {
     NewSilence,
     /// Several at once.
     ExpireSilences,
-    /// Undoes that.
+    /// Undoes an expiry.
     RestoreSilences,
     Silence(&'p str),
     EditSilence(&'p str),
@@ -24,15 +24,15 @@ pub enum Endpoint<'p> {
     Help,
     Style,
     Script,
-    /// What follows a text that is being typed.
+    /// Completions for a filter.
     Suggest,
-    /// What the silence that is being written would quiet.
+    /// The alerts that the editor's form matches.
     Preview,
     /// The rows of one group.
     Group,
     /// What has changed on a list of alerts.
     Live,
-    /// Says when to ask for it.
+    /// Server-sent events that announce changes.
     Stream,
 }
 
@@ -117,7 +117,7 @@ impl<'p> Endpoint<'p> {
         }
     }
 
-    /// The way up to the start page.
+    /// The relative path to the start page.
     #[must_use]
     pub fn root(self) -> &'static str {
         match self {
@@ -129,7 +129,7 @@ impl<'p> Endpoint<'p> {
             | Endpoint::WhyAlert(_)
             | Endpoint::Style
             | Endpoint::Script => "../",
-            // Pieces are put into pages: their links start where the page's do.
+            // Includes fragments, whose links are relative to the page that shows them.
             _ => "./",
         }
     }
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_mean_pages() {
+    fn paths_map_to_endpoints() {
         for (path, endpoint) in [
             ("/", Some(Endpoint::Alerts)),
             ("/silences/new", Some(Endpoint::NewSilence)),

@@ -1,4 +1,4 @@
-//! What a silence that is being written would quiet now, and what each of its lines is worth.
+//! The editor's preview: the alerts that the form matches now, and the effect of each line.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ const SHOWN: usize = 8;
 /// For `preview.html`.
 #[derive(Default)]
 pub struct Preview {
-    /// `Quiets 3 alerts now`.
+    /// `Silences 3 alerts now`.
     pub headline: String,
     pub severities: Vec<(Html, String)>,
     pub already: Option<Html>,
@@ -33,15 +33,15 @@ pub struct Preview {
     pub end: Html,
     pub end_short: Html,
     pub warnings: Vec<Html>,
-    /// What makes it impossible to save.
+    /// Errors that prevent saving.
     pub blocks: Vec<Html>,
-    /// It would quiet everything there is: to be asked once more.
+    /// The form matches all alerts and needs a confirmation.
     pub is_wide: bool,
-    /// What each line is worth, for the script.
+    /// The effect of each line, for the script.
     pub effects: Vec<String>,
 }
 
-/// When the silence would begin and end, as far as that can be said.
+/// The form's start and end, where they are valid.
 #[derive(Clone, Copy, Default)]
 pub struct Times {
     /// `None`: now.
@@ -49,15 +49,15 @@ pub struct Times {
     pub end: Option<Time>,
 }
 
-/// Counts of one look through all alerts.
+/// The result of one pass over all alerts.
 struct Tally<'s> {
     matching: Vec<&'s ShownAlert>,
-    /// For each line: of ticked ones, alerts that fail it alone; of the others, fitting ones that fit it too.
+    /// For a ticked line, the alerts that only this line excludes. For another, the matching alerts that it would keep.
     by_line: Vec<usize>,
 }
 
 impl Preview {
-    /// `own`: the silence that is edited; what it quiets already counts as new.
+    /// `own` is the silence being edited. Its alerts do not count as already silenced.
     pub fn of(
         snapshot: &Snapshot,
         request: &PageRequest,
@@ -95,10 +95,10 @@ impl Preview {
             let k = tally.by_line.get(index).copied().unwrap_or_default();
             line.effect = match (line.on, &line.error) {
                 (_, Some(_)) => String::new(),
-                (true, _) if k == 0 => format!("could go: the same {} without it", number(n)),
-                (true, _) => format!("without it: {}", number(n + k)),
-                (false, _) if k == n => "changes nothing".to_owned(),
-                (false, _) => format!("leaves {}", number(k)),
+                (true, _) if k == 0 => "not needed now".to_owned(),
+                (true, _) => format!("would be {} without it", number(n + k)),
+                (false, _) if k == n => "no difference".to_owned(),
+                (false, _) => format!("narrows to {}", number(k)),
             };
         }
         preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
@@ -110,9 +110,9 @@ impl Preview {
     fn count(&mut self, snapshot: &Snapshot, request: &PageRequest, tally: &Tally<'_>, own: Option<&SilenceId>) {
         let n = tally.matching.len();
         self.headline = if n == 0 {
-            "Quiets nothing now".to_owned()
+            "Silences nothing now".to_owned()
         } else {
-            format!("Quiets {} now", count(n, "alert", "alerts"))
+            format!("Silences {} now", count(n, "alert", "alerts"))
         };
         let mut by_rank = [0usize; 4];
         for alert in &tally.matching {
@@ -139,7 +139,7 @@ impl Preview {
             } else {
                 format!("{} of these are", number(already.len()))
             };
-            self.already = Some(Html(format!("{are} quiet already, by <a href=\"{}\">{words}</a>.", Plain(&href))));
+            self.already = Some(Html(format!("{are} already silenced, by <a href=\"{}\">{words}</a>.", Plain(&href))));
         }
         let shown = tally.matching.iter().take(SHOWN);
         self.alerts = shown.map(|alert| listed(alert)).collect();
@@ -154,11 +154,11 @@ impl Preview {
             let names: Vec<String> =
                 receivers.iter().take(5).map(|name| format!("<b><bdi>{}</bdi></b>", Shown(name))).collect();
             let rest = if receivers.len() > 5 { format!(" and {} more", receivers.len() - 5) } else { String::new() };
-            self.receivers = Html(format!("Not told any more: {}{rest}.", names.join(", ")));
+            self.receivers = Html(format!("No longer notified: {}{rest}.", names.join(", ")));
         }
     }
 
-    /// Fields for dates are in the words of the browser, which may not be those of the page.
+    /// Repeats the times, because the browser may format date fields differently from the page.
     fn describe_times(&mut self, request: &PageRequest, Times { start, end }: Times) {
         let Some(end) = end else { return };
         let time = &request.time;
@@ -167,7 +167,7 @@ impl Preview {
         let long = super::times::span(end - start.unwrap_or(time.now));
         self.end_short = Html(format!("{long}, until {}", time.short(end)));
         self.end = Html(format!(
-            "{}Ends <b>{}</b>, in {}. What still fires then is told at the next look of its group.",
+            "{}Ends <b>{}</b>, in {}. What still fires then is notified at the next check of its group.",
             begins.unwrap_or_default(),
             time.short(end),
             time.until(end)
@@ -187,7 +187,7 @@ impl Preview {
             .filter_map(|(_, matcher)| matcher.as_ref())
             .collect();
         if chosen.iter().all(|matcher| matcher.op().is_equal() && matcher.matches_empty()) {
-            self.blocks.push(Html("<b>No ticked line could fail to fit:</b> each fits an alert without that label. Tick one that says what is meant.".to_owned()));
+            self.blocks.push(Html("<b>Every ticked line matches an empty value:</b> the silence would match alerts without these labels. Tick a more specific line.".to_owned()));
         }
         let all = snapshot.alerts.len();
         let any_name =
@@ -195,15 +195,15 @@ impl Preview {
         if any_name || (all > 1 && tally.matching.len() == all) {
             self.is_wide = true;
             let words = if any_name {
-                "This fits every alert, also those to come."
+                "This matches every alert, also those to come."
             } else {
-                "This quiets every alert that there is now."
+                "This silences every alert that there is now."
             };
-            self.warnings
-                .push(Html(format!("<b>{words}</b> Tick a line that says what is meant, or confirm it below.")));
+            self.warnings.push(Html(format!("<b>{words}</b> Tick a more specific line, or confirm it below.")));
         } else if tally.matching.is_empty() {
             self.warnings.push(Html(
-                "<b>No alert fits now.</b> That is right for work that is planned; else look for a mistake.".to_owned(),
+                "<b>No alert matches now.</b> That is right for work that is planned; else look for a mistake."
+                    .to_owned(),
             ));
         }
     }

@@ -1,4 +1,4 @@
-//! Who reaches whom: a row for each node with its own word, a column for each that it is asked about. Pure.
+//! The reachability matrix: a row for each node's report, a column for each peer. Pure.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,15 +8,15 @@ use std::{
 use super::html::{Html, Icon, Shown, count};
 use crate::api::{ClusterStatus, ReachabilityReport, SeenPeer};
 
-/// Advice is given for so many pairs; a broken network has all of them.
+/// Limits the advice, because a broken network affects every pair.
 const ADVICE_MAX: usize = 6;
 
 /// For the template.
 #[derive(Debug, Default)]
 pub struct Matrix {
-    /// What it comes to.
+    /// The summary above the table.
     pub words: String,
-    /// Empty: there is nothing to look at.
+    /// Empty if there is no table.
     pub columns: Vec<Html>,
     pub rows: Vec<Row>,
     pub advice: Vec<Html>,
@@ -25,7 +25,7 @@ pub struct Matrix {
 #[derive(Debug)]
 pub struct Row {
     pub name: Html,
-    /// In place of cells: why there are none.
+    /// Why the node has no report; shown instead of the cells.
     pub no_report: Option<String>,
     pub cells: Vec<Cell>,
 }
@@ -61,7 +61,7 @@ impl Pair<'_> {
             Pair::Unknown => return dim("meh", "does not know it"),
             Pair::Known(peer) => peer,
         };
-        // What was measured last says nothing of a node that is gone.
+        // The last measurement is stale for a node that is down.
         let is_up = peer.state != "down";
         let way = |works: Option<bool>, took: Option<Duration>, kind: &str| {
             let (class, icon, words) = match (works, took) {
@@ -81,17 +81,17 @@ impl Pair<'_> {
     }
 }
 
-/// `0.4 ms`: nodes of one room are nearer to each other than a millisecond.
+/// With a decimal below 10 ms, because round trips in a data centre take less than 1 ms.
 pub fn round_trip(took: Duration) -> String {
     let ms = took.as_secs_f64() * 1e3;
     if ms < 10.0 { format!("{ms:.1} ms") } else { format!("{ms:.0} ms") }
 }
 
-/// Everything that the nodes said, by names.
+/// The report of each node, by name.
 struct Reports<'o>(BTreeMap<&'o str, Option<&'o [SeenPeer]>>);
 
 impl<'o> Reports<'o> {
-    /// Nodes that only others know are there without a word of their own.
+    /// Includes nodes known only through other nodes.
     fn of(all: &'o [ReachabilityReport]) -> Self {
         let mut reports: BTreeMap<&str, Option<&[SeenPeer]>> = BTreeMap::new();
         for peer in all.iter().flat_map(|report| report.sees.iter().flatten()) {
@@ -116,7 +116,7 @@ fn pair<'o>(from: &str, sees: &'o [SeenPeer], to: &str) -> Pair<'o> {
 }
 
 impl Matrix {
-    /// `only_faults`: rows and columns in which all is well are counted and left out.
+    /// With `only_faults`, healthy rows and columns are counted and left out.
     pub fn of(all: &[ReachabilityReport], cluster: &ClusterStatus, only_faults: bool) -> Self {
         let reports = Reports::of(all);
         let (mut rows, mut columns) = (BTreeSet::new(), BTreeSet::new());
@@ -160,11 +160,10 @@ fn row_name(name: &str, cluster: &ClusterStatus) -> Html {
     Html(format!("<bdi>{}</bdi>{own}", Shown(name)))
 }
 
-/// Why a node says nothing.
 fn no_report_reason(name: &str, cluster: &ClusterStatus) -> String {
     match cluster.members.iter().find(|member| member.name == name).map(|member| member.state) {
         None => "not asked: this node does not know it".to_owned(),
-        Some("down") => "no answer: it is out of sight".to_owned(),
+        Some("down") => "no answer: it is unreachable".to_owned(),
         Some(_) => "no answer: it is slow, or its version does not know the question".to_owned(),
     }
 }
@@ -178,8 +177,8 @@ fn words(reports: &Reports<'_>, only_faults: bool, shown: usize) -> String {
     });
     let mut words = match (no_report, is_healthy) {
         (0, true) => "Every node reaches every other, by UDP and by TCP.".to_owned(),
-        (0, false) => "Each row is that node's own word.".to_owned(),
-        (n, _) => format!("Each row is that node's own word; {} not answer.", count(n, "node did", "nodes did")),
+        (0, false) => "Each row is that node's own report.".to_owned(),
+        (n, _) => format!("Each row is that node's own report; {} not answer.", count(n, "node did", "nodes did")),
     };
     if only_faults && shown < reports.0.len() {
         let healthy = reports.0.len() - shown;
@@ -202,9 +201,13 @@ fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
         let Pair::Known(peer) = pair else { continue };
         let (a, b) = (bdi(from), bdi(to));
         if peer.state == "down" {
-            // That it is gone for everybody stands above.
+            // A node that is down for all is already in the page's headline.
             if is_seen_here(to) && is_seen_here(from) && cluster.name.as_deref() != Some(from) {
-                all.push(Html(format!("<b>{a} has lost sight of {b}</b>, which is alive as seen from here. Check the network from {} to {}.", address(from), address(to))));
+                all.push(Html(format!(
+                    "<b>{a} cannot reach {b}</b>, which is alive as seen from here. Check the network from {} to {}.",
+                    address(from),
+                    address(to)
+                )));
             }
         } else if peer.tcp == Some(false) {
             all.push(Html(format!("<b>TCP from {a} to {b} is not answered.</b> Large changes cannot travel this way. Check the firewall for TCP from {} to {}.", address(from), address(to))));
@@ -259,7 +262,7 @@ mod tests {
         ReachabilityReport { node: node.into(), sees }
     }
 
-    /// Names, then what stands in the cells, without tags.
+    /// The rows as text, without tags.
     fn text(matrix: &Matrix) -> Vec<String> {
         let plain = |html: &Html| {
             let parts = html.0.split('<').map(|part| part.rsplit('>').next().unwrap_or_default());
@@ -275,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn three_nodes_that_are_well_are_nine_cells_and_one_sentence() {
+    fn three_healthy_nodes_give_nine_cells_and_no_advice() {
         let nodes = ["a", "b", "c"];
         let all: Vec<ReachabilityReport> = nodes
             .map(|node| report(node, Some(nodes.iter().filter(|to| **to != node).map(|to| healthy(to)).collect())))
@@ -295,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_measured_stands_in_the_cell_and_of_a_node_that_is_gone_it_does_not() {
+    fn round_trips_are_shown_only_for_live_nodes() {
         let ms = |ms| Some(Duration::from_micros(ms));
         let near = SeenPeer { udp_took: ms(417), tcp_took: ms(12_600), ..healthy("b") };
         let gone = SeenPeer { udp_took: ms(417), tcp_took: ms(417), ..peer("c", "down", Some(true), Some(true)) };
@@ -308,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_says_nothing_has_a_row_that_says_so() {
+    fn a_node_without_a_report_has_a_row_with_the_reason() {
         let all = [
             report("a", Some(vec![peer("b", "alive", Some(true), None), peer("c", "down", Some(true), Some(true))])),
             report("b", None),
@@ -321,10 +324,10 @@ mod tests {
                 "| a | b | c",
                 "a, this node | self:itself | :UDP answers, TCP not tried yet | bad:UDP no answer, TCP no answer",
                 "b | no answer: it is slow, or its version does not know the question",
-                "c | no answer: it is out of sight"
+                "c | no answer: it is unreachable"
             ]
         );
-        assert_eq!(matrix.words, "Each row is that node's own word; 2 nodes did not answer.");
+        assert_eq!(matrix.words, "Each row is that node's own report; 2 nodes did not answer.");
     }
 
     #[test]
@@ -350,7 +353,7 @@ mod tests {
             advice,
             [
                 "<b>UDP from <bdi>bb</bdi> to <bdi>ccc</bdi> is not answered.",
-                "<b><bdi>ccc</bdi> has lost sight of <bdi>bb</bdi>"
+                "<b><bdi>ccc</bdi> cannot reach <bdi>bb</bdi>"
             ]
         );
         assert!(matrix.advice[0].0.ends_with("from 10.0.0.2:9094 to 10.0.0.3:9094."));
@@ -376,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_that_is_broken_everywhere_is_told_once() {
+    fn advice_is_limited_when_all_pairs_fail() {
         let all: Vec<ReachabilityReport> = ["a", "b", "c", "d"]
             .map(|from| {
                 let others = ["a", "b", "c", "d"].into_iter().filter(|to| *to != from);

@@ -1,5 +1,4 @@
-//! Whether a node may notify, and what it was told to find the others by, in words: the part of Cluster that is read when
-//! a node does not find its peers. Pure.
+//! The readiness and discovery settings on the Cluster page, for diagnosing a node that finds no peers. Pure.
 
 use super::{
     html::{Html, Icon, Shown, count},
@@ -13,7 +12,7 @@ use crate::{
 /// Host names that are listed.
 const NAMES_MAX: usize = 20;
 
-/// Names and what to say of each.
+/// The rows of the section: name and text.
 pub fn readiness(
     cluster: &ClusterStatus,
     time: &LocalTime,
@@ -27,7 +26,7 @@ pub fn readiness(
             ("name", Html(format!("<bdi>{}</bdi>", Shown(name)))),
             ("cluster id", identity(setup)),
             ("discovery", discovery(setup)),
-            ("strangers", strangers(setup)),
+            ("rejected packets", rejected_packets(setup)),
         ]);
     }
     facts.push(("up since", Html(format!("{}, {}", time.clock(started_at), time.ago(started_at)))));
@@ -57,7 +56,7 @@ fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
     })
 }
 
-/// `, or until 04:01:00 at the latest`; empty when that time is over: then the node stood still, and starts anew.
+/// `, or until 04:01:00 at the latest`. Empty after that time, which happens when a paused node settles again.
 pub fn settles_by(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> String {
     let by = started_at + delta(cluster.setup.settle_timeout);
     if by > time.now { format!(", or until {} at the latest", time.clock(by)) } else { String::new() }
@@ -106,8 +105,8 @@ fn discovery(setup: &ClusterSetup) -> Html {
     Html(parts.join("; "))
 }
 
-/// Each reason says what to look at.
-fn strangers(setup: &ClusterSetup) -> Html {
+/// Rejected packets by reason, each with the flag to check.
+fn rejected_packets(setup: &ClusterSetup) -> Html {
     let refused = setup.strangers.iter().filter(|(_, n)| *n > 0);
     let words = refused.map(|(reason, n)| {
         let n = count(usize::try_from(*n).unwrap_or(usize::MAX), "packet", "packets");
@@ -150,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_does_not_find_its_peers_reads_what_it_was_told_and_who_was_refused() {
+    fn discovery_settings_and_rejected_packets_are_shown() {
         let name = |host: &str, addresses, is_failing| PeerName { host: host.into(), addresses, is_failing };
         let setup = ClusterSetup {
             label: "pay-eu".into(),
@@ -168,17 +167,17 @@ mod tests {
             "am.svc: 3 addresses; old.svc: does not resolve now; 2 addresses of before; typo.svc: does not resolve; 2 peers by their addresses"
         );
         assert_eq!(
-            fact(&facts, "strangers"),
+            fact(&facts, "rejected packets"),
             "refused since the start: 1 packet of no node: an Alertmanager, or a port scan; 12,000 packets under another secret (--cluster.secret-file)"
         );
     }
 
     #[test]
-    fn a_node_that_starts_says_until_when_it_is_silent() {
+    fn a_starting_node_shows_its_settle_deadline() {
         let setup = ClusterSetup { settle_timeout: Duration::from_secs(60), ..ClusterSetup::default() };
         let state = |seconds| fact(&facts(false, setup.clone(), seconds), "this node");
         assert!(state(10).ends_with("nothing is sent until then, or until 08:01:00 at the latest"), "{}", state(10));
         assert!(state(61).ends_with("nothing is sent until then"), "it stood still, and starts anew");
-        assert_eq!(fact(&facts(true, setup, 1), "strangers"), "none was refused since the start");
+        assert_eq!(fact(&facts(true, setup, 1), "rejected packets"), "none was refused since the start");
     }
 }

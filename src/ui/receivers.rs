@@ -1,5 +1,5 @@
-//! The choice of a receiver: a list, or a field that suggests where there are very many. What is chosen goes into the
-//! address as a regular expression, as the API has it; a name that means more or less than itself as one is quoted.
+//! The receiver filter: a list, or a field with suggestions if there are many receivers. As in the API, the value is a
+//! regular expression, so names are escaped.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ const OFFERED: usize = 8;
 
 /// For `receivers.html`.
 pub struct Receivers {
-    /// What is chosen, as it stands in the address.
+    /// The value in the URL.
     pub chosen: String,
     /// Value, name, whether it is the chosen one. `None`: there are too many.
     pub listed: Option<Vec<(String, String, bool)>>,
@@ -44,7 +44,7 @@ pub fn sorted_names(config: &Config) -> Vec<String> {
 }
 
 fn listed(names: &[String], chosen: &str) -> Vec<(String, String, bool)> {
-    // Links in notifications have names as they are.
+    // Links in notifications contain unescaped names.
     let is_chosen = |name: &String| *name == chosen || quoted(name) == chosen;
     let mut listed: Vec<_> = names.iter().map(|name| (quoted(name), shown_text(name), is_chosen(name))).collect();
     if !chosen.is_empty() && !names.iter().any(is_chosen) {
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_with_signs_means_itself_and_a_link_with_the_bare_name_finds_it() {
+    fn a_receiver_is_selected_by_its_escaped_or_plain_name() {
         let names = ["ops (night)".to_owned(), "web".to_owned()];
         let chosen = |text: &str| {
             let listed = listed(&names, text);
@@ -81,7 +81,7 @@ mod tests {
         };
         assert_eq!(chosen("ops (night)"), ["ops \\(night\\)"]);
         assert_eq!(chosen("ops \\(night\\)"), ["ops \\(night\\)"]);
-        assert_eq!(chosen("team-.*"), ["team-.*"], "an expression of the reader's own stays");
+        assert_eq!(chosen("team-.*"), ["team-.*"], "an expression of the user's own stays");
         assert_eq!(chosen("").len(), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! What a reader asks for: the pairs of an address or a form, the cookies, and who it is.
+//! A parsed request (query, form, cookies, user), and building URLs.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::times::LocalTime;
 
-/// Left as they are in a value of an address: what is often there and harmless.
+/// Escapes everything except common characters that are harmless in a query.
 const KEPT: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b',').remove(b':').remove(b'/');
 
@@ -44,7 +44,7 @@ impl Pairs {
     }
 }
 
-/// Writes an address with its parameters.
+/// Writes a URL with its parameters.
 #[derive(Clone, Debug)]
 pub struct Address {
     text: String,
@@ -71,7 +71,7 @@ impl Address {
     }
 }
 
-/// A value as it stands in an address.
+/// Percent-encodes a value for a URL.
 #[must_use]
 pub fn escaped(value: &str) -> String {
     utf8_percent_encode(value, KEPT).to_string()
@@ -94,32 +94,32 @@ pub fn cookie_text(headers: &HeaderMap, name: &str) -> Option<String> {
     (!value.is_empty()).then(|| value.into_owned())
 }
 
-/// Who looks, as the server found out.
+/// The user, as authenticated by `web`.
 #[derive(Clone, Debug, Default)]
 pub struct Visitor {
     /// The name of the login, if there is one.
     pub login: Option<String>,
-    /// It may look and change nothing.
+    /// The user may not make changes.
     pub read_only: bool,
 }
 
-/// One request, read.
+/// A parsed request.
 pub struct PageRequest {
     pub query: Pairs,
     /// The body of a form.
     pub form: Pairs,
     pub time: LocalTime,
     pub visitor: Visitor,
-    /// What this browser called its user last.
+    /// The author of this browser's last silence.
     pub author: Option<String>,
-    /// The way from the page up to the start page: `./`, `../`.
+    /// The relative path to the start page: `./`, `../`.
     pub root: &'static str,
-    /// For the forms of the page.
+    /// The CSRF token for the page's forms.
     pub token: String,
 }
 
 impl PageRequest {
-    /// An address of this interface, as it is reached from the page.
+    /// The relative URL of `path`.
     #[must_use]
     pub fn to(&self, path: &str) -> Address {
         Address::new(format!("{}{path}", self.root))
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_reads_back_as_it_was_meant() {
+    fn query_values_round_trip() {
         let address = Address::new("./alerts").with("filter", "a=~\"b&c#?+%\u{202e} d\"").with("x", "").done();
         let (_, query) = address.split_once('?').unwrap();
         assert_eq!(Pairs::parse(query.as_bytes()).text("filter"), Some("a=~\"b&c#?+%\u{202e} d\""));

@@ -24,7 +24,7 @@ pub fn assets_version() -> &'static str {
     &VERSION
 }
 
-/// A page that a template writes.
+/// Renders a page or a fragment.
 pub fn render(status: StatusCode, template: &impl Template) -> Answer {
     match template.render() {
         Ok(text) => html_answer(status, text),
@@ -42,7 +42,7 @@ pub fn html_answer(status: StatusCode, text: String) -> Answer {
     answer
 }
 
-/// What every page says to the browser.
+/// Content type, security and caching headers.
 pub fn add_page_headers(headers: &mut HeaderMap) {
     for (name, value) in [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),
@@ -69,7 +69,7 @@ pub fn asset(text: &'static str, content_type: &'static str) -> Answer {
     let headers = answer.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    // Pages name the version of the files.
+    // The URL contains `assets_version`.
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, max-age=31536000, immutable"));
     answer
 }
@@ -83,7 +83,7 @@ pub fn not_allowed(endpoint: Endpoint<'_>) -> Answer {
     answer
 }
 
-/// On to another page, by GET.
+/// Redirects with status 303.
 pub fn see_other(to: &str) -> Answer {
     let mut answer = Response::new(Body::empty());
     *answer.status_mut() = StatusCode::SEE_OTHER;

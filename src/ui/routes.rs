@@ -1,5 +1,5 @@
-//! Routes: which receiver hears of an alert with these labels. The tree, with the path that labels take; the inhibition
-//! rules with what they quiet now; the time intervals as weeks.
+//! The Routes page: the routing tree with the path of given labels, the inhibition rules with their counts, and the
+//! time intervals of this week.
 
 use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
 
@@ -24,7 +24,7 @@ use crate::{
     timeinterval::TimeInterval,
 };
 
-/// Receivers of one answer that are described.
+/// Matching routes that are described.
 const ENDS_MAX: usize = 20;
 
 #[derive(Template)]
@@ -41,7 +41,7 @@ struct RoutesPage {
     now: String,
 }
 
-/// A route on which labels end.
+/// A route that the labels match.
 struct End {
     receiver: Html,
     facts: Vec<(&'static str, Html)>,
@@ -65,7 +65,7 @@ struct Day {
 
 /// What is known while the tree is drawn.
 struct Tree<'t> {
-    /// Where the labels end, in depth-first order.
+    /// The depth-first indices of the matching routes.
     ends: BTreeSet<usize>,
     counts: &'t [usize],
     time: &'t LocalTime,
@@ -200,7 +200,9 @@ impl Tree<'_> {
             on |= self.draw(&mut below, child, Some(route));
         }
         let hit = match (self.ends.contains(&index), on) {
-            (true, _) => format!("ends here: {} is told", Shown(&route.receiver)),
+            (true, _) => {
+                format!("notifies {}{}", Shown(&route.receiver), if route.continue_ { ", then goes on" } else { "" })
+            }
             (false, true) => "on the path".to_owned(),
             (false, false) => String::new(),
         };
@@ -281,7 +283,7 @@ fn end(route: &Route, labels: Option<&Labels>, config: &Config) -> End {
     });
     let integrations = integrations
         .filter(|names| !names.is_empty())
-        .unwrap_or_else(|| "nothing: this receiver tells nobody".to_owned());
+        .unwrap_or_else(|| "nothing: this receiver notifies nobody".to_owned());
     let mut facts = vec![
         ("by", Html(integrations)),
         ("grouped", Html(grouped_by(route))),
@@ -321,14 +323,14 @@ fn end(route: &Route, labels: Option<&Labels>, config: &Config) -> End {
     End { receiver: Html(format!("<bdi>{}</bdi>", Shown(&route.receiver))), facts }
 }
 
-/// The days of this week, Monday first, as the reader's clock shows them.
+/// The days of this week, Monday first, as the user's clock shows them.
 fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[Arc<Route>], time: &LocalTime) -> Week {
     let mutes = routes.iter().filter(|route| route.mute_time_intervals.iter().any(|n| n == name)).count();
     let active = routes.iter().filter(|route| route.active_time_intervals.iter().any(|n| n == name)).count();
     let holds = interval.contains(time.now);
     let change = next_change(&[interval], time.now, !holds).map(|at| time.short(at));
     let change = change.map(|at| format!(", {} {at}", if holds { "until" } else { "next" })).unwrap_or_default();
-    let now = if holds { "<b class=\"quiet\">now</b>" } else { "not now" };
+    let now = if holds { "<b class=\"suppressed\">now</b>" } else { "not now" };
     let mut words = Vec::new();
     if mutes > 0 {
         words.push(format!("mutes {}", count(mutes, "route", "routes")));
@@ -375,7 +377,7 @@ fn days(interval: &TimeInterval, time: &LocalTime, class: &'static str) -> Vec<D
     days
 }
 
-/// The spans of a day in which something holds: looked at every five minutes, and to the minute where it changes.
+/// The spans of a day in which `holds` is true. Samples every five minutes and refines each change to the minute.
 fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
     const STEP: i64 = 5;
     let mut spans: Vec<(i64, i64)> = Vec::new();

@@ -1,4 +1,4 @@
-//! One group and its alerts as they stand on the list: what the templates `group.html` and `row.html` show.
+//! Builds the data of `group.html` and `row.html`.
 
 use std::fmt::Write as _;
 
@@ -27,14 +27,14 @@ use crate::{
 /// Rows of one group that are sent at once.
 pub const ROWS_MAX: usize = 50;
 
-/// What is in reach while a list is written.
+/// Builds the groups and rows of one list.
 pub struct RowWriter<'s> {
     pub dispatcher: &'s Dispatcher,
     pub config: &'s Config,
     pub request: &'s PageRequest,
     pub query: &'s ListQuery,
     pub snapshot: &'s Snapshot,
-    /// Names of the writers of the log.
+    /// Node names, to show which node notified.
     pub nodes: Vec<String>,
 }
 
@@ -53,11 +53,11 @@ pub struct GroupView {
     pub meta: Html,
     pub rows: Vec<RowView>,
     pub more: Option<(String, String)>,
-    /// What to say of the rows of a closed group, and where they are.
+    /// URL and text of the link that opens a closed group.
     pub closed: (String, String),
     pub silence: Option<String>,
     pub why: Option<String>,
-    /// Of a group in which nobody is told: what keeps it quiet, with links.
+    /// If all alerts are suppressed, the reason, with links.
     pub suppressed: Option<Html>,
     /// Where its rows come from, for the script.
     pub fragment: String,
@@ -74,7 +74,7 @@ pub struct RowView {
     pub since: Moment,
     pub ago: String,
     pub text: Html,
-    /// Why it is quiet, without links, and with them.
+    /// Why the alert is suppressed, without and with links.
     pub by: Option<Html>,
     pub by_linked: Option<Html>,
     pub annotations: Vec<(Html, Html)>,
@@ -87,7 +87,7 @@ pub struct RowView {
 /// The members of a group that are shown, in their order.
 pub struct Members<'s> {
     pub group: &'s Group,
-    /// Loud ones first, then by severity, then the newest.
+    /// Active alerts first, then by severity, then the newest.
     pub alerts: Vec<&'s ShownAlert>,
     pub active: usize,
     pub worst: Severity,
@@ -203,7 +203,7 @@ impl RowWriter<'_> {
             return members.worst.mark();
         }
         let state = members.alerts.iter().map(|alert| members.group.state(alert)).min().unwrap_or(AlertState::Silenced);
-        Html::of(NamedIcon(state.id(), "quiet", state.word().to_owned()))
+        Html::of(NamedIcon(state.id(), "suppressed", state.word().to_owned()))
     }
 
     fn hint(&self, alert: &ShownAlert, title: &Title) -> String {
@@ -216,7 +216,7 @@ impl RowWriter<'_> {
         }
     }
 
-    /// Counts, and what happened to the group.
+    /// The group's counts and delivery state.
     pub fn meta(&self, members: &Members<'_>) -> Html {
         let mut out = String::from("<span class=\"cnt\">");
         let mut by_rank = [0usize; 4];
@@ -239,13 +239,13 @@ impl RowWriter<'_> {
         }
         for (n, word) in by_state.into_iter().zip(["silenced", "inhibited", "muted by time"]) {
             if n > 0 {
-                let _ = write!(out, "<span class=\"quiet\">{} {word}</span>", number(n));
+                let _ = write!(out, "<span class=\"suppressed\">{} {word}</span>", number(n));
             }
         }
         out.push_str("</span>");
         if members.active == 0 {
             let by = members.alerts.first().map(|alert| self.suppressed_by_unlinked(alert, members.group));
-            let _ = write!(out, "<span class=\"told\">{}</span>", by.unwrap_or_default());
+            let _ = write!(out, "<span class=\"delivery\">{}</span>", by.unwrap_or_default());
         } else if self.query.view != View::Custom {
             self.push_delivery(
                 &mut out,
@@ -265,7 +265,7 @@ impl RowWriter<'_> {
                 (
                     " ok",
                     format!(
-                        "{icon} told {}{} <span class=\"dim nx\">· next look {next}</span>",
+                        "{icon} notified {}{} <span class=\"dim nx\">· next check {next}</span>",
                         time.clock(*at),
                         by.unwrap_or_default()
                     ),
@@ -278,24 +278,25 @@ impl RowWriter<'_> {
                 (
                     " fail",
                     format!(
-                        "{icon} owed since {}: {}, {tries}{}",
+                        "{icon} not delivered since {} ({tries}): {}{}",
                         time.short(*since),
                         Shown(&error),
                         next.unwrap_or_default()
                     ),
                 )
             }
-            DeliveryState::Sending => ("", format!("{} being told now", Icon("wait", "info"))),
-            DeliveryState::Waiting => {
-                ("", format!("{} not told yet; first look at {}", Icon("wait", "info"), time.clock(delivery.next_look)))
-            }
+            DeliveryState::Sending => ("", format!("{} sending now", Icon("wait", "info"))),
+            DeliveryState::Waiting => (
+                "",
+                format!("{} not sent yet; first check at {}", Icon("wait", "info"), time.clock(delivery.next_look)),
+            ),
             DeliveryState::NoIntegration => {
-                ("", format!("{} tells nobody: it has no integration", Icon("none", "dim")))
+                ("", format!("{} notifies nobody: it has no integration", Icon("none", "dim")))
             }
             DeliveryState::NotSent => (
                 "",
                 format!(
-                    "{} not told by the last look <span class=\"dim nx\">· next {}</span>",
+                    "{} not sent yet <span class=\"dim nx\">· next check {}</span>",
                     Icon("wait", "info"),
                     time.clock(delivery.next_look)
                 ),
@@ -303,12 +304,12 @@ impl RowWriter<'_> {
         };
         let _ = write!(
             out,
-            "<span class=\"told{class}\"><span class=\"rcv\">{}</span> {words}</span>",
+            "<span class=\"delivery{class}\"><span class=\"rcv\">{}</span> {words}</span>",
             Shown(&delivery.receiver)
         );
     }
 
-    /// What keeps an alert quiet, in words without links: for places that can be clicked themselves.
+    /// [`Self::suppressed_by`] without links, for use inside clickable elements.
     pub fn suppressed_by_unlinked(&self, alert: &ShownAlert, group: &Group) -> Html {
         let linked = self.suppressed_by(alert, group).0;
         let mut parts = linked.split("<a href=\"");
@@ -319,7 +320,7 @@ impl RowWriter<'_> {
         Html(out.replace("</a>", ""))
     }
 
-    /// What keeps an alert quiet, in words with a link; empty if nothing does.
+    /// The silence, alert or interval that suppresses an alert, with a link; empty if there is none.
     pub fn suppressed_by(&self, alert: &ShownAlert, group: &Group) -> Html {
         let time = self.time();
         let mut out = String::new();
@@ -361,20 +362,24 @@ impl RowWriter<'_> {
         Html(out)
     }
 
-    /// For the table: what keeps it quiet, or what happened to its group in a word.
+    /// For the table: why the alert is suppressed, or else its delivery state.
     pub fn status_cell(&self, alert: &ShownAlert, group: &Group) -> Html {
         let state = alert.state();
         if state != AlertState::Active {
-            return Html(format!("<span class=\"quiet\">{} {}</span>", state.word(), self.suppressed_by(alert, group)));
+            return Html(format!(
+                "<span class=\"suppressed\">{} {}</span>",
+                state.word(),
+                self.suppressed_by(alert, group)
+            ));
         }
         let delivery = Delivery::of(self.dispatcher, &group.info, self.snapshot.now, &self.nodes);
         let (icon, word) = match delivery.kind {
-            DeliveryState::Notified { .. } => (Icon("ok", "good"), "told"),
-            DeliveryState::Failing { .. } => (Icon("fail", "crit"), "owed"),
-            DeliveryState::Sending => (Icon("wait", "info"), "being told"),
-            DeliveryState::Waiting => (Icon("wait", "info"), "not told yet"),
-            DeliveryState::NotSent => (Icon("wait", "info"), "not told"),
-            DeliveryState::NoIntegration => (Icon("none", "dim"), "tells nobody"),
+            DeliveryState::Notified { .. } => (Icon("ok", "good"), "notified"),
+            DeliveryState::Failing { .. } => (Icon("fail", "crit"), "not delivered"),
+            DeliveryState::Sending => (Icon("wait", "info"), "sending"),
+            DeliveryState::Waiting => (Icon("wait", "info"), "not sent yet"),
+            DeliveryState::NotSent => (Icon("wait", "info"), "not sent"),
+            DeliveryState::NoIntegration => (Icon("none", "dim"), "notifies nobody"),
         };
         Html(format!(
             "<span class=\"two\">{}</span> {icon} <span class=\"dim\">{word}</span>",
@@ -382,12 +387,12 @@ impl RowWriter<'_> {
         ))
     }
 
-    /// Its mark, and why it is quiet, without links.
+    /// The alert's icon, and why it is suppressed, without links.
     pub fn state_of(&self, alert: &ShownAlert, group: &Group, state: AlertState) -> (Html, Option<Html>) {
         if state == AlertState::Active {
             return (alert.severity.mark(), None);
         }
-        let mark = NamedIcon(state.id(), "quiet", state.word().to_owned());
+        let mark = NamedIcon(state.id(), "suppressed", state.word().to_owned());
         (Html::of(mark), Some(Html(format!("{} {}", state.word(), self.suppressed_by_unlinked(alert, group)))))
     }
 
@@ -396,7 +401,7 @@ impl RowWriter<'_> {
         let fingerprint = alert.entry.fingerprint();
         let (pairs, more) = title.shown(alert.labels());
         let (mark, by) = self.state_of(alert, group, state);
-        // A name alone is that of many.
+        // Two values, because many alerts share a name.
         let plain_title = pairs.iter().take(2).map(|(_, value)| cut(value, 80)).collect::<Vec<_>>().join(" ");
         let mut words: Vec<Html> = pairs.iter().map(|(name, value)| title::word(name, value)).collect();
         if more > 0 {
@@ -432,7 +437,7 @@ impl RowWriter<'_> {
     }
 }
 
-/// A silence in a few words: what for, and by whom.
+/// A silence's comment and author.
 pub fn silence_summary(silence: &Silence) -> Html {
     let comment = silence.comment.trim();
     let what = if comment.is_empty() { "no comment".to_owned() } else { format!("“{}”", Shown(&cut(comment, 60))) };
@@ -443,7 +448,7 @@ pub fn silence_summary(silence: &Silence) -> Html {
     }
 }
 
-/// An alert in a few words: its name and what sets it apart.
+/// An alert's name and one identifying label.
 pub fn alert_summary(labels: &Labels) -> String {
     let name = labels.get("alertname").unwrap_or("an alert");
     match labels
@@ -456,14 +461,14 @@ pub fn alert_summary(labels: &Labels) -> String {
     }
 }
 
-/// What an alert says for itself.
+/// The annotation that best summarizes an alert.
 pub fn summary(annotations: &Labels) -> String {
     let named = ["summary", "message", "description", "title"].into_iter().find_map(|name| annotations.get(name));
     let text = named.or_else(|| annotations.iter().next().map(|(_, value)| value)).unwrap_or_default();
     text.trim().to_owned()
 }
 
-/// All annotations, web addresses as links.
+/// All annotations, URLs as links.
 pub fn annotations(annotations: &Labels) -> Vec<(Html, Html)> {
     let value = |text: &str| {
         let links = Html::of(Linked(text));
@@ -479,7 +484,7 @@ pub fn annotations(annotations: &Labels) -> Vec<(Html, Html)> {
     annotations.iter().map(|(name, text)| (Html::of(Shown(name)), value(text))).collect()
 }
 
-/// When what the intervals say next changes: they stop muting, or (`outside`) begin to be active. Within two weeks.
+/// When the intervals next end or, with `outside`, begin. Searches two weeks ahead.
 pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Option<Time> {
     let holds = |at| intervals.iter().any(|interval| interval.contains(at)) != outside;
     let minute = chrono::DurationRound::duration_trunc(now, chrono::TimeDelta::minutes(1)).ok()?;
@@ -488,7 +493,7 @@ pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Opt
     near.chain(far).map(|ahead| minute + ahead).find(|at| !holds(*at))
 }
 
-/// The matchers of a silence, as labels stand.
+/// The matchers of a silence, formatted like labels.
 pub fn matchers(silence: &Silence) -> Vec<Html> {
     let sets = silence.matcher_sets.iter().flat_map(|set| set.iter());
     sets.map(|m| Html::of(Label { name: m.name(), op: m.op().as_str(), value: m.value() })).collect()

@@ -1,15 +1,15 @@
-//! The signs of the interface: severities with their shapes and words.
+//! Severities with their icons and names.
 
 use super::html::{Html, NamedIcon};
 use crate::alert::Labels;
 
-/// How bad, by the label `severity`; worst first.
+/// From the label `severity`; the worst sorts first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
     Critical,
     Warning,
     Info,
-    /// No such label, or a word of one's own.
+    /// The label is missing or has another value.
     None(Option<Box<str>>),
 }
 
@@ -43,7 +43,7 @@ impl Severity {
         }
     }
 
-    /// The shape, which stands alone.
+    /// The icon, with a name for screen readers.
     pub fn mark(&self) -> Html {
         let (id, class) = match self {
             Severity::Critical => ("crit", "f crit"),
@@ -55,7 +55,7 @@ impl Severity {
     }
 }
 
-/// The matcher that selects a severity by its rank, in the words that are in use.
+/// The matcher that selects each severity, by rank.
 pub const SEVERITY_FILTERS: [&str; 4] = [
     "severity=~\"critical|page|error|fatal\"",
     "severity=~\"warning|warn\"",

@@ -1,4 +1,4 @@
-//! Silences: what is quiet, who did it, why, and when it comes back. The list, and one of them with its alerts.
+//! The list of silences, and the page of one silence with its alerts.
 
 use std::collections::HashMap;
 
@@ -32,7 +32,7 @@ use crate::{
 const PAGE: usize = 100;
 /// Alerts that are listed under one silence.
 const ALERTS_MAX: usize = 50;
-/// A silence that ends within this and quiets something is worth a warning.
+/// A silence that has alerts and ends within this time gets a warning.
 const SOON: chrono::TimeDelta = chrono::TimeDelta::minutes(15);
 
 /// For `silence.html`.
@@ -53,7 +53,7 @@ pub struct SilenceView {
     pub extend: Option<String>,
     pub expire: Option<String>,
     pub recreate: Option<String>,
-    /// On its own page: there is nothing to choose from, and nowhere to go.
+    /// Shown on its own page, without checkbox and link.
     pub is_alone: bool,
 }
 
@@ -89,7 +89,7 @@ struct SilencePage {
     more: Option<(String, String)>,
 }
 
-/// How many alerts each silence quiets, and how many of these are critical.
+/// The number of alerts of each silence, and of critical ones among them.
 pub struct Effects(HashMap<SilenceId, (usize, usize)>);
 
 impl Effects {
@@ -110,7 +110,7 @@ impl Effects {
     }
 }
 
-/// The alerts that a silence fits, whether it is active or not.
+/// The alerts that a silence matches, whether it is active or not.
 pub fn matching<'s>(snapshot: &'s Snapshot, silence: &Silence) -> Vec<&'s ShownAlert> {
     snapshot.alerts.iter().filter(|alert| silence.matches(alert.labels())).collect()
 }
@@ -127,7 +127,7 @@ impl SilenceView {
         let path = format!("silences/{}", escaped(silence.id.as_str()));
         let to = |act: &str| Some(request.to(&format!("{path}{act}")).done()).filter(|_| request.may_write());
         let is_over = state == State::Expired;
-        // Others than those of one set have no form in the editor.
+        // The editor cannot show several matcher sets.
         let editable = silence.matchers().is_some();
         let comment = silence.comment.trim();
         SilenceView {
@@ -177,7 +177,7 @@ fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
     })
 }
 
-/// What it quiets now, or would.
+/// How many alerts the silence matches now.
 fn effect(
     request: &PageRequest,
     snapshot: &Snapshot,
@@ -200,20 +200,19 @@ fn effect(
             let (n, worst) = effects.get(&silence.id);
             if n == 0 {
                 let before = history.remark(&request.time, silence, state);
-                return Html(format!("<span class=\"warn\">{} quiets nothing now</span>{before}", Icon("warn", "f")));
+                return Html(format!("<span class=\"warn\">{} silences nothing now</span>{before}", Icon("warn", "f")));
             }
-            let words = list(n, format!("quiets <b>{}</b> now", number(n)));
-            // What surprises people.
+            let words = list(n, format!("silences <b>{}</b> now", number(n)));
             let soon = if silence.ends_at - request.time.now <= SOON {
-                format!("; <span class=\"warn\">{} what still fires then is told again</span>", Icon("wait", ""))
+                format!("; <span class=\"warn\">{} what still fires then is notified</span>", Icon("wait", ""))
             } else {
                 String::new()
             };
-            Html(format!("<span class=\"quiet\">{} {words}</span>{}{soon}", Icon("silenced", ""), critical(worst)))
+            Html(format!("<span class=\"suppressed\">{} {words}</span>{}{soon}", Icon("silenced", ""), critical(worst)))
         }
         State::Pending => {
             let n = matching(snapshot, silence).len();
-            Html(list(n, format!("would quiet <b>{}</b> now", number(n))))
+            Html(list(n, format!("would silence <b>{}</b> now", number(n))))
         }
         State::Expired => Html(history.remark(&request.time, silence, state)),
     }
@@ -227,7 +226,7 @@ fn wanted_state(request: &PageRequest) -> State {
     }
 }
 
-/// Whether a text stands somewhere in a silence.
+/// Searches comment, author, id and matchers.
 fn has_text(silence: &Silence, text: &str) -> bool {
     let mut matchers = silence.matcher_sets.iter().flat_map(|set| set.iter());
     contains(&silence.comment, text)
@@ -264,7 +263,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     let total = all.len();
     let skip = request.query.text("skip").and_then(|skip| skip.parse::<usize>().ok()).unwrap_or(0);
     let on_page: Vec<_> = all.iter().skip(skip).take(PAGE).collect();
-    // Of those that quiet something now that is what matters.
+    // The history is shown only for silences without alerts.
     let idle = on_page.iter().map(|(silence, _)| &**silence).filter(|silence| effects.get(&silence.id).0 == 0);
     let history =
         if state == State::Pending { LastSilenced::default() } else { LastSilenced::query(decisions, idle).await };
@@ -286,7 +285,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         state: state.as_str(),
         chips: chips.collect(),
         kept,
-        sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Quiets most")]
+        sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Silences most")]
             .map(|(value, word)| (value, word, value == sort))
             .into(),
         done: several_note(request),
@@ -332,7 +331,7 @@ pub async fn detail_page(
         let group = snapshot.groups.get(alert.group)?;
         let mut row = writer.row(alert, group, alert.state(), &title);
         if alert.silenced_by == [silence.id.clone()] {
-            // That is what the page is about.
+            // Do not repeat the page's own silence in each row.
             (row.by, row.by_linked, row.silence) = (None, None, None);
         }
         Some(row)
@@ -340,9 +339,9 @@ pub async fn detail_page(
     let list = silence.matchers().unwrap_or_default().iter();
     let list = list.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
     let words = match state {
-        State::Active => format!("Quiets {} now", count(alerts.len(), "alert", "alerts")),
-        State::Pending => format!("Would quiet {} now", count(alerts.len(), "alert", "alerts")),
-        State::Expired => "Quiets nothing any more".to_owned(),
+        State::Active => format!("Silences {} now", count(alerts.len(), "alert", "alerts")),
+        State::Pending => format!("Would silence {} now", count(alerts.len(), "alert", "alerts")),
+        State::Expired => "Silences nothing any more".to_owned(),
     };
     let made = matches!(request.query.text("done"), Some("created" | "changed")) && state != State::Expired;
     let page = SilencePage {
@@ -365,14 +364,14 @@ pub async fn detail_page(
     render(StatusCode::OK, &page)
 }
 
-/// Who cannot know yet what was done just now.
+/// Names the nodes that are down and so have not received the change.
 fn unreachable_note(cluster: ClusterStatus) -> String {
     let gone = cluster.members.into_iter().filter(|member| member.state == "down");
     let names: Vec<String> = gone.map(|member| format!("<bdi>{}</bdi>", Shown(&member.name))).collect();
     if names.is_empty() {
         return String::new();
     }
-    format!(" Not known yet on {}: out of sight.", names.join(", "))
+    format!(" Not known yet on {}: unreachable.", names.join(", "))
 }
 
 fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastSilenced) -> Vec<(&'static str, Html)> {
@@ -383,7 +382,7 @@ fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastS
         ("ends", moment(silence.ends_at)),
         ("changed", moment(silence.updated_at)),
     ];
-    facts.extend(history.fact(&request.time, silence, state).map(|words| ("quieted last", words)));
+    facts.extend(history.fact(&request.time, silence, state).map(|words| ("last held back", words)));
     facts.push(("id", Html(format!("<span class=\"m\">{}</span>", Shown(silence.id.as_str())))));
     for (name, value) in &silence.annotations {
         facts.push(("annotation", Html(format!("<span class=\"m\">{}</span>: {}", Shown(name), Linked(value)))));
@@ -391,29 +390,29 @@ fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastS
     facts
 }
 
-/// What has just been done to the silence.
+/// Confirms the change that led to this page.
 fn done_note(request: &PageRequest, silence: &Silence, state: State, alerts: usize) -> Option<Html> {
     let until = request.time.short(silence.ends_at);
-    let quiets = count(alerts, "alert", "alerts");
+    let alerts = count(alerts, "alert", "alerts");
     let words = match (request.query.text("done")?, state) {
-        ("created", State::Active) => format!("<b>Silence created; quiets {quiets}</b> until {until}."),
+        ("created", State::Active) => format!("<b>Silence created; silences {alerts}</b> until {until}."),
         ("created", _) => format!("<b>Silence created</b>; it begins {}.", request.time.short(silence.starts_at)),
-        ("changed", _) => format!("<b>Silence changed</b>; it ends {until} and quiets {quiets} now."),
+        ("changed", _) => format!("<b>Silence changed</b>; it ends {until} and silences {alerts} now."),
         ("expired", State::Expired) => {
-            "<b>Silence expired.</b> What still fires is told at the next look of its group.".to_owned()
+            "<b>Silence expired.</b> What still fires is notified at the next check of its group.".to_owned()
         }
         _ => return None,
     };
     Some(Html(words))
 }
 
-/// What has just been done to several.
+/// Confirms a change of several silences.
 fn several_note(request: &PageRequest) -> Option<Html> {
     let of = |name: &str| {
         let n = request.query.text(name)?.parse::<usize>().ok()?;
         Some(count(n, "silence", "silences"))
     };
     let expired = of("expired")
-        .map(|n| Html(format!("<b>{n} expired.</b> What still fires is told at the next look of its group.")));
+        .map(|n| Html(format!("<b>{n} expired.</b> What still fires is notified at the next check of its group.")));
     expired.or_else(|| Some(Html(format!("<b>{} made again,</b> until the same time as before.", of("restored")?))))
 }

@@ -1,5 +1,5 @@
-//! Everything that is shown of alerts at one moment: each alert once, with what keeps it quiet, and the groups in
-//! which they are told. Made once for a page; with very many alerts kept for two seconds and shared by readers.
+//! A snapshot of all alerts with their states and groups. Taken for each request; with many alerts, cached for two
+//! seconds and shared between requests.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -17,26 +17,26 @@ use crate::{
     silence::{Silence, SilenceId, Silences},
 };
 
-/// With more alerts than this a scene is kept for a moment.
+/// Snapshots are cached from this number of alerts on.
 const CACHE_FROM: usize = 5_000;
 const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
-/// So old it still says which labels there are.
+/// The oldest snapshot that suggestions use.
 const STALE_AGE_MAX: Duration = Duration::from_secs(300);
 
-/// See the module.
+/// All unresolved alerts, each once, and their groups.
 pub struct Snapshot {
     pub now: Time,
     pub alerts: Vec<ShownAlert>,
     pub groups: Vec<Group>,
     by_fingerprint: FingerprintMap<usize>,
-    /// Of the silences that quiet something.
+    /// The silences that match an alert.
     pub silences: HashMap<SilenceId, Arc<Silence>>,
     /// When any alert was last posted or refreshed.
     pub last_update: Option<Time>,
     firing: usize,
 }
 
-/// An alert, and what keeps it quiet whoever its receivers are.
+/// An alert with its silences and inhibition.
 #[derive(Clone)]
 pub struct ShownAlert {
     pub entry: Arc<Entry>,
@@ -57,11 +57,11 @@ pub struct Group {
     pub id: Fingerprint,
     /// Indices of [`Snapshot::alerts`], in no order.
     pub members: Vec<usize>,
-    /// Made by the reader, not by a route.
+    /// Made by the user, not by a route.
     pub is_custom: bool,
 }
 
-/// Why nobody is told.
+/// Whether an alert is suppressed, and by what.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
     Active,
@@ -71,7 +71,7 @@ pub enum AlertState {
 }
 
 impl AlertState {
-    /// Name of the icon, and in the address.
+    /// The icon's name and the value in URLs.
     pub fn id(self) -> &'static str {
         match self {
             AlertState::Active => "active",
@@ -100,7 +100,7 @@ impl ShownAlert {
         self.labels().get("alertname").unwrap_or("")
     }
 
-    /// The first reason; `muted` is that of the group as part of which it is looked at.
+    /// The state in a group that is `muted` or not. A silence takes precedence, then an inhibition.
     pub fn state_in(&self, muted: bool) -> AlertState {
         if !self.silenced_by.is_empty() {
             AlertState::Silenced
@@ -113,14 +113,14 @@ impl ShownAlert {
         }
     }
 
-    /// The first reason for which no receiver is told.
+    /// The state over all groups: muted only if all of them are.
     pub fn state(&self) -> AlertState {
         self.state_in(!self.is_unmuted)
     }
 }
 
 impl Group {
-    /// Why nobody is told of the alert as part of this group.
+    /// The alert's state in this group.
     pub fn state(&self, alert: &ShownAlert) -> AlertState {
         alert.state_in(self.mutes(alert))
     }
@@ -130,14 +130,13 @@ impl Group {
         if self.is_custom { !alert.is_unmuted } else { self.info.muted_by.is_some() }
     }
 
-    /// What names it: its `alertname`, or else all that it is grouped by.
+    /// The `alertname`, if the group has that label.
     pub fn name(&self) -> Option<&str> {
         self.info.labels.get("alertname")
     }
 }
 
 impl Snapshot {
-    /// As of now.
     fn of(sources: &Sources) -> Self {
         let now = sources.clock.now();
         let inhibitor = sources.dispatcher.inhibitor();
@@ -238,13 +237,13 @@ impl Snapshot {
         self.groups.iter().find(|group| group.id == id)
     }
 
-    /// Alerts of which somebody is, or will be, told.
+    /// The number of alerts that are not suppressed.
     pub fn firing(&self) -> usize {
         self.firing
     }
 }
 
-/// The last scene, where it is worth keeping.
+/// Takes snapshots, and caches large ones.
 #[derive(Clone)]
 pub struct SnapshotCache {
     sources: Arc<Sources>,
@@ -262,9 +261,9 @@ struct Sources {
 #[derive(Default)]
 struct CacheState {
     cached: Option<Cached>,
-    /// Rises with each [`SnapshotCache::clear`]: what was begun before is not kept.
+    /// Incremented by [`SnapshotCache::clear`], so that a snapshot begun earlier is not cached.
     generation: u64,
-    /// Somebody makes a new scene in the background.
+    /// A background refresh is running.
     is_refreshing: bool,
 }
 
@@ -289,7 +288,7 @@ impl SnapshotCache {
         self.sources.alerts.len() >= CACHE_FROM
     }
 
-    /// The scene as of now, or as of a moment ago.
+    /// A snapshot that is at most [`CACHE_AGE_MAX`] old.
     pub async fn snapshot(&self) -> Arc<Snapshot> {
         if !self.is_large() {
             return Arc::new(Snapshot::of(&self.sources));
@@ -300,8 +299,8 @@ impl SnapshotCache {
         }
     }
 
-    /// For suggestions, which must come while somebody types: the last scene, even if it is some minutes old; then a new
-    /// one is made meanwhile.
+    /// For suggestions, which must be fast: may return a snapshot that is minutes old, and then refreshes it in the
+    /// background.
     pub async fn stale_snapshot(&self) -> (Arc<Snapshot>, Option<JoinHandle<()>>) {
         if !self.is_large() {
             return (Arc::new(Snapshot::of(&self.sources)), None);
@@ -324,7 +323,7 @@ impl SnapshotCache {
         }))
     }
 
-    /// `generation`: as they were when it was begun.
+    /// `generation` is the value at the time of the request.
     async fn refresh(&self, generation: u64) -> Arc<Snapshot> {
         let worker = Arc::clone(&self.sources);
         let made = tokio::task::spawn_blocking(move || Arc::new(Snapshot::of(&worker))).await;
@@ -336,14 +335,14 @@ impl SnapshotCache {
         snapshot
     }
 
-    /// What the reader has just changed must be seen at once.
+    /// Called after a change, so that the next page shows it.
     pub fn clear(&self) {
         let mut state = self.lock();
         state.cached = None;
         state.generation += 1;
     }
 
-    /// The last one, if it is not older than that, and its age.
+    /// The cached snapshot and its age, unless it is older than `age_max`.
     fn cached(&self, age_max: Duration) -> Option<(Arc<Snapshot>, Duration)> {
         let state = self.lock();
         let cached = state.cached.as_ref()?;
@@ -360,7 +359,7 @@ impl SnapshotCache {
     }
 }
 
-/// What happened to a group, in one line.
+/// The state of a group's notifications.
 pub struct Delivery {
     pub kind: DeliveryState,
     pub receiver: String,
@@ -374,11 +373,11 @@ pub enum DeliveryState {
     Notified { at: Time, by: Option<String> },
     /// Since when, what the last answer was, how many tries, and when the next one is.
     Failing { since: Time, error: String, tries: u32, next: Option<Time> },
-    /// It is being told just now.
+    /// An attempt is in flight.
     Sending,
-    /// Nothing was told yet; the first look is at `next_look`.
+    /// The first flush has not happened yet.
     Waiting,
-    /// Looked at, and nothing was told: all of it is quiet, or another node tells.
+    /// Flushed without a notification: all alerts were suppressed, or another node sends.
     NotSent,
     /// Its receiver has no integration.
     NoIntegration,
@@ -422,7 +421,7 @@ mod tests {
     const CONFIG: &str = "{route: {receiver: x, group_by: [alertname]}, receivers: [{name: x}]}";
 
     #[tokio::test(start_paused = true)]
-    async fn who_types_is_shown_the_last_scene_while_the_next_one_is_made() {
+    async fn suggestions_use_a_stale_snapshot_while_it_is_refreshed() {
         let api = api(CONFIG);
         let cache = SnapshotCache::new(&api);
         post_many(&api, "a", CACHE_FROM).await;
@@ -436,11 +435,11 @@ mod tests {
         assert!(count(&old) == 0 && cache.stale_snapshot().await.1.is_none(), "one is made, not two");
         refresh.unwrap().await.unwrap();
         assert_eq!(count(&cache.stale_snapshot().await.0), 7);
-        // Whoever looks at alerts sees none that is older than a moment.
+        // Pages never get a stale snapshot.
         post_many(&api, "c", 2).await;
         tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
         assert_eq!(count(&*cache.snapshot().await), 9);
-        // After hours a new one is waited for.
+        // A snapshot that is too old is not used for suggestions either.
         post_many(&api, "d", 1).await;
         tokio::time::advance(STALE_AGE_MAX + Duration::from_millis(1)).await;
         let (snapshot, refresh) = cache.stale_snapshot().await;
@@ -448,7 +447,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_was_begun_before_a_change_is_not_kept() {
+    async fn a_snapshot_begun_before_a_change_is_not_cached() {
         let api = api(CONFIG);
         let cache = SnapshotCache::new(&api);
         post_many(&api, "a", CACHE_FROM).await;

@@ -1,4 +1,4 @@
-//! Status: do receivers answer, what runs here, with which flags and configuration.
+//! The Status page: deliveries by receiver, this node's state, flags and configuration.
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
@@ -177,9 +177,9 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
     let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
         let peers: Vec<String> = held.peers.iter().map(|peer| format!("<bdi>{}</bdi>", Shown(peer))).collect();
         let text = format!(
-            "{} What ran out is not notified as resolved before {}: {} may know better. If they are gone for good, stop \
+            "{} Alerts that timed out are not notified as resolved before {}: {} may still receive them. If they are gone for good, stop \
              this node, remove <code>carillon.peers</code> from its <code>--storage.path</code>, and start it without them.",
-            tag("warn", "wait", "nodes out of sight"),
+            tag("warn", "wait", "nodes unreachable"),
             time.clock(held.until),
             peers.join(", ")
         );
@@ -216,7 +216,7 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
                 number(counts.expired)
             )),
         ),
-        ("under way", Html(format!("{} attempts to tell", metrics.notifications_in_flight.get()))),
+        ("under way", Html(format!("{} notifications being sent", metrics.notifications_in_flight.get()))),
         (
             "limits",
             Html(if limits == 0 {
@@ -283,7 +283,7 @@ fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row
     times.sort_unstable();
     let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
     let last = attempts.last.as_ref().map_or_else(String::new, |(at, error)| {
-        let words = error.as_ref().map_or_else(|| "taken".to_owned(), |error| Shown(&cut(error, 120)).to_string());
+        let words = error.as_ref().map_or_else(|| "delivered".to_owned(), |error| Shown(&cut(error, 120)).to_string());
         format!("{} {words}", time.short(*at))
     });
     Row {

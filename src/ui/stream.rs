@@ -1,8 +1,7 @@
-//! Tells open pages that there is something new, so that they ask for it at once (`live`).
+//! Server-sent events that make open pages request an update (`live`).
 //!
-//! What is sent is a word and no data: whoever listens then asks as everybody does, with a filter, a login and a zone of
-//! its own. Whoever cannot listen (no place is left, or a proxy keeps words back) asks every few seconds instead, so
-//! nothing depends on this. One task looks for all listeners, and lives as long as there are any.
+//! Events carry no data, because each page has its own filter, login and time zone. A page that gets no events (too
+//! many listeners, or a buffering proxy) polls instead. One task checks for changes while there are listeners.
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
@@ -26,20 +25,20 @@ use crate::{
     metrics::Metrics,
 };
 
-/// Pages that listen at once. A browser's page that is not in sight does not.
+/// Concurrent streams. Hidden browser tabs close theirs.
 const LISTENERS_MAX: usize = 256;
-/// Between two looks, and with very many alerts.
+/// Time between checks for changes; longer with many alerts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_LARGE: Duration = Duration::from_secs(5);
-/// After so many looks without news a sign of life is sent.
+/// Checks without a change before a keep-alive is sent.
 const IDLE_CHECKS_MAX: u32 = 5;
 
-/// The browser comes back so many milliseconds after the line was cut; what it has missed it asks for at once.
+/// Sets the reconnection delay in milliseconds, and makes the page fetch what it has missed.
 const HELLO: &[u8] = b"retry: 5000\ndata: news\n\n";
 const KEEP_ALIVE: &[u8] = b"data: still\n\n";
 const CHANGED: &[u8] = b"data: news\n\n";
 
-/// See the module.
+/// The open event streams.
 #[derive(Clone)]
 pub struct Listeners {
     streams: Arc<Mutex<Streams>>,
@@ -52,7 +51,7 @@ pub struct Listeners {
 struct Streams {
     all: Vec<mpsc::Sender<Bytes>>,
     watcher: Option<AbortHandle>,
-    /// The server ends.
+    /// The server is shutting down.
     is_closed: bool,
 }
 
@@ -62,11 +61,11 @@ impl Listeners {
         Listeners { streams: Arc::default(), cache, dispatcher, refused }
     }
 
-    /// A line on which news is told as it happens.
+    /// Opens an event stream.
     pub fn listen(&self) -> Answer {
         let Some(receiver) = self.add() else {
             self.refused.inc();
-            // By this a browser knows that it is not to come back.
+            // Status 204 stops the browser from reconnecting.
             let mut answer = Response::new(Body::empty());
             *answer.status_mut() = StatusCode::NO_CONTENT;
             return answer;
@@ -75,7 +74,7 @@ impl Listeners {
         add_page_headers(answer.headers_mut());
         for (name, value) in [
             (header::CONTENT_TYPE, "text/event-stream"),
-            // Some proxies gather an answer before they pass it on.
+            // Turns off buffering in proxies.
             (HeaderName::from_static("x-accel-buffering"), "no"),
         ] {
             answer.headers_mut().insert(name, HeaderValue::from_static(value));
@@ -83,14 +82,14 @@ impl Listeners {
         answer
     }
 
-    /// `None`: there is no place.
+    /// `None` at the limit and during shutdown.
     fn add(&self) -> Option<mpsc::Receiver<Bytes>> {
         let mut streams = self.streams();
         streams.all.retain(|stream| !stream.is_closed());
         if streams.is_closed || streams.all.len() >= LISTENERS_MAX {
             return None;
         }
-        // Whoever has not read two words needs no third.
+        // Further events are dropped for a client that does not read.
         let (stream, receiver) = mpsc::channel(2);
         let _ = stream.try_send(Bytes::from_static(HELLO));
         streams.all.push(stream);
@@ -101,7 +100,7 @@ impl Listeners {
         Some(receiver)
     }
 
-    /// False: nobody listens any more, and the watcher is forgotten.
+    /// Returns false if no listener is left; the watcher must then stop.
     fn broadcast(&self, event: Option<&'static [u8]>) -> bool {
         let mut streams = self.streams();
         streams.all.retain(|stream| !stream.is_closed());
@@ -129,7 +128,7 @@ impl Listeners {
 }
 
 async fn watch(listeners: Listeners) {
-    // Whatever happens before the first look is news: nothing falls between a page and its line.
+    // The first check always reports a change, to cover the time between loading a page and opening its stream.
     let mut known = None;
     let mut idle_checks = 0;
     loop {
@@ -150,7 +149,7 @@ async fn watch(listeners: Listeners) {
     }
 }
 
-/// The same as long as the same alerts are loud or quiet, and the same was told of them. In whatever order.
+/// An order-independent hash of the states of all alerts and deliveries.
 fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
@@ -174,18 +173,18 @@ mod tests {
     const CONFIG: &str = "{route: {receiver: x, group_by: [alertname]}, receivers: [{name: x}]}";
 
     #[tokio::test(start_paused = true)]
-    async fn news_is_told_once_and_silence_now_and_then() {
+    async fn a_change_is_announced_once_and_idle_streams_get_keep_alives() {
         let api = api(CONFIG);
         let listeners = Listeners::new(SnapshotCache::new(&api), api.dispatcher.clone(), &api.metrics);
         let mut stream = listeners.add().unwrap();
         assert_eq!(stream.recv().await.unwrap(), HELLO);
-        assert_eq!(stream.recv().await.unwrap(), CHANGED, "the first look");
+        assert_eq!(stream.recv().await.unwrap(), CHANGED, "the first check");
         assert_eq!(stream.recv().await.unwrap(), KEEP_ALIVE, "nothing happens");
         post_many(&api, "a", 1).await;
         assert_eq!(stream.recv().await.unwrap(), CHANGED);
         post_many(&api, "a", 1).await;
-        assert_eq!(stream.recv().await.unwrap(), KEEP_ALIVE, "a refresh is no news");
-        // Whoever does not read keeps nobody from hearing.
+        assert_eq!(stream.recv().await.unwrap(), KEEP_ALIVE, "a refresh is not a change");
+        // A client that does not read does not block the others.
         let _stalled = listeners.add().unwrap();
         for n in 2..6 {
             post_many(&api, "a", n).await;
@@ -194,7 +193,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn lines_are_counted_and_end_with_the_server() {
+    async fn streams_are_limited_and_closed_at_shutdown() {
         let api = api(CONFIG);
         let listeners = Listeners::new(SnapshotCache::new(&api), api.dispatcher.clone(), &api.metrics);
         let mut all: Vec<_> = (0..LISTENERS_MAX).map(|_| listeners.add().unwrap()).collect();
@@ -209,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_watches_for_nobody() {
+    async fn the_watcher_stops_without_listeners() {
         let api = api(CONFIG);
         let listeners = Listeners::new(SnapshotCache::new(&api), api.dispatcher.clone(), &api.metrics);
         drop(listeners.add());

@@ -1,4 +1,4 @@
-//! What follows a text that is being typed: labels that exist under the present filter, most frequent first.
+//! Completions for the filter field: labels of the alerts that match the current filter, most frequent first.
 
 use std::collections::HashMap;
 
@@ -8,7 +8,7 @@ use http::StatusCode;
 use super::{
     context::Context,
     filter::{contains, may_have_value},
-    html::{Shown, cut, matcher_text, number},
+    html::{cut, matcher_text, number},
     list_query::ListQuery,
     receivers,
     response::render,
@@ -25,7 +25,7 @@ use crate::{
 
 /// Suggestions at most.
 const OFFERED: usize = 8;
-/// Of more alerts a part tells which labels and values are frequent.
+/// With more alerts, frequencies are estimated from a sample.
 const SAMPLE: usize = 20_000;
 
 #[derive(Template)]
@@ -34,7 +34,7 @@ const SAMPLE: usize = 20_000;
     ext = "html"
 )]
 struct SuggestFragment {
-    /// The matcher, how it is shown, how many alerts it fits.
+    /// The matcher, how it is shown, how many alerts it matches.
     offered: Vec<(String, String, String)>,
     wrong: Option<String>,
 }
@@ -82,7 +82,7 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
     let mut found = counted(snapshot, query, typed, step);
     let is_short = matches!(typed, Typed::Word(word) if word.chars().count() < 2);
     let mut is_exact = step == 1;
-    // What is rare is looked for among all.
+    // The sample may have missed rare values.
     if !is_exact && found.len() < OFFERED && !is_short {
         (found, is_exact) = (counted(snapshot, query, typed, 1), true);
     }
@@ -96,7 +96,7 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
     };
     let chosen: Vec<&String> = query.filter.items.iter().map(|(text, _)| text).collect();
     let texts = found.into_iter().map(|((name, value), n)| {
-        // A value that is offered for a regular expression means itself alone.
+        // In a regular expression the value is a literal.
         let value = if op.is_regex() { super::lines::quoted(value) } else { value.to_owned() };
         (matcher_text(op, name, &value), n)
     });
@@ -111,14 +111,14 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
 /// A name and a value, and how many alerts have it.
 type Counts<'s> = ((&'s str, &'s str), usize);
 
-/// Counts. What is typed mostly fits a few values that nearly all alerts have: those are found by a look, not by a hash.
+/// Counts labels. Input usually matches a few very common values, for which linear search is faster than hashing.
 #[derive(Default)]
 struct Tally<'s> {
     few: Vec<Counts<'s>>,
     others: HashMap<(&'s str, &'s str), usize>,
 }
 
-/// Found by a look.
+/// Labels that are searched linearly.
 const FEW: usize = 6;
 
 impl<'s> Tally<'s> {
@@ -142,7 +142,7 @@ fn by_count(a: &Counts<'_>, b: &Counts<'_>) -> std::cmp::Ordering {
     b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0))
 }
 
-/// How many alerts really have these few values.
+/// Replaces the estimates with exact counts.
 fn count_again(snapshot: &Snapshot, query: &ListQuery, name: &str, found: &mut [Counts<'_>]) {
     found.iter_mut().for_each(|(_, n)| *n = 0);
     let mut positions = PerNameSet::of(|names| names.names().position(|other| other == name));
@@ -166,7 +166,7 @@ fn value_of<'s>(
     value_in(labels.values_text(), labels.len(), position)
 }
 
-/// What follows from the names of a label set, which many alerts have in common: found once for each.
+/// Caches a function of a label set's names, which many alerts share.
 struct PerNameSet<'s, T, F> {
     find: F,
     recent: Vec<(&'s Labels, T)>,
@@ -193,7 +193,7 @@ impl<'s, T, F: Fn(&Labels) -> T> PerNameSet<'s, T, F> {
     }
 }
 
-/// What fits, counted in one of `step` alerts.
+/// Counts the matching labels in every `step`th alert.
 fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, step: usize) -> Vec<Counts<'s>> {
     let alerts = snapshot.alerts.iter().step_by(step);
     let mut pairs = Tally::default();
@@ -238,15 +238,19 @@ fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, ste
     best
 }
 
-/// What is wrong with a text that looks finished.
+/// The parse error of input that appears complete.
 fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let Typed::Value(_, op, value) = typed else { return None };
     let looks_finished =
         text.ends_with('"') && text.matches('"').count().is_multiple_of(2) || (op.is_regex() && !value.is_empty());
-    // A quotation that is still open is not finished.
+    // An open quotation mark is not an error yet.
     let whole = if text.matches('"').count().is_multiple_of(2) { text.to_owned() } else { format!("{text}\"") };
     let error = parse_matcher(mode, &whole).err().filter(|_| looks_finished)?;
-    Some(format!("Cannot be read yet: {}", Shown(&error.to_string())))
+    let error = error.to_string();
+    Some(match error.split_once("missing closing ").and_then(|(_, rest)| rest.chars().next()) {
+        Some(bracket @ (')' | ']')) => format!("Pattern not finished: a {bracket} is missing"),
+        _ => format!("Cannot be read yet: {}", super::html::shown_text(&error)),
+    })
 }
 
 #[cfg(test)]
@@ -276,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_when_the_text_looks_finished() {
+    fn errors_are_reported_only_for_complete_input() {
         let wrong = |text: &str| mistake(text, &Typed::of(text), ParseMode::Fallback).is_some();
         assert_eq!(
             ["a=~\"b-[3\"", "a=~\"b-[3", "a=", "a=\"b", "a=\"b\"", "word", "=\"b\""].map(wrong),

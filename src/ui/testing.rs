@@ -222,7 +222,7 @@ pub(super) fn set(fields: &mut Vec<(String, String)>, name: &str, value: &str) {
     fields.push((name.to_owned(), value.to_owned()));
 }
 
-/// What can be seen: fields hold their texts as they are, since they send them back.
+/// The page without the values of fields, which must contain the original text.
 pub(super) fn without_values(page: &str) -> String {
     let without = |text: &str, attribute: &str| -> String {
         let rest = |(n, part): (usize, &'_ str)| {
@@ -230,7 +230,6 @@ pub(super) fn without_values(page: &str) -> String {
         };
         text.split(attribute).enumerate().map(rest).collect()
     };
-    // What a field holds, and what the script puts into one, is as it was posted.
     let out = without(&without(page, " value=\""), " data-filter=\"");
     out.split("<textarea")
         .enumerate()

@@ -1,4 +1,4 @@
-//! Pages as their readers see them, through the server: without a script, as every browser can.
+//! Pages as their users see them, through the server: without a script, as every browser can.
 
 mod choices;
 mod live;
@@ -82,7 +82,7 @@ async fn hostile_labels_are_text_on_every_page() {
 }
 
 #[tokio::test]
-async fn alerts_are_grouped_and_what_is_quiet_is_said_with_its_reason() {
+async fn alerts_are_grouped_and_suppressed_ones_show_the_reason() {
     let browser = Browser::new();
     browser
         .post_labels(&[
@@ -95,14 +95,14 @@ async fn alerts_are_grouped_and_what_is_quiet_is_said_with_its_reason() {
         .await;
     let page = browser.page("/alerts").await;
     assert!(page.contains("<h1>3 firing</h1>"), "{page}");
-    let active = page.split("id=\"quiet\"").next().unwrap();
+    let active = page.split("id=\"suppressed\"").next().unwrap();
     assert!(
         active.contains("<bdi>DiskFull</bdi>")
             && active.contains("2 critical")
             && active.contains("i1")
             && !active.contains("<bdi>VmDown</bdi>")
     );
-    let suppressed = page.split("id=\"quiet\"").nth(1).unwrap();
+    let suppressed = page.split("id=\"suppressed\"").nth(1).unwrap();
     assert!(suppressed.contains("1 inhibited") && suppressed.contains("HostDown") && suppressed.contains(", rule 1"));
     assert!(suppressed.contains("1 muted by time") && suppressed.contains("#intervals\">always"));
     let muted = browser.page("/alerts?state=muted").await;
@@ -114,7 +114,7 @@ async fn alerts_are_grouped_and_what_is_quiet_is_said_with_its_reason() {
 }
 
 #[tokio::test]
-async fn filters_narrow_the_list_and_mistakes_are_told_with_a_way_out() {
+async fn filters_narrow_the_list_and_mistakes_get_suggestions() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A"), ("team", "web")], &[("alertname", "B"), ("team", "mail")]]).await;
     let page = browser.page("/alerts?filter=team%3D%22web%22").await;
@@ -123,7 +123,7 @@ async fn filters_narrow_the_list_and_mistakes_are_told_with_a_way_out() {
     assert!(browser.page("/alerts?receiver=team-web").await.contains("<h1>1 firing</h1>"));
     let typo = browser.page("/alerts?filter=team%3Dwbe").await;
     assert!(
-        typo.contains("No alert fits") && typo.contains("Did you mean") && typo.contains("without it: 2"),
+        typo.contains("No alert matches") && typo.contains("Did you mean") && typo.contains("2 without it"),
         "{typo}"
     );
     let bad = browser.page("/alerts?filter=team%3D~%22(%22").await;
@@ -133,7 +133,9 @@ async fn filters_narrow_the_list_and_mistakes_are_told_with_a_way_out() {
         "{}",
         browser.page("/ui/suggest?q=web").await
     );
-    assert!(browser.page("/ui/suggest?q=team%3D~%22(%22").await.contains("data-wrong"));
+    assert!(
+        browser.page("/ui/suggest?q=team%3D~%22(%22").await.contains("data-wrong>Pattern not finished: a ) is missing")
+    );
     let empty = Browser::new().page("/alerts").await;
     assert!(empty.contains("No alert has reached this node yet."));
 }
@@ -177,7 +179,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     let path = resolved("/alerts", &from);
     let new = browser.page(&path).await;
     assert!(
-        new.contains("Quiets 2 alerts now") && new.contains("without it: 3") && new.contains("changes nothing"),
+        new.contains("Silences 2 alerts now") && new.contains("would be 3 without it") && new.contains("no difference"),
         "{new}"
     );
     let (action, mut form) = fields(&new, "id=\"ed\"");
@@ -189,11 +191,11 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     let silence = resolved(&path, &made.location.unwrap());
     let shown = browser.page(&silence).await;
     assert!(
-        shown.contains("Silence created; quiets 2 alerts") && shown.contains("href=\"https://tracker.example/1\""),
+        shown.contains("Silence created; silences 2 alerts") && shown.contains("href=\"https://tracker.example/1\""),
         "{shown}"
     );
     assert!(browser.page("/alerts").await.contains("2 silenced"));
-    assert!(browser.page("/silences").await.contains("quiets <b>2</b> now"));
+    assert!(browser.page("/silences").await.contains("silences <b>2</b> now"));
 
     // Changed: the end is moved, the author is remembered.
     let edit = format!("{}/edit?extend=2h", silence.split('?').next().unwrap());
@@ -208,7 +210,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     let left = all[0].ends_at - browser.api.clock.now();
     assert!((230..=241).contains(&left.num_minutes()), "{left}");
 
-    // Expired: asked once, naming what comes back.
+    // Expired, after a confirmation.
     let expire = format!("{}/expire", silence.split('?').next().unwrap());
     let question = browser.page(&expire).await;
     assert!(question.contains("2 alerts are told again within 5 min, 2 of them critical"), "{question}");
@@ -241,7 +243,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
 }
 
 #[tokio::test]
-async fn one_alert_and_several_are_meant_by_what_it_takes() {
+async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
     let browser = Browser::new();
     browser
         .post_labels(&[
@@ -271,10 +273,10 @@ async fn one_alert_and_several_are_meant_by_what_it_takes() {
             .collect::<Vec<_>>()
     };
     assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1"]);
-    assert!(one.contains("Quiets 1 alert now"));
+    assert!(one.contains("Silences 1 alert now"));
     let two = browser.page(&format!("/silences/new?pick={}&pick={}", fingerprint("i.1"), fingerprint("i.2"))).await;
     assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z"]);
-    assert!(two.contains("Quiets 2 alerts now"));
+    assert!(two.contains("Silences 2 alerts now"));
     let filter = browser
         .page("/silences/new?filter=%7Balertname%3D%22X%22%2C%20dc%3D~%22a.*%22%7D&comment=maintenance&for=8h")
         .await;
@@ -283,7 +285,7 @@ async fn one_alert_and_several_are_meant_by_what_it_takes() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_form_is_said_and_what_was_typed_stays() {
+async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A"), ("x", "1")], &[("alertname", "B")]]).await;
     let (action, form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
@@ -301,8 +303,8 @@ async fn what_is_wrong_with_a_form_is_said_and_what_was_typed_stays() {
         (&[("on", "7")], "No line is ticked"),
         (&[("v", "("), ("o", "=~")], "missing closing )"),
         (&[("n", "")], "A line has no label name"),
-        (&[("v", ".*"), ("o", "=~")], "No ticked line could fail to fit"),
-        (&[("v", ".+"), ("o", "=~")], "This quiets everything"),
+        (&[("v", ".*"), ("o", "=~")], "Every ticked line matches an empty value"),
+        (&[("v", ".+"), ("o", "=~")], "This silences everything"),
         (&[("d", "x"), ("ea", "2001-01-01T00:00")], "It would end in the past"),
         (&[("d", "x"), ("ea", "soon")], "The end is no time"),
         (&[("sa", "2096-01-01T00:00"), ("d", "x"), ("ea", "2095-01-01T00:00")], "It would end before it begins"),
@@ -315,14 +317,14 @@ async fn what_is_wrong_with_a_form_is_said_and_what_was_typed_stays() {
         assert!(kept, "{complaint}");
     }
     assert_eq!(browser.silences(State::Active).len(), 0);
-    // Everything is quieted by who says so twice.
+    // Silencing everything needs a confirmation.
     let sure = with(&[("v", ".+"), ("o", "=~"), ("sure", "1")]);
     assert_eq!(browser.post(&path, &sure).await.status, 303);
     // A start in the future is pending.
     let later = with(&[("sa", "2096-01-01T00:00"), ("d", "1h")]);
     assert_eq!(browser.post(&path, &later).await.status, 303);
     assert_eq!(browser.silences(State::Pending), ["alertname=\"A\""]);
-    assert!(browser.page("/silences?state=pending").await.contains("would quiet <b>1</b> now"));
+    assert!(browser.page("/silences?state=pending").await.contains("would silence <b>1</b> now"));
 }
 
 #[tokio::test]
@@ -416,7 +418,7 @@ async fn pages_work_below_a_prefix_and_name_no_absolute_path() {
 }
 
 #[tokio::test]
-async fn who_is_logged_in_is_the_author_and_who_may_only_read_changes_nothing() {
+async fn the_login_is_the_author_and_read_only_users_change_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let hash = bcrypt::hash("secret", 4).unwrap();
     let path = dir.path().join("web.yml");
@@ -445,7 +447,7 @@ async fn who_is_logged_in_is_the_author_and_who_may_only_read_changes_nothing() 
 }
 
 #[tokio::test]
-async fn the_script_is_told_only_what_is_new() {
+async fn an_update_is_empty_when_nothing_changed() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A")]]).await;
     let page = browser.page("/alerts").await;
@@ -471,19 +473,19 @@ async fn routes_show_the_path_of_labels_and_the_week() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A"), ("team", "web")]]).await;
     let page = browser.page("/routes?labels=team%3Dweb+alertname%3DA").await;
-    assert!(page.contains("ends here: team-web is told") && page.contains("on the path"), "{page}");
+    assert!(page.contains("notifies team-web") && page.contains("on the path"), "{page}");
     assert!(page.contains("aria-label=\"Mon: 00:00 to 24:00\"") && page.contains("mutes 1 route"));
     assert!(browser.page("/routes?labels=team").await.contains("has no value"));
     let fingerprint = browser.api.alerts.snapshot()[0].fingerprint();
     let why = browser.page(&format!("/why/{fingerprint}")).await;
     let tree = links(&why).into_iter().find(|link| link.contains("routes?labels=")).unwrap();
-    assert!(browser.page(&resolved("/why/x", &tree)).await.contains("ends here: team-web is told"));
+    assert!(browser.page(&resolved("/why/x", &tree)).await.contains("notifies team-web"));
     assert_eq!(browser.get("/why/zz").await.status, 404);
     assert_eq!(browser.get("/why/0123456789abcdef").await.status, 404);
 }
 
 #[tokio::test]
-async fn times_are_in_the_readers_zone_and_pages_are_packed() {
+async fn times_are_in_the_users_zone_and_pages_are_compressed() {
     let browser = Browser::new();
     assert!(browser.page("/alerts").await.contains("Times in <span data-zone-name>UTC</span>"));
     browser.cookies.borrow_mut().push(("carillon_tz".into(), "Asia%2FKolkata".into()));

@@ -1,4 +1,4 @@
-//! Times as people read them: in the reader's zone, with the relative one beside.
+//! Times as people read them: in the user's zone, with the relative one beside.
 //!
 //! Today's times are `03:44:26`, those of the last days get the day's name, older ones the date.
 
@@ -16,7 +16,7 @@ use crate::clock::Time;
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// The moment at which a page is made, and the zone of its reader.
+/// The moment at which a page is made, and the zone of its user.
 #[derive(Clone, Copy, Debug)]
 pub struct LocalTime {
     pub now: Time,
@@ -41,7 +41,7 @@ impl LocalTime {
         at.with_timezone(&self.zone).naive_local()
     }
 
-    /// The moment at which clocks of the zone show this; of two the earlier, of none the next one.
+    /// Converts a local time. An ambiguous time is the earlier one; a skipped time moves forward.
     #[must_use]
     pub fn moment_of(&self, local: NaiveDateTime) -> Time {
         let mut wanted = local;
@@ -107,7 +107,7 @@ impl LocalTime {
         self.local(at).format("%Y-%m-%dT%H:%M").to_string()
     }
 
-    /// What such a field says. Seconds and a blank for the `T` are taken as well.
+    /// Parses such a field. Also accepts seconds, and a space for the `T`.
     #[must_use]
     pub fn read_field(&self, text: &str) -> Option<Time> {
         let text = text.trim();
@@ -187,7 +187,7 @@ pub struct Moment {
 impl HtmlSafe for Moment {}
 
 impl Moment {
-    /// The words alone.
+    /// The text without the element.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text

@@ -1,8 +1,7 @@
-//! What a group is called, and which labels tell its alerts apart: those stand in its rows, the others would be said again
-//! in each.
+//! The title of a group, and the labels that distinguish its alerts in their rows.
 //!
-//! A group is called by the name of its alerts, also where it is not made by it. Where it has several, each row begins
-//! with its own: what is broken must be seen without opening anything.
+//! The title is the alert name, even if the route does not group by it. If there are several names, each row begins
+//! with its own.
 
 use super::{
     html::{Html, Shown, cut, label, shown_text},
@@ -13,10 +12,10 @@ use crate::alert::Labels;
 
 /// Labels in the title of a row.
 const LABELS: usize = 4;
-/// Members that are looked at to find what they share.
+/// Members compared to find the common labels.
 const COMPARED_MAX: usize = 200;
 
-/// See the module.
+/// A group's alert names and common labels.
 pub struct Title {
     /// Names of labels that are not shown.
     common: Vec<String>,
@@ -50,12 +49,12 @@ impl Title {
         Title { common, names }
     }
 
-    /// Everything but these.
+    /// Shows all labels except `names`.
     pub fn without(names: &[&str]) -> Self {
         Title { common: names.iter().map(|name| (*name).to_owned()).collect(), names: Vec::new() }
     }
 
-    /// Of the group.
+    /// The group's title.
     pub fn name(&self) -> Html {
         match self.names.as_slice() {
             [first, others @ ..] if !first.is_empty() => {
@@ -79,7 +78,7 @@ impl Title {
         }
     }
 
-    /// Name and instance are looked for first.
+    /// The distinguishing labels, `alertname` and `instance` first.
     pub fn labels<'l>(&'l self, labels: &'l Labels) -> impl Iterator<Item = (&'l str, &'l str)> {
         const FIRST: [&str; 2] = ["alertname", "instance"];
         let first = FIRST.into_iter().filter_map(|name| Some((name, labels.get(name)?)));
@@ -102,7 +101,7 @@ impl Title {
     }
 }
 
-/// One label of a row; everybody knows a name when he sees it.
+/// One label of a row. The alert name is shown without `alertname=`.
 pub fn word(name: &str, value: &str) -> Html {
     let value = cut(value, 120);
     if name == "alertname" {

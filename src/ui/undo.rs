@@ -1,5 +1,5 @@
-//! Undo of expired silences. Which they were and until when they were to last stands in the address of the page that says
-//! so: nothing is kept on the server, and any node can do it. Each is made again as it was, as a new silence.
+//! Undoes an expiry by creating copies of the silences. Their ids and former ends are in the page's URL, so the server
+//! keeps no state and any node can do it.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use crate::{
     silence::{Draft, MatcherText, Silence, Silences, State},
 };
 
-/// Of more at once nothing is offered: the address would be too long.
+/// Undo is not offered for more, because the URL would be too long.
 const SILENCES_MAX: usize = 50;
 
-/// For the address of the page that says that they are expired.
+/// Adds the ids and ends of the silences to the URL.
 pub fn remembered(to: Address, expired: &[(Arc<Silence>, State)]) -> Address {
     if expired.len() > SILENCES_MAX {
         return to;
@@ -35,7 +35,7 @@ fn parse(text: &str) -> Option<(&str, Time)> {
     Some((id, Time::from_timestamp(until.parse().ok()?, 0)?))
 }
 
-/// What the form of the button holds; empty: there is nothing to undo, or not any more.
+/// The values for the Undo form; empty if nothing can be undone.
 pub fn undoable(silences: &Silences, request: &PageRequest) -> Vec<String> {
     if !request.may_write() {
         return Vec::new();
@@ -51,7 +51,7 @@ fn expired(silences: &Silences, request: &PageRequest, text: &str) -> Option<(Ar
     (state == State::Expired && silence.matchers().is_some()).then_some((silence, until))
 }
 
-/// Makes them again.
+/// Recreates the silences. `trusted`: the form passed the CSRF check.
 pub async fn restore(cx: &Context<'_>, silences: &Silences, trusted: bool) -> Answer {
     let request = cx.request;
     if !trusted {

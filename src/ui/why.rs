@@ -1,7 +1,7 @@
-//! Why: the whole story of one alert, verdict first; and the decisions of all nodes, to be searched.
+//! The Why page of one alert: whether it was notified, how far it got, and the decisions about it.
 //!
-//! The log of decisions is every node's own; all that answer are read together. What stands now is asked of this node:
-//! the alert, its groups, what mutes it, and what the notification log says that receivers heard.
+//! Decisions come from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
+//! log) is this node's.
 
 use std::{fmt::Write as _, sync::Arc};
 
@@ -32,7 +32,7 @@ use crate::{
 
 /// Decisions that are read for one alert.
 const DECISIONS_MAX: usize = 100;
-/// Groups of one alert that are told in full.
+/// Groups of one alert that are described.
 const GROUPS_MAX: usize = 8;
 
 #[derive(Template)]
@@ -58,7 +58,7 @@ struct Verdict {
     texts: Vec<Html>,
 }
 
-/// One of the six steps; the one where it stopped is marked.
+/// A stage of the pipeline. The one that stopped the alert is marked.
 struct Step {
     class: &'static str,
     icon: &'static str,
@@ -66,18 +66,18 @@ struct Step {
     texts: Vec<Html>,
 }
 
-/// All that is known of the alert that is asked about.
+/// Everything that is known about the alert.
 struct Explanation<'s> {
     request: &'s PageRequest,
     writer: &'s RowWriter<'s>,
     alert: Option<Alert>,
     shown: Option<&'s ShownAlert>,
-    /// Its groups, with how each integration stands with this alert.
+    /// Its groups, with the state of each integration.
     groups: Vec<(&'s Group, Vec<Hearing>)>,
     decisions: &'s [Decision],
 }
 
-/// One alert, also one that is gone, as long as the record remembers it.
+/// Also explains a deleted alert, as long as the decision log has it.
 pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatcher: &Dispatcher, id: &str) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let Some(fingerprint) = u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16).map(Fingerprint) else {
@@ -169,7 +169,7 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
 }
 
 impl Explanation<'_> {
-    /// When a receiver was last told that it fires: time, receiver and integration.
+    /// The last firing notification: time, and receiver with integration.
     fn told(&self) -> Option<(Time, String)> {
         let told = self.groups.iter().flat_map(|(group, hearings)| {
             hearings.iter().filter_map(|hearing| {
@@ -204,18 +204,16 @@ impl Explanation<'_> {
             return Verdict {
                 class: " c",
                 icon: Icon("fail", "crit"),
-                title: Html(format!("Not told: {} has not taken it.", Shown(&group.info.receiver.name))),
+                title: Html(format!("Not delivered to {}.", Shown(&group.info.receiver.name))),
                 texts: vec![
                     Html(format!(
-                        "{} in vain, the last answer of {}/{}: <b>{}</b>",
-                        count(tries, "try", "tries"),
+                        "{}; the last answer of {}/{}: <b>{}</b>",
+                        count(tries, "failed try", "failed tries"),
                         hearing.kind,
                         hearing.index,
                         Shown(&cut(&error, 300))
                     )),
-                    Html(format!(
-                        "It stays owed until it is taken, or until everything has ended and was told. {next}"
-                    )),
+                    Html(format!("Carillon keeps trying until it is accepted. {next}")),
                 ],
             };
         }
@@ -223,12 +221,12 @@ impl Explanation<'_> {
             let mut texts = Vec::new();
             if let Some((group, _)) = self.groups.first() {
                 let repeat = at + delta(group.info.route.repeat_interval);
-                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Looked at again at {}.", time.clock(repeat), length(delta(group.info.route.repeat_interval)), time.clock(group.info.next_look))));
+                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Next check at {}.", time.clock(repeat), length(delta(group.info.route.repeat_interval)), time.clock(group.info.next_look))));
             }
             return Verdict {
                 class: "",
                 icon: Icon("ok", "good"),
-                title: Html(format!("Told at {}, to {}.", time.clock(at), Shown(&to))),
+                title: Html(format!("Notified at {}: {}.", time.clock(at), Shown(&to))),
                 texts,
             };
         }
@@ -238,17 +236,17 @@ impl Explanation<'_> {
             return Verdict {
                 class: " w",
                 icon: Icon("warn", "f warn"),
-                title: Html("Nobody is told: the receiver has no integration.".to_owned()),
-                texts: vec![Html("Its route ends at a receiver that tells nobody.".to_owned())],
+                title: Html("Nobody is notified: the receiver has no integration.".to_owned()),
+                texts: vec![Html("Its route ends at a receiver that notifies nobody.".to_owned())],
             };
         }
         let texts = next
-            .map(|at| vec![Html(format!("Its group looks at {}; what is due then is told.", time.clock(at)))])
+            .map(|at| vec![Html(format!("The next check of its group is at {}.", time.clock(at)))])
             .unwrap_or_default();
         Verdict {
             class: " w",
             icon: Icon("wait", "warn"),
-            title: Html("Not told yet: its group waits.".to_owned()),
+            title: Html("Not notified yet: its group waits.".to_owned()),
             texts,
         }
     }
@@ -259,38 +257,42 @@ impl Explanation<'_> {
         let by = group.map(|group| self.writer.suppressed_by(shown, group)).unwrap_or_default();
         let told = self.told();
         let title = match (state, &told) {
-            (AlertState::Silenced, None) => "Not told: silenced",
-            (AlertState::Inhibited, None) => "Not told: inhibited",
-            (AlertState::Muted, None) => "Not told: muted by time",
-            (AlertState::Silenced, Some(_)) => "Quiet now: silenced",
-            (AlertState::Inhibited, Some(_)) => "Quiet now: inhibited",
-            _ => "Quiet now: muted by time",
+            (AlertState::Silenced, None) => "Not notified: silenced",
+            (AlertState::Inhibited, None) => "Not notified: inhibited",
+            (AlertState::Muted, None) => "Not notified: muted by time",
+            (AlertState::Silenced, Some(_)) => "No longer notified: silenced",
+            (AlertState::Inhibited, Some(_)) => "No longer notified: inhibited",
+            _ => "No longer notified: muted by time",
         };
         let mut texts = Vec::new();
         if let Some((at, to)) = told {
-            texts.push(Html(format!("Before that it was told, at {} to {}.", self.request.time.clock(at), Shown(&to))));
+            texts.push(Html(format!(
+                "Before that a notification was sent, at {} to {}.",
+                self.request.time.clock(at),
+                Shown(&to)
+            )));
         }
         if let Some(group) = group {
             let interval = length(delta(group.info.route.group_interval));
             texts.push(Html(format!(
-                "When that ends and it still fires, <b><bdi>{}</bdi></b> is told at the next look, within {interval}.",
+                "When that ends and it still fires, <b><bdi>{}</bdi></b> is notified at the next check, within {interval}.",
                 Shown(&group.info.receiver.name)
             )));
         }
-        Verdict { class: " q", icon: Icon(state.id(), "quiet"), title: Html(format!("{title} {by}.")), texts }
+        Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: Html(format!("{title} {by}.")), texts }
     }
 
-    /// It does not fire any more.
+    /// The verdict for an alert that no longer fires.
     fn resolved(&self) -> Verdict {
         let time = &self.request.time;
         let told = self.decisions.iter().find(|decision| decision.outcome == Outcome::Notified);
         let title = match &self.alert {
-            Some(alert) => format!("It is over since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
-            None => "It is over, and forgotten but for the record.".to_owned(),
+            Some(alert) => format!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
+            None => "Resolved; only the decision log still has it.".to_owned(),
         };
         let text = match told {
             Some(decision) => format!(
-                "Told last at {} to <bdi>{}</bdi>, by <bdi>{}</bdi>.",
+                "Last notification at {} to <bdi>{}</bdi>, by <bdi>{}</bdi>.",
                 time.clock(decision.at),
                 Shown(&decision.receiver),
                 Shown(&decision.node)
@@ -307,7 +309,9 @@ impl Explanation<'_> {
         let state = shown.state();
         steps.push(self.suppression(shown));
         let is_suppressed = state != AlertState::Active;
-        steps.push(self.node_order(is_suppressed));
+        if self.writer.nodes.len() > 1 {
+            steps.push(self.node_order(is_suppressed));
+        }
         steps.push(self.outcome(is_suppressed));
         steps
     }
@@ -377,7 +381,7 @@ impl Explanation<'_> {
                 route.group_by.join(", ")
             };
             Html(format!(
-                "For <bdi>{}</bdi> with {} by {}. Wait {}, then every {}; repeat after {}. Next look at {}.",
+                "For <bdi>{}</bdi> with {} by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
                 Shown(&group.info.receiver.name),
                 count(group.members.len() - 1, "other alert", "other alerts"),
                 Shown(&by),
@@ -393,28 +397,25 @@ impl Explanation<'_> {
     fn suppression(&self, shown: &ShownAlert) -> Step {
         let state = shown.state();
         let Some((group, _)) = self.groups.first() else {
-            return Step { class: "off", icon: "ok", title: "Not quiet".to_owned(), texts: Vec::new() };
+            return Step { class: "off", icon: "ok", title: "Not suppressed".to_owned(), texts: Vec::new() };
         };
         if state == AlertState::Active {
             let text = format!(
-                "No silence, no inhibiting alert, no muting interval fits now, {}.",
+                "No silence, no inhibiting alert, no muting interval applies now, {}.",
                 self.request.time.clock(self.request.time.now)
             );
-            return Step { class: "ok", icon: "ok", title: "Not quiet".to_owned(), texts: vec![Html(text)] };
+            return Step { class: "ok", icon: "ok", title: "Not suppressed".to_owned(), texts: vec![Html(text)] };
         }
         let mut texts = vec![Html(format!("{} {}.", capital(state.word()), self.writer.suppressed_by(shown, group)))];
-        // It may be quiet for one more reason, which counts when the first one ends.
+        // An inhibition still applies after the silence ends.
         if state == AlertState::Silenced && shown.inhibited_by.is_some() {
             let only = ShownAlert { silenced_by: Vec::new(), ..shown.clone() };
-            texts.push(Html(format!(
-                "It would be quiet for one more reason: inhibited {}.",
-                self.writer.suppressed_by(&only, group)
-            )));
+            texts.push(Html(format!("It is also inhibited {}.", self.writer.suppressed_by(&only, group))));
         }
         if group.info.muted_by.is_some() && state != AlertState::Muted {
             texts.push(Html("Its route is muted by time as well.".to_owned()));
         }
-        Step { class: "stop", icon: state.id(), title: format!("Quiet: {}", state.word()), texts }
+        Step { class: "stop", icon: state.id(), title: capital(state.word()), texts }
     }
 
     fn node_order(&self, is_suppressed: bool) -> Step {
@@ -436,7 +437,12 @@ impl Explanation<'_> {
         if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
             texts.push(Html(format!("<bdi>{}</bdi> holds the claim.", Shown(name))));
         }
-        Step { class: if is_suppressed { "off" } else { "ok" }, icon: "nodes", title: "Turn".to_owned(), texts }
+        Step {
+            class: if is_suppressed { "off" } else { "ok" },
+            icon: "nodes",
+            title: "Which node sends".to_owned(),
+            texts,
+        }
     }
 
     fn outcome(&self, is_suppressed: bool) -> Step {
@@ -457,12 +463,12 @@ impl Explanation<'_> {
                     )));
                 } else {
                     let words = match (hearing.fired, hearing.resolved) {
-                        (Some(at), None) => format!("told at {}", time.clock(at)),
+                        (Some(at), None) => format!("notified at {}", time.clock(at)),
                         (Some(fired), Some(over)) if over > fired => {
-                            format!("told that it was over at {}, before it fired again", time.clock(over))
+                            format!("notified as resolved at {}, before it fired again", time.clock(over))
                         }
-                        (Some(at), Some(_)) => format!("told at {}", time.clock(at)),
-                        (None, _) => "has not heard of it".to_owned(),
+                        (Some(at), Some(_)) => format!("notified at {}", time.clock(at)),
+                        (None, _) => "not notified".to_owned(),
                     };
                     texts.push(Html(format!("{name}: {words}")));
                 }
@@ -480,7 +486,7 @@ impl Explanation<'_> {
         } else {
             ""
         };
-        Step { class, icon: "bell", title: if told { "Told" } else { "Not told" }.to_owned(), texts }
+        Step { class, icon: "bell", title: if told { "Notified" } else { "Not notified" }.to_owned(), texts }
     }
 }
 

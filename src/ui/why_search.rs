@@ -13,6 +13,7 @@ use super::{
     response::render,
     rows::alert_summary,
     snapshot::ShownAlert,
+    times::Moment,
 };
 use crate::{
     alert::matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers},
@@ -34,9 +35,10 @@ struct SearchPage {
     events_note: Html,
     next: Option<String>,
     off: bool,
+    since: Moment,
 }
 
-/// The decisions of all nodes, newest first; and the alerts that fit the filter now.
+/// The decisions of all nodes, newest first; and the alerts that match the filter now.
 pub async fn page(cx: &Context<'_>, decisions: &Reader) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let mut errors = Vec::new();
@@ -59,7 +61,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader) -> Answer {
     query.outcomes = match (outcome, outcome.parse::<Outcome>()) {
         ("all", _) => Vec::new(),
         (_, Ok(outcome)) => vec![outcome],
-        // Looks that found nothing new are most of the record.
+        // Idle flushes are most of the log.
         (_, Err(_)) => Outcome::ALL.into_iter().filter(|outcome| *outcome != Outcome::NotDue).collect(),
     };
     let span = request.query.text("since").unwrap_or("24h");
@@ -68,7 +70,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader) -> Answer {
         "168h" => 168,
         _ => 24,
     };
-    query.since = Some(request.time.now - TimeDelta::hours(hours));
+    let since = request.time.now - TimeDelta::hours(hours);
+    query.since = Some(since);
     query.cursor = request.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
     let is_filtered = !query.matchers.is_empty();
     let matching: Vec<&ShownAlert> = if is_filtered && query.cursor.is_none() {
@@ -87,15 +90,15 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader) -> Answer {
     });
     let found = decisions.everywhere(&query).await;
     let outcomes = [
-        ("", "All but “nothing new”"),
+        ("", "What happened (without idle checks)"),
         ("all", "Any outcome"),
-        ("told", "told"),
+        ("told", "notified"),
         ("failed", "failed"),
-        ("quiet", "quiet"),
-        ("left", "left to another node"),
+        ("quiet", "silenced, inhibited or muted"),
+        ("left", "postponed, or sent by another node"),
         ("not_due", "not due"),
-        ("noted", "only noted"),
-        ("stopped", "cut off by a stop"),
+        ("noted", "recorded only"),
+        ("stopped", "interrupted by a restart"),
     ];
     let spans = [("1h", "Last hour"), ("24h", "Last 24 h"), ("168h", "Last week")];
     let next = found.next.as_ref().map(|next| {
@@ -117,6 +120,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader) -> Answer {
         outcomes: outcomes.map(|(value, word)| (value, word, value == outcome)).into(),
         spans: spans.map(|(value, word)| (value, word, value == span)).into(),
         errors,
+        since: request.time.short(since),
         off: !decisions.is_on(),
     };
     render(StatusCode::OK, &page)

@@ -1,4 +1,4 @@
-//! A real Chromium, driven by its own driver over the WebDriver protocol: as much of it as a person's tasks need.
+//! A minimal WebDriver client for Chromium.
 
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -15,7 +15,7 @@ use crate::support::wait_for;
 
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 const LIMIT: Duration = Duration::from_secs(20);
-/// The accessibility checker takes its time on a busy machine.
+/// The accessibility checker is slow on a busy machine.
 const CALL_LIMIT: Duration = Duration::from_secs(240);
 /// For a browser to end.
 const QUIT_LIMIT: Duration = Duration::from_secs(15);
@@ -26,9 +26,9 @@ pub struct Driver {
     address: String,
 }
 
-/// How a page is looked at.
+/// The device that is emulated.
 #[derive(Clone, Copy, Debug)]
-pub struct Look {
+pub struct Device {
     pub width: u32,
     pub dark: bool,
     pub script: bool,
@@ -40,7 +40,7 @@ pub struct Window<'d> {
     session: String,
     /// The browser's process.
     process: Option<u64>,
-    pub look: Look,
+    pub device: Device,
 }
 
 /// An element of the page.
@@ -68,10 +68,11 @@ impl Driver {
         let mut child =
             Command::new(driver).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
-        let said = lines.find_map(|line| line.split("successfully on port ").nth(1).map(str::to_owned));
-        let port =
-            said.and_then(|rest| rest.trim_end_matches('.').parse::<u16>().ok()).expect("the driver says its port");
-        // It goes on talking.
+        let announced = lines.find_map(|line| line.split("successfully on port ").nth(1).map(str::to_owned));
+        let port = announced
+            .and_then(|rest| rest.trim_end_matches('.').parse::<u16>().ok())
+            .expect("the driver says its port");
+        // Drain the pipe, so that the driver does not block.
         std::thread::spawn(move || lines.for_each(drop));
         Some(Driver { child, address: format!("127.0.0.1:{port}") })
     }
@@ -83,29 +84,29 @@ impl Driver {
         if status == 200 { Ok(value["value"].clone()) } else { Err(value["value"].clone()) }
     }
 
-    pub fn open(&self, look: Look) -> Window<'_> {
-        let height = if look.width < 720 { 760 } else { 900 };
+    pub fn open(&self, device: Device) -> Window<'_> {
+        let height = if device.width < 720 { 760 } else { 900 };
         let mut options = json!({
             "binary": "/usr/bin/chromium",
             "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
-                     "--lang=en", format!("--window-size={},{height}", look.width)],
+                     "--lang=en", format!("--window-size={},{height}", device.width)],
             "prefs": {},
         });
-        if look.width < 720 {
-            // A desktop window has a least width.
+        if device.width < 720 {
+            // Desktop windows have a minimum width.
             options["mobileEmulation"] =
-                json!({"deviceMetrics": {"width": look.width, "height": height, "pixelRatio": 1.0, "touch": true}});
+                json!({"deviceMetrics": {"width": device.width, "height": height, "pixelRatio": 1.0, "touch": true}});
         }
-        if !look.script {
+        if !device.script {
             options["prefs"]["profile.managed_default_content_settings.javascript"] = json!(2);
         }
         let wanted = json!({"capabilities": {"alwaysMatch": {
             "goog:chromeOptions": options, "goog:loggingPrefs": {"browser": "ALL"}, "unhandledPromptBehavior": "ignore"}}});
         let made = self.call("POST", "/session", &wanted).unwrap();
         let process = made["capabilities"]["goog:processID"].as_u64();
-        let window = Window { driver: self, session: made["sessionId"].as_str().unwrap().to_owned(), process, look };
+        let window = Window { driver: self, session: made["sessionId"].as_str().unwrap().to_owned(), process, device };
         window.call("POST", "/timeouts", &json!({"script": 200_000, "pageLoad": 60_000}));
-        let scheme = if look.dark { "dark" } else { "light" };
+        let scheme = if device.dark { "dark" } else { "light" };
         window.devtools(
             "Emulation.setEmulatedMedia",
             &json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]}),
@@ -147,7 +148,7 @@ impl Window<'_> {
         self.call("POST", "/goog/cdp/execute", &json!({"cmd": command, "params": params}));
     }
 
-    /// The reader's clock is there.
+    /// Sets the browser's time zone.
     pub fn set_zone(&self, zone: &str) {
         self.devtools("Emulation.setTimezoneOverride", &json!({"timezoneId": zone}));
     }
@@ -178,14 +179,14 @@ impl Window<'_> {
         found.as_array().unwrap().iter().map(|element| Element(element[ELEMENT].as_str().unwrap().to_owned())).collect()
     }
 
-    /// The first element that fits and can be seen; waited for.
+    /// Waits for a visible element that matches `css`.
     pub fn see(&self, css: &str) -> Element {
         wait_for(&format!("{css} on {}", self.url()), LIMIT, || {
             self.all(css).into_iter().find(|element| self.is_shown(element))
         })
     }
 
-    /// The first element that fits and has this text in it; waited for.
+    /// Waits for a visible element that matches `css` and contains `text`.
     pub fn see_text(&self, css: &str, text: &str) -> Element {
         wait_for(&format!("{css} with {text:?} on {}", self.url()), LIMIT, || {
             self.all(css).into_iter().find(|element| self.text(element).contains(text) && self.is_shown(element))
@@ -209,7 +210,7 @@ impl Window<'_> {
     /// As a person clicks: scrolled to the middle, where nothing that sticks covers it. Without script the driver cannot
     /// click (it waits for an answer that never comes), so there the keyboard does it.
     pub fn click(&self, element: &Element) {
-        if !self.look.script {
+        if !self.device.script {
             let name = self.call("GET", &format!("/element/{}/name", element.0), &Value::Null);
             let key = if name == "input" { " " } else { "\u{e007}" };
             self.call("POST", &format!("/element/{}/value", element.0), &json!({"text": key}));
@@ -234,8 +235,7 @@ impl Window<'_> {
         self.call("POST", &format!("/element/{}/clear", element.0), &json!({}));
     }
 
-    /// Keys for the page, whatever has the focus.
-    /// Chromium drops the keys that come before a page's first picture.
+    /// Sends keys to the focused element. Waits for the first paint, because Chromium drops earlier keys.
     pub fn press(&self, keys: &str) {
         wait_for("the page is painted", LIMIT, || {
             self.run("return performance.getEntriesByType('paint').length > 0", &[])
@@ -262,21 +262,21 @@ impl Window<'_> {
         self.call("POST", "/execute/async", &json!({"script": script, "args": []}))
     }
 
-    /// What the browser complained of since the last time.
-    pub fn complaints(&self) -> Vec<String> {
+    /// Console errors and warnings since the last call.
+    pub fn console_errors(&self) -> Vec<String> {
         let log = self.call("POST", "/se/log", &json!({"type": "browser"}));
         let lines =
             log.as_array().unwrap().iter().filter(|line| matches!(line["level"].as_str(), Some("SEVERE" | "WARNING")));
         lines.map(|line| line["message"].as_str().unwrap_or_default().to_owned()).collect()
     }
 
-    /// No dialog is open: nothing that was a label has run.
+    /// An open dialog would mean that a label ran as a script.
     pub fn has_no_dialog(&self) -> bool {
         self.try_call("GET", "/alert/text", &Value::Null).is_err()
     }
 
     /// Writes what is seen into the folder of `CARILLON_SHOTS`, the whole page at once.
-    pub fn shoot(&self, name: &str) {
+    pub fn screenshot(&self, name: &str) {
         let Some(folder) = std::env::var_os("CARILLON_SHOTS").map(PathBuf::from) else { return };
         std::fs::create_dir_all(&folder).unwrap();
         let shot = self.call(
@@ -289,11 +289,11 @@ impl Window<'_> {
     }
 
     fn file_name(&self, name: &str) -> String {
-        let mut file = format!("{name}-{}", self.look.width);
-        if self.look.dark {
+        let mut file = format!("{name}-{}", self.device.width);
+        if self.device.dark {
             file.push_str("-dark");
         }
-        if !self.look.script {
+        if !self.device.script {
             file.push_str("-noscript");
         }
         file + ".png"
@@ -317,7 +317,7 @@ impl Window<'_> {
     }
 }
 
-/// One request. The driver keeps connections open whatever it is asked, so the length tells where the answer ends.
+/// One request. The driver ignores `Connection: close`, so the response is read by its length.
 fn exchange(address: &str, method: &str, path: &str, body: &str, limit: Duration) -> std::io::Result<(u16, Vec<u8>)> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(limit))?;

@@ -1,11 +1,11 @@
-//! The pages in a real Chromium, as people use them: on a phone and on a desk, with and without script, on one node and
+//! The pages in a real Chromium, as people use them: on a phone and on a desktop, with and without script, on one node and
 //! on three, with hostile labels. Skipped, with a message, where Chromium is not installed. `CARILLON_SHOTS` names a
 //! folder for screenshots.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
 mod driver;
-mod news;
+mod live;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;
@@ -13,13 +13,13 @@ mod tasks;
 use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
-use driver::{Driver, Look, checker};
+use driver::{Device, Driver, checker};
 use serde_json::{Value, json};
 use support::{Server, cluster::LocalCluster, dir_with, hook::Hook, pass, wait_for};
-use tasks::{Desk, EVIL};
+use tasks::{EVIL, User};
 
-const PHONE: Look = Look { width: 360, dark: false, script: true };
-const DESK: Look = Look { width: 1440, dark: false, script: true };
+const PHONE: Device = Device { width: 360, dark: false, script: true };
+const DESKTOP: Device = Device { width: 1440, dark: false, script: true };
 
 fn config(hook: &Hook) -> String {
     format!(
@@ -43,7 +43,7 @@ route:
       receiver: ops
       active_time_intervals: [office-hours]
 inhibit_rules:
-  - name: a host that is down quiets its machines
+  - name: a host that is down inhibits its machines
     source_matchers: [alertname=HostDown]
     target_matchers: [alertname=InstanceUnreachable]
     equal: [dc]
@@ -75,8 +75,8 @@ fn alert(labels: &[(&str, &str)], annotations: &[(&str, &str)], minutes: i64) ->
     })
 }
 
-/// A night: some of everything.
-fn night() -> Value {
+/// Alerts of every state and severity.
+fn sample_alerts() -> Value {
     let mut alerts = vec![
         alert(
             &[
@@ -161,42 +161,43 @@ fn night() -> Value {
 }
 
 #[test]
-fn people_see_silence_and_understand_on_a_phone_and_on_a_desk() {
+fn all_tasks_work_on_a_phone_and_on_a_desktop() {
     let Some(driver) = Driver::start() else { return };
-    for look in [PHONE, DESK] {
+    for device in [PHONE, DESKTOP] {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook));
         let server = Server::start(dir.path(), &[]);
-        server.post_alerts(&night());
-        hook.wait("the night is told", |told| {
-            told.iter()
+        server.post_alerts(&sample_alerts());
+        hook.wait("the sample alerts are notified", |received| {
+            received
+                .iter()
                 .any(|t| t.path.starts_with("/hook") && t.alerts("alertname").contains(&"PostgresDown".to_owned()))
                 .then_some(())
         });
-        let window = driver.open(look);
+        let window = driver.open(device);
         window.set_zone("Europe/Berlin");
-        let desk = Desk { window: &window, base: format!("http://{}", server.address) };
-        desk.reads_and_filters();
-        desk.follows_old_bookmarks();
-        desk.silences_what_is_chosen();
-        desk.silences_a_group_in_two_clicks();
-        desk.edits_extends_and_expires();
-        desk.expires_several();
-        desk.asks_why();
-        desk.looks_at_routes();
-        desk.looks_at_cluster_and_status();
+        let user = User { window: &window, base: format!("http://{}", server.address) };
+        user.reads_and_filters();
+        user.follows_old_bookmarks();
+        user.silences_what_is_chosen();
+        user.silences_a_group_in_two_clicks();
+        user.edits_extends_and_expires();
+        user.expires_several();
+        user.asks_why();
+        user.looks_at_routes();
+        user.looks_at_cluster_and_status();
         let new = |name: &str| alert(&[("alertname", name), ("dc", "x"), ("severity", "critical")], &[], 5);
-        desk.sees_news_without_losing_the_place(&server, &new("BrandNew"));
-        desk.sees_what_is_over_or_quieted_by_others(&server, &new("Comes"));
-        desk.excludes_a_label_and_selects_over_pages();
-        desk.chooses_the_zone();
-        if look.width > 1000 {
-            desk.works_with_keys_alone();
+        user.sees_a_new_alert_announced(&server, &new("BrandNew"));
+        user.sees_alerts_resolved_and_silenced_in_place(&server, &new("Comes"));
+        user.excludes_a_label_and_selects_over_pages();
+        user.chooses_the_zone();
+        if device.width > 1000 {
+            user.works_with_keys_alone();
         }
-        assert!(window.has_no_dialog(), "nothing that was a label has run");
-        let complaints: Vec<String> =
-            window.complaints().into_iter().filter(|line| !line.contains("status of 422")).collect();
-        assert!(complaints.is_empty(), "{complaints:#?}");
+        assert!(window.has_no_dialog(), "a label ran as a script");
+        let console_errors: Vec<String> =
+            window.console_errors().into_iter().filter(|line| !line.contains("status of 422")).collect();
+        assert!(console_errors.is_empty(), "{console_errors:#?}");
     }
 }
 
@@ -207,26 +208,26 @@ fn reading_silencing_and_expiring_need_no_script() {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook));
         let server = Server::start(dir.path(), &[]);
-        server.post_alerts(&night());
-        let window = driver.open(Look { width, dark: false, script: false });
-        let desk = Desk { window: &window, base: format!("http://{}", server.address) };
-        desk.reads_silences_and_expires_without_script();
+        server.post_alerts(&sample_alerts());
+        let window = driver.open(Device { width, dark: false, script: false });
+        let user = User { window: &window, base: format!("http://{}", server.address) };
+        user.reads_silences_and_expires_without_script();
         assert!(window.has_no_dialog());
     }
 }
 
-/// An old proxy keeps words back, or no place is left for one more listener.
+/// As behind a buffering proxy, or at the limit of listeners.
 #[test]
-fn a_page_that_hears_nothing_asks_by_itself() {
+fn a_page_without_events_polls() {
     let Some(driver) = Driver::start() else { return };
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
-    server.post_alerts(&night());
-    let window = driver.open(DESK);
+    server.post_alerts(&sample_alerts());
+    let window = driver.open(DESKTOP);
     window.run_first("window.EventSource = class { close() {} }");
-    let desk = Desk { window: &window, base: format!("http://{}", server.address) };
-    desk.sees_news_without_losing_the_place(&server, &alert(&[("alertname", "BrandNew")], &[], 0));
+    let user = User { window: &window, base: format!("http://{}", server.address) };
+    user.sees_a_new_alert_announced(&server, &alert(&[("alertname", "BrandNew")], &[], 0));
 }
 
 #[test]
@@ -236,14 +237,14 @@ fn one_of_very_many_receivers_is_found_by_typing() {
     let teams: String = (0..60).map(|n| format!("  - name: 'team {n} (on call)'\n")).collect();
     let dir = dir_with(&(config(&hook) + &teams));
     let server = Server::start(dir.path(), &[]);
-    server.post_alerts(&night());
-    for look in [PHONE, DESK] {
-        let window = driver.open(look);
-        Desk { window: &window, base: format!("http://{}", server.address) }.finds_a_receiver(checker().as_deref());
+    server.post_alerts(&sample_alerts());
+    for device in [PHONE, DESKTOP] {
+        let window = driver.open(device);
+        User { window: &window, base: format!("http://{}", server.address) }.finds_a_receiver(checker().as_deref());
     }
 }
 
-/// Every page, in all looks: nothing wider than the window, nothing that the accessibility checker finds.
+/// No page is wider than the window or has an accessibility violation, on any device.
 #[test]
 fn every_page_is_accessible_and_fits() {
     let Some(driver) = Driver::start() else { return };
@@ -251,16 +252,16 @@ fn every_page_is_accessible_and_fits() {
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
-    server.post_alerts(&night());
-    hook.wait("the night is told", |told| (told.len() > 5).then_some(()));
+    server.post_alerts(&sample_alerts());
+    hook.wait("the sample alerts are notified", |received| (received.len() > 5).then_some(()));
     let pages = tasks::pages(&server);
     let mut found = Vec::new();
     for (width, dark) in [(360, false), (360, true), (1440, false), (1440, true), (320, false), (768, false)] {
-        let window = driver.open(Look { width, dark, script: true });
+        let window = driver.open(Device { width, dark, script: true });
         for (name, path) in &pages {
             window.go(&format!("http://{}{path}", server.address));
             window.see("main");
-            window.shoot(&format!("page-{name}"));
+            window.screenshot(&format!("page-{name}"));
             let overflow = window.overflow();
             if overflow > 0 {
                 found.push(format!("{name} at {width}: {overflow} px wider than the window"));
@@ -274,8 +275,8 @@ fn every_page_is_accessible_and_fits() {
                 );
             }
         }
-        let complaints = window.complaints().into_iter().filter(|line| !line.contains("/silences/none"));
-        found.extend(complaints.map(|line| format!("at {width}: {line}")));
+        let console_errors = window.console_errors().into_iter().filter(|line| !line.contains("/silences/none"));
+        found.extend(console_errors.map(|line| format!("at {width}: {line}")));
     }
     found.sort();
     found.dedup();
@@ -283,28 +284,28 @@ fn every_page_is_accessible_and_fits() {
 }
 
 #[test]
-fn three_nodes_are_one_to_look_at() {
+fn pages_show_a_cluster_of_three_nodes() {
     let Some(driver) = Driver::start() else { return };
     let hook = Hook::start();
     let cluster = LocalCluster::new(3, &config(&hook), &[]);
     cluster.start();
-    let all = night();
+    let all = sample_alerts();
     for node in &cluster.nodes {
         assert!(node.post_alerts(&all));
     }
-    hook.wait("the night is told", |told| {
-        told.iter().any(|t| t.alerts("alertname").contains(&"PostgresDown".to_owned())).then_some(())
+    hook.wait("the sample alerts are notified", |received| {
+        received.iter().any(|t| t.alerts("alertname").contains(&"PostgresDown".to_owned())).then_some(())
     });
-    for look in [DESK, PHONE] {
-        let window = driver.open(look);
-        let desk = Desk { window: &window, base: format!("http://{}", cluster.nodes[0].web) };
-        desk.sees_all_nodes(3);
-        desk.asks_why_on_three_nodes();
+    for device in [DESKTOP, PHONE] {
+        let window = driver.open(device);
+        let user = User { window: &window, base: format!("http://{}", cluster.nodes[0].web) };
+        user.sees_all_nodes(3);
+        user.asks_why_on_three_nodes();
         // What is silenced on one node is quiet on the other.
-        desk.silences_by_filter("alertname=\"Alert07\"", &format!("planned, {}", look.width));
-        let other = Desk { window: &window, base: format!("http://{}", cluster.nodes[1].web) };
+        user.silences_by_filter("alertname=\"Alert07\"", &format!("planned, {}", device.width));
+        let other = User { window: &window, base: format!("http://{}", cluster.nodes[1].web) };
         wait_for("the other node knows the silence", Duration::from_secs(10), || {
-            window.go(&format!("{}/silences?filter={}", other.base, look.width));
+            window.go(&format!("{}/silences?filter={}", other.base, device.width));
             window.source().contains("planned, ").then_some(())
         });
     }
@@ -316,9 +317,9 @@ fn three_nodes_are_one_to_look_at() {
             .map(|_| ())
     });
     pass(Duration::from_millis(300));
-    for look in [DESK, PHONE] {
-        let window = driver.open(look);
-        Desk { window: &window, base: format!("http://{}", cluster.nodes[0].web) }.sees_one_missing();
+    for device in [DESKTOP, PHONE] {
+        let window = driver.open(device);
+        User { window: &window, base: format!("http://{}", cluster.nodes[0].web) }.sees_one_missing();
         assert!(window.has_no_dialog());
     }
 }

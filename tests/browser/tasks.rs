@@ -1,4 +1,4 @@
-//! What people do on the pages, each as one would do it.
+//! The tasks of a user, step by step.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use crate::{
     support::{Server, wait_for},
 };
 
-/// A value that tries everything.
+/// A value with HTML injection and a direction override.
 pub const EVIL: &str = "\"><script>alert(document.domain)</script><img src=x onerror=alert(2)>\u{202e}txt.exe";
 
 pub const ENTER: &str = "\u{e007}";
 pub const DOWN: &str = "\u{e015}";
 const BACKSPACE: &str = "\u{e003}";
 
-/// Somebody in front of a window.
-pub struct Desk<'w> {
+/// A user with a browser window.
+pub struct User<'w> {
     pub window: &'w Window<'w>,
     pub base: String,
 }
@@ -53,8 +53,8 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
         ("silence-edit", format!("/silences/{silence}/edit")),
         ("silence-expire", format!("/silences/{silence}/expire")),
         ("why", "/why".to_owned()),
-        ("why-told", format!("/why/{}", of("PostgresDown"))),
-        ("why-quiet", format!("/why/{}", of("InstanceUnreachable"))),
+        ("why-notified", format!("/why/{}", of("PostgresDown"))),
+        ("why-suppressed", format!("/why/{}", of("InstanceUnreachable"))),
         ("why-failing", format!("/why/{}", of("QueueNotDraining"))),
         ("why-evil", format!("/why/{}", of(EVIL))),
         ("cluster", "/cluster".to_owned()),
@@ -65,7 +65,7 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
     ]
 }
 
-impl Desk<'_> {
+impl User<'_> {
     pub fn go(&self, path: &str) {
         self.window.go(&format!("{}{path}", self.base));
     }
@@ -81,37 +81,37 @@ impl Desk<'_> {
     }
 
     pub fn is_phone(&self) -> bool {
-        self.window.look.width < 720
+        self.window.device.width < 720
     }
 
     pub fn reads_and_filters(&self) {
         let w = self.window;
         self.go("/");
         w.see_text("h1", "firing");
-        // Worst first, in the reader's zone.
+        // Worst first, in the user's zone.
         let first = w.see(".g h2");
         assert!(["PostgresDown", "HostDown"].iter().any(|name| w.text(&first).contains(name)), "{}", w.text(&first));
-        wait_for("the page knows the reader's zone", std::time::Duration::from_secs(15), || {
+        wait_for("the page knows the user's zone", std::time::Duration::from_secs(15), || {
             w.source().contains("Europe/Berlin").then_some(())
         });
-        w.shoot("alerts");
+        w.screenshot("alerts");
         // A row is opened in place: annotations, labels, source.
         let row = w.see_text(".a summary", "hv-1407");
         w.click(&row);
         w.see_text(".a-body", "not a web link, shown as text");
         assert!(w.all(".a-body a[href^='javascript']").is_empty() && w.all(".a-body a[href^='data']").is_empty());
-        w.shoot("alerts-open");
+        w.screenshot("alerts-open");
         // A closed group brings its rows when it is opened.
-        let closed = w.all("details[data-piece] > summary");
+        let closed = w.all("details[data-fragment] > summary");
         w.click(&closed[0]);
-        w.see("#quiet ~ .gs .a, .g details[open]:not([data-piece]) .a");
-        // Quiet ones are told apart by word, and say what keeps them quiet.
-        w.see_text("#quiet + .gs .meta", "inhibited");
-        w.see_text("#quiet + .gs .meta", "muted by time");
-        // A label narrows, typing suggests, a chip goes.
+        w.see("#suppressed ~ .gs .a, .g details[open]:not([data-fragment]) .a");
+        // Suppressed groups name their state.
+        w.see_text("#suppressed + .gs .meta", "inhibited");
+        w.see_text("#suppressed + .gs .meta", "muted by time");
+        // Typing suggests labels, and Backspace turns a chip back into text.
         w.type_into("#q", "team=\"w");
         w.see_text("#sugg li", "team=\"web\"");
-        w.shoot("suggestions");
+        w.screenshot("suggestions");
         w.type_into("#q", DOWN);
         w.type_into("#q", ENTER);
         self.wait_for_url("filter=team");
@@ -128,20 +128,20 @@ impl Desk<'_> {
         });
         w.back();
         w.see_text("h1", "1 firing");
-        // A matcher that cannot be read is told before it is sent.
+        // An invalid matcher is reported before it is submitted.
         self.go("/alerts");
         w.type_into("#q", "instance=~\"db-[3\"");
-        w.see_text("#qerr", "Cannot be read yet");
+        w.see_text("#qerr", "Pattern not finished: a ] is missing");
         w.type_into("#q", ENTER);
         assert!(!w.url().contains("filter"), "{}", w.url());
-        w.shoot("matcher-mistake");
+        w.screenshot("matcher-mistake");
         // The table.
         self.go("/alerts");
         let flat = w.see_text(".seg a", "Flat");
         w.click(&flat);
         w.see(".flat tbody tr");
         assert_eq!(self.number(".flat tbody tr"), 50);
-        w.shoot("flat");
+        w.screenshot("flat");
         w.click_on("a[rel=next]");
         self.wait_for_url("after=");
         w.see(".flat tbody tr");
@@ -182,16 +182,16 @@ impl Desk<'_> {
             w.click(&row);
             let silence = w.see_text(".a-body .btn", "Silence");
             w.click(&silence);
-            w.see_text("#pn", "Quiets 1 alert now");
+            w.see_text("#pn", "Silences 1 alert now");
         } else {
             for tick in w.all(".a .pick input") {
                 w.click(&tick);
             }
             w.see_text("#nsel", "2 selected");
-            w.shoot("selected");
+            w.screenshot("selected");
             let silence = w.see_text(".selbar .btn", "Silence them");
             w.click(&silence);
-            w.see_text("#pn", "Quiets 2 alerts now");
+            w.see_text("#pn", "Silences 2 alerts now");
         }
         w.see_text("h1", "New silence");
         // The preview follows each key.
@@ -203,38 +203,38 @@ impl Desk<'_> {
                 w.click(&tick);
             }
         }
-        w.see_text("#pn", "Quiets 2 alerts now");
+        w.see_text("#pn", "Silences 2 alerts now");
         w.click_on(".mrow summary");
         w.clear(".mrow [name=v]");
         w.type_into(".mrow [name=v]", "NoSuchAlert");
-        w.see_text("#pn", "Quiets nothing now");
+        w.see_text("#pn", "Silences nothing now");
         w.clear(".mrow [name=v]");
         w.type_into(".mrow [name=v]", "HostDown");
-        w.see_text("#pn", "Quiets 2 alerts now");
+        w.see_text("#pn", "Silences 2 alerts now");
         w.clear("#cm");
         w.type_into("#cm", "swap PSU, https://tracker.example.net/INFRA-4471");
         w.clear("#au");
         w.type_into("#au", "mira");
-        w.shoot("editor");
+        w.screenshot("editor");
         w.click_on(".sendbar .btn.go");
-        w.see_text(".note.d", "Silence created; quiets 2 alerts");
+        w.see_text(".note.d", "Silence created; silences 2 alerts");
         w.see_text(".cm a", "tracker.example.net");
-        w.shoot("silence-made");
+        w.screenshot("silence-made");
         self.go("/alerts");
-        w.see_text("#quiet + .gs .meta", "2 silenced");
-        w.see_text("#quiet + .gs .told", "swap PSU");
+        w.see_text("#suppressed + .gs .meta", "2 silenced");
+        w.see_text("#suppressed + .gs .delivery", "swap PSU");
     }
 
     pub fn silences_a_group_in_two_clicks(&self) {
         let w = self.window;
         self.go("/alerts?filter=alertname%3D%22PostgresDown%22");
         w.click_on(".g-acts a[href*='silences/new']");
-        w.see_text("#pn", "Quiets 1 alert now");
+        w.see_text("#pn", "Silences 1 alert now");
         // Author and comment are remembered by this browser.
         let author = w.see("#au");
         assert_eq!(w.value(&author), "mira");
         w.click_on(".sendbar .btn.go");
-        w.see_text(".note.d", "Silence created; quiets 1 alert");
+        w.see_text(".note.d", "Silence created; silences 1 alert");
         let undo = w.see_text(".note.d button", "Undo");
         w.click(&undo);
         w.see_text(".note.d", "Silence expired");
@@ -261,37 +261,37 @@ impl Desk<'_> {
         let w = self.window;
         self.go("/silences");
         w.see_text(".sil", "swap PSU");
-        w.shoot("silences");
+        w.screenshot("silences");
         let extend = w.see_text(".sil .btn", "Extend");
         w.click(&extend);
         w.see_text("h1", "Edit silence");
         w.see_text("#endsay", "in 4 h");
         w.click_on(".sendbar .btn.go");
         w.see_text(".note.d", "Silence changed");
-        // A silence of everything is asked for once more.
+        // Silencing everything needs a confirmation.
         self.go("/silences/new?filter=alertname%3D~%22.%2B%22&comment=x");
-        w.see_text("#preview", "This fits every alert");
+        w.see_text("#preview", "This matches every alert");
         w.clear("#au");
         w.type_into("#au", "mira");
         w.click_on(".sendbar .btn.go");
-        w.see_text("#errors", "This quiets everything");
-        w.shoot("editor-everything");
+        w.see_text("#errors", "This silences everything");
+        w.screenshot("editor-everything");
         // One that ends in the past is refused.
         self.go("/silences/new?filter=alertname%3DHostDown&comment=x");
         w.run("const e = document.querySelector('#ea'); e.value = '2020-01-01T00:00'; e.dispatchEvent(new Event('input', {bubbles: true}))", &[]);
         w.see_text("#endsay", "Ends in the past");
-        // Expire names what comes back.
+        // The confirmation names the alerts that become active.
         self.go("/silences");
         let expire = w.see_text(".sil .btn", "Expire");
         w.click(&expire);
         w.see_text("main", "2 alerts are told again within 10 s, 2 of them critical");
-        w.shoot("expire");
+        w.screenshot("expire");
         let sure = w.see_text("button.stop", "Expire");
         w.click(&sure);
         w.see_text(".note.d", "Silence expired");
         let undo = w.see_text(".note.d button", "Undo");
         w.click(&undo);
-        w.see_text(".note.d", "Silence created; quiets 2 alerts");
+        w.see_text(".note.d", "Silence created; silences 2 alerts");
         // Recreate from the list of expired ones.
         self.go("/silences?state=expired");
         let again = w.see_text(".sil .btn", "Recreate");
@@ -332,11 +332,11 @@ impl Desk<'_> {
         w.click(&row);
         let why = w.see_text(".a-body .btn", "Why");
         w.click(&why);
-        w.see_text("h1", "Told at");
+        w.see_text("h1", "Notified at");
         w.see_text(".steps", "oncall-db");
-        w.see_text(".ev", "took it");
-        w.shoot("why-told");
-        let copy = w.see_text("[data-copy]", "Copy this story as text");
+        w.see_text(".ev", "Delivered to");
+        w.screenshot("why-notified");
+        let copy = w.see_text("[data-copy]", "Copy as text");
         w.click(&copy);
         w.see_text("[data-copy]", "Copied");
         self.go("/alerts?filter=alertname%3D%22QueueNotDraining%22");
@@ -344,17 +344,17 @@ impl Desk<'_> {
         let why = self.window.all("a[href*='why/']");
         let href = w.run("return arguments[0].href", &[why[0].argument()]);
         w.go(href.as_str().unwrap());
-        w.see_text("h1", "Not told: broken has not taken it");
-        w.shoot("why-failing");
+        w.see_text("h1", "Not delivered to broken");
+        w.screenshot("why-failing");
         self.go("/why");
-        w.see_text(".ev", "took it");
+        w.see_text(".ev", "Delivered to");
         w.type_into("#q", "InstanceUnreachable");
         w.type_into("#q", ENTER);
         let alert = w.see_text(".lnk a", "InstanceUnreachable");
         w.click(&alert);
         w.see_text("h1", "inhibited by");
         w.see_text(".steps .stop", "HostDown");
-        w.shoot("why-quiet");
+        w.screenshot("why-suppressed");
     }
 
     pub fn looks_at_routes(&self) {
@@ -362,25 +362,25 @@ impl Desk<'_> {
         self.go("/routes");
         w.type_into("#labels", "team=payments severity=critical");
         w.type_into("#labels", ENTER);
-        w.see_text(".rt.on .hit", "ends here: oncall-db is told");
+        w.see_text(".rt.on .hit", "notifies oncall-db");
         w.see_text(".rt", "active only");
         w.see_text(".week", "mutes 1 route");
-        w.shoot("routes");
+        w.screenshot("routes");
         w.run("document.querySelector('#intervals').scrollIntoView()", &[]);
-        w.shoot("routes-intervals");
+        w.screenshot("routes-intervals");
     }
 
     pub fn looks_at_cluster_and_status(&self) {
         let w = self.window;
         self.go("/cluster");
         w.see_text("h1", "One node, clustering is off.");
-        w.shoot("cluster-alone");
+        w.screenshot("cluster-alone");
         self.go("/status");
         w.see_text(".tbl-cards", "failing");
         w.see_text("dl", "Carillon");
         w.see_text(".cfg", "group_wait: 1s");
         assert!(w.source().contains("&lt;secret&gt;"));
-        w.shoot("status");
+        w.screenshot("status");
     }
 
     pub fn works_with_keys_alone(&self) {
@@ -391,7 +391,7 @@ impl Desk<'_> {
         w.press("x");
         w.see_text("#nsel", "1 selected");
         w.press("s");
-        w.see_text("#pn", "Quiets 1 alert now");
+        w.see_text("#pn", "Silences 1 alert now");
         self.go("/alerts");
         w.press("gs");
         w.see_text("h1", "Silences");
@@ -411,11 +411,11 @@ impl Desk<'_> {
         let w = self.window;
         self.go("/alerts");
         w.see_text("h1", "firing");
-        w.shoot("alerts");
+        w.screenshot("alerts");
         w.type_into("#q", "alertname=\"HostDown\"");
         w.click_on(".opts button");
         w.see_text("h1", "2 firing");
-        // Opening a row is the browser's own.
+        // Rows open without a script.
         let row = w.see_text(".a summary", "hv-1407");
         w.click(&row);
         w.see_text(".a-body", "Labels, click to filter");
@@ -423,7 +423,7 @@ impl Desk<'_> {
         w.click_on(".a .pick input");
         w.click_on("#alert-list .page .btn");
         w.see_text("h1", "New silence");
-        w.see_text("#pn", "Quiets 1 alert now");
+        w.see_text("#pn", "Silences 1 alert now");
         let instance = w.see("input[name=on][value='2']");
         w.click(&instance);
         w.type_into("#cm", "by hand");
@@ -433,7 +433,7 @@ impl Desk<'_> {
         w.see_text("#pn", "alert");
         let comment = w.see("#cm");
         assert_eq!(w.value(&comment), "by hand");
-        w.shoot("editor");
+        w.screenshot("editor");
         w.click_on(".sendbar .btn.go");
         w.see_text(".note.d", "Silence created");
         self.go("/silences");
@@ -443,7 +443,7 @@ impl Desk<'_> {
         w.click(&sure);
         w.see_text(".note.d", "Silence expired");
         self.go("/routes?labels=team%3Dpayments");
-        w.see_text(".rt.on .hit", "ends here");
+        w.see_text(".rt.on .hit", "notifies oncall-db");
         self.go("/why");
         w.see_text("h1", "Why");
     }
@@ -454,11 +454,11 @@ impl Desk<'_> {
         w.see_text("h1", &format!("{count} of {count} nodes are alive."));
         assert_eq!(self.number(".node"), count);
         w.see_text(".node", "first in the order");
-        // The page says what was known when it was asked for, and just after the start that is little.
+        // The page does not update itself, and just after the start nothing is measured yet.
         wait_for("the nodes answer each other", Duration::from_secs(20), || {
             self.go("/cluster");
             let texts = |css: &str| w.all(css).iter().map(|cell| w.text(cell)).collect::<Vec<_>>();
-            // Each node's own word, by UDP and by TCP, of each of the others.
+            // Each node reports UDP and TCP for each peer.
             let reach = texts(".matrix td .tag");
             let is_square = self.number(".matrix tbody tr") == count && self.number(".matrix td") == count * count;
             (is_square
@@ -469,7 +469,7 @@ impl Desk<'_> {
         });
         w.see_text(".card", "Every node reaches every other, by UDP and by TCP.");
         w.see_text(".order", "n0");
-        w.shoot("cluster-three");
+        w.screenshot("cluster-three");
     }
 
     pub fn asks_why_on_three_nodes(&self) {
@@ -477,21 +477,21 @@ impl Desk<'_> {
         self.go("/why?filter=alertname%3D%22PostgresDown%22");
         let alert = w.see_text(".lnk a", "PostgresDown");
         w.click(&alert);
-        w.see_text("h1", "Told at");
-        w.see_text(".ev", "took it");
+        w.see_text("h1", "Notified at");
+        w.see_text(".ev", "Delivered to");
         w.see_text(".steps", "The order is");
-        w.shoot("why-three");
+        w.screenshot("why-three");
     }
 
     pub fn sees_one_missing(&self) {
         let w = self.window;
         self.go("/cluster");
-        w.see_text("h1", "2 of 3 nodes are alive. Notifications go on.");
-        w.see_text(".node.bad", "out of sight");
-        // Two rows with a word of their own, and one without.
+        w.see_text("h1", "2 of 3 nodes are alive. Notifications work.");
+        w.see_text(".node.bad", "unreachable");
+        // Two rows with a report, and one without.
         assert_eq!(self.number(".matrix tbody tr"), 3);
-        w.see_text(".matrix .mute", "no answer: it is out of sight");
-        w.shoot("cluster-one-missing");
+        w.see_text(".matrix .mute", "no answer: it is unreachable");
+        w.screenshot("cluster-one-missing");
         self.go("/alerts");
         w.see_text(".health.bad", "2 of 3 nodes");
     }

@@ -1,5 +1,5 @@
 // Carillon: the one script of the web pages. It only adds: every page reads, filters, silences and expires without it.
-// It builds no HTML from text: what comes from a label goes through textContent, and pieces of pages come from the
+// It builds no HTML from text: what comes from a label goes through textContent, and fragments of pages come from the
 // server, made by the same templates. It sets no style attributes (the Content-Security-Policy forbids them).
 'use strict';
 const $ = (s, el = document) => el.querySelector(s), $$ = (s, el = document) => [...el.querySelectorAll(s)];
@@ -9,13 +9,13 @@ const at = path => new URL(root + path, location.href);
 const store = { get: k => { try { return localStorage.getItem(k); } catch { return null; } }, set: (k, v) => { try { localStorage.setItem(k, v); } catch { /* private mode */ } } };
 const say = text => { const el = $('#say'); if (el) el.textContent = text; };
 const parse = html => new DOMParser().parseFromString(html, 'text/html').body;
-async function piece(url) {
+async function fragment(url) {
   const answer = await fetch(url, { headers: { Accept: 'text/html' } });
   if (!answer.ok) throw new Error(String(answer.status));
   return answer.status === 204 ? null : parse(await answer.text());
 }
 
-// ---- 1. bookmarks of the old interface: "/#/alerts?…" lives behind the hash, so only the browser can see it ----
+// ---- 1. bookmarks of Alertmanager's pages: "/#/alerts?…" lives behind the hash, so only the browser can see it ----
 function fromOldHash(hash) {
   const m = /^#\/(alerts|silences|status|settings)?(\/new|\/[\w-]+(?:\/edit)?)?\/?(?:\?(.*))?$/.exec(hash);
   if (!m) return hash.startsWith('#/') ? 'alerts' : null;
@@ -38,7 +38,7 @@ function followOldHash() { const to = fromOldHash(location.hash); if (to) locati
 followOldHash();
 addEventListener('hashchange', followOldHash);
 
-// ---- 2. times: the server writes them in the reader's zone, which only the browser knows; one click shows UTC ----
+// ---- 2. times: the server writes them in the user's zone, which only the browser knows; one click shows UTC ----
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone || 'UTC', zoneLink = $('[data-zone]');
 const cookie = name => decodeURIComponent(new RegExp('(?:^|; *)' + name + '=([^;]*)').exec(document.cookie)?.[1] || '');
 const keep = (name, value, age) => { document.cookie = name + '=' + encodeURIComponent(value) + '; Path=/; Max-Age=' + age + '; SameSite=Lax'; };
@@ -65,7 +65,7 @@ function suggests(field, list, source, choose, err) {
   };
   async function ask() {
     const mine = ++asked, url = new URL(source, location.href); url.searchParams.set('q', field.value.trim());
-    let found; try { found = await piece(url); } catch { return; }
+    let found; try { found = await fragment(url); } catch { return; }
     if (mine !== asked || document.activeElement !== field) return;
     offered = $$('li', found).map(li => ({ text: li.dataset.filter, shown: $('b', li)?.textContent || li.dataset.filter, n: $('i', li)?.textContent || '' }));
     list.replaceChildren(...offered.map((o, i) => make('li', { id: list.id + i, role: 'option', className: 'm', onpointerdown: ev => { ev.preventDefault(); choose(o.text); } }, make('span', {}, o.shown), make('span', { className: 'dim' }, o.n))));
@@ -99,7 +99,7 @@ if (q && bar?.dataset.suggest) {
 }
 if (rcv) rcv.addEventListener('focus', suggests(rcv, $('#rsugg'), rcv.dataset.suggest, text => { rcv.value = text; rcv.form.requestSubmit(); }));
 for (const b of $$('button[data-noscript]')) b.hidden = true; // it stays the form's button for Enter
-// A choice is made when it is made; without a script the button sends it.
+// Submit on change; without a script the button does it.
 for (const select of $$('form.bar select')) select.addEventListener('change', () => select.form.requestSubmit());
 bar?.addEventListener('submit', () => { for (const f of $$('input[name=filter], select, input[name=receiver], input[name=group]', bar)) if (!f.value && f.name !== 'group') f.disabled = true; });
 addEventListener('pageshow', () => $$('form.bar :disabled').forEach(f => { f.disabled = false; }));
@@ -109,17 +109,17 @@ document.addEventListener('click', ev => {
   const a = ev.target.closest?.('a.l'); if (!a || !ev.altKey) return;
   const url = new URL(a.href), all = url.searchParams.getAll('filter'), last = all.pop(); if (!last) return;
   ev.preventDefault(); url.searchParams.delete('filter');
-  // A name may be quoted, and have the sign in it.
+  // A quoted name may contain "=".
   for (const f of [...all, last.replace(/^("(?:[^"\\]|\\.)*"|[^=]*)=/, '$1!=')]) url.searchParams.append('filter', f);
   location.href = url;
 });
 
 // ---- 5. groups: rows come when they are opened ----
 document.addEventListener('toggle', async ev => {
-  const box = ev.target; if (!box.open || !box.dataset.piece) return;
-  const url = box.dataset.piece, more = $('.more:not(.quietly)', box); delete box.dataset.piece;
-  const wait = setTimeout(() => more.append(' looking'), 400);
-  try { const found = await piece(url); more.replaceWith(...found.childNodes); restore(); } catch { more.append(' not answered; try the link'); box.dataset.piece = url; }
+  const box = ev.target; if (!box.open || !box.dataset.fragment) return;
+  const url = box.dataset.fragment, more = $('.more:not(.reason)', box); delete box.dataset.fragment;
+  const wait = setTimeout(() => more.append(' loading'), 400);
+  try { const found = await fragment(url); more.replaceWith(...found.childNodes); restore(); } catch { more.append(' not answered; try the link'); box.dataset.fragment = url; }
   clearTimeout(wait);
 }, true);
 
@@ -148,7 +148,7 @@ if (selbar) {
   });
 }
 
-// ---- 7. live: cells change in place; nothing moves under the reader, news waits in a pill until asked for ----
+// ---- 7. live: cells change in place; new alerts are announced by a button, so that the list does not move ----
 const feed = $('#alert-list')?.dataset.live, pill = $('[data-news]'), lost = $('#lost');
 const busy = () => document.activeElement?.matches('input:not([type=checkbox]), textarea, select') || selection().size > 0;
 const age = at => { const s = Math.max(0, (Date.now() - new Date(at)) / 1000); return s < 90 ? Math.floor(s) + ' s' : s < 5400 ? Math.round(s / 60) + ' min' : s < 172800 ? Math.round(s / 3600) + ' h' : Math.round(s / 86400) + ' d'; };
@@ -156,14 +156,14 @@ if (feed) {
   let good = Date.now(), asked = 0, heard = 0, version = '', line, timer;
   const alive = () => { good = Date.now(); lost.hidden = true; const mark = $('[data-live-at]'); if (mark) mark.textContent = 'live, ' + new Date().toLocaleTimeString([], { hour12: false }); };
   const put = (old, next) => { if (old && next && old.innerHTML !== next.innerHTML) old.replaceChildren(...next.cloneNode(true).childNodes); };
-  // What is over keeps its place, struck out and in words, until the list is shown anew.
+  // A resolved alert stays in place, struck out, until the list is reloaded.
   const strike = (el, gone) => {
     if (gone === 'gone' in el.dataset) return;
     if (!gone) { delete el.dataset.gone; $('.gone-word', el)?.remove(); return; }
     el.dataset.gone = '1'; const word = make('b', { className: 'gone-word' }, 'not here any more ');
     if (el.matches('.a')) { word.classList.add('by'); $('summary', el).append(word); } else ($('.meta', el) || $('.c-by', el)).prepend(word);
   };
-  // `here` is on the page, `there` came; what is in both may change. Answers how many are new.
+  // Updates the elements on the page (`here`) from the response (`there`). Returns how many are new.
   const match = (key, here, there, change) => {
     const now = new Map(there.map(el => [el.dataset[key], el]));
     for (const el of here) { const is = now.get(el.dataset[key]); strike(el, !is); if (is) change(el, is); now.delete(el.dataset[key]); }
@@ -176,7 +176,7 @@ if (feed) {
     mine.toggleAttribute('data-q', !!by);
     const old = $('summary > .by', mine); if (old && by) put(old, by); else if (old) old.remove(); else if (by) $('summary', mine).append(by.cloneNode(true));
   };
-  // As many as an address can name, of each group all or none.
+  // As many rows as a URL can hold, and only whole groups.
   const named = () => $$('.g[data-g]').map(g => $$('.a', g)).reduce((all, rows) => all.length + rows.length > 200 ? all : [...all, ...rows], $$('tr[data-a]'));
   const take = (found, rows) => {
     const calm = !busy(); let alerts = 0;
@@ -200,7 +200,7 @@ if (feed) {
     try {
       const url = new URL(feed, location.href), rows = named(), ids = (all, key) => all.map(el => el.dataset[key]).join('.');
       for (const [k, v] of [['have', version], ['groups', ids($$('.g[data-g]'), 'g')], ['alerts', ids(rows, 'a')]]) url.searchParams.set(k, v);
-      const found = await piece(url);
+      const found = await fragment(url);
       if (found) { version = busy() ? '' : $('[data-version]', found).dataset.version; take(found, rows); }
       alive();
     } catch {
@@ -208,8 +208,8 @@ if (feed) {
       lost.hidden = false; $('[data-age]', lost).textContent = age(good);
     }
   };
-  // The server says when there is news; not all readers are to ask in the same moment. A browser has few lines to a server, so
-  // only a page in sight takes one. Where nothing is heard, as behind a proxy that keeps words back, the page asks by itself.
+  // Updates are requested after a random delay, to spread the load. Only a visible page keeps a stream open, because
+  // browsers limit connections. A page that gets no events polls.
   const listen = () => {
     if (document.hidden) { line?.close(); line = null; return; }
     line ??= Object.assign(new EventSource(at('ui/stream')), {
@@ -225,7 +225,7 @@ if (feed) {
   pill.addEventListener('click', () => location.reload());
 }
 
-// ---- 8. silence editor: what would go quiet, asked for 100 ms after the last key ----
+// ---- 8. silence editor: the preview is requested 100 ms after the last key ----
 const ed = $('#ed');
 if (ed) {
   const cm = $('#cm'), au = $('#au');
@@ -236,8 +236,8 @@ if (ed) {
   const preview = async () => {
     const mine = ++asked, url = new URL(ed.dataset.preview, location.href);
     for (const [k, v] of new FormData(ed)) if (k !== 'token' && k !== 'comment') url.searchParams.append(k, v);
-    const tell = text => { if (mine === asked) $('#pn2').textContent = text; }, wait = setTimeout(tell, 400, 'Looking');
-    let found; try { found = await piece(url); } catch { tell('No answer: the preview is old'); return; } finally { clearTimeout(wait); }
+    const tell = text => { if (mine === asked) $('#pn2').textContent = text; }, wait = setTimeout(tell, 400, 'Loading');
+    let found; try { found = await fragment(url); } catch { tell('No answer: the preview is old'); return; } finally { clearTimeout(wait); }
     if (mine !== asked || !found) return;
     const next = $('#preview', found); if (!next) return;
     $('#preview').replaceWith(next);
@@ -245,7 +245,7 @@ if (ed) {
     $('#es').replaceChildren(...$('[data-end-short]', next).cloneNode(true).childNodes);
     $('#endsay').replaceChildren(...$('[data-end]', next).cloneNode(true).childNodes);
     $('#sure').hidden = !next.querySelector('.note.w b')?.textContent.startsWith('This');
-    const worths = $$('[data-worths] li', next); $$('.mrow', ed).forEach((r, i) => { const w = $('.w', r); if (w) w.textContent = worths[i]?.textContent || ''; });
+    const effects = $$('[data-effects] li', next); $$('.mrow', ed).forEach((r, i) => { const w = $('.w', r); if (w) w.textContent = effects[i]?.textContent || ''; });
   };
   const soon = () => { clearTimeout(timer); timer = setTimeout(preview, 100); };
   ed.addEventListener('input', ev => {
@@ -268,7 +268,7 @@ if (ed) {
   if (location.hash === '#long') $('#ea')?.focus();
 }
 
-// ---- 9. copy a story: over plain HTTP browsers have no clipboard, but copy what is selected ----
+// ---- 9. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
 async function copy(el) {
   const acts = $$('.acts', el); acts.forEach(a => { a.hidden = true; });
   const text = el.innerText.replace(/\n{2,}/g, '\n'); acts.forEach(a => { a.hidden = false; });
@@ -296,6 +296,6 @@ document.addEventListener('keydown', ev => {
   const act = { '/': () => q?.focus(), j: () => step(1), k: () => step(-1), '.': () => pill && !pill.hidden && pill.click(), '?': () => { location.href = at('help'); },
     x: () => document.activeElement?.closest('.a, tr, .sil')?.querySelector('input[type=checkbox]')?.click(),
     s: () => selection().size ? $('button', selbar).click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]'),
-    e: () => $('.g summary')?.focus(), q: () => $('#quiet + .gs summary')?.focus(), Escape: () => document.activeElement?.blur() }[ev.key];
+    e: () => $('.g summary')?.focus(), q: () => $('#suppressed + .gs summary')?.focus(), Escape: () => document.activeElement?.blur() }[ev.key];
   if (act) { ev.preventDefault(); act(); }
 });

@@ -1,4 +1,4 @@
-//! What readers choose, and what many nodes and many receivers look like.
+//! Undo, time zones, and pages with many nodes or receivers.
 
 use super::*;
 use crate::{
@@ -56,7 +56,7 @@ async fn a_chosen_zone_is_that_of_all_pages_but_not_of_a_form_that_was_open() {
     assert_eq!(browser.get("/help?zone=America%2FNew_York").await.status, 303);
     assert!(browser.page("/alerts").await.contains("Times in <span data-zone-name>America/New_York"));
 
-    // Noon, as the form said it, is noon in Kolkata.
+    // The form's time is in the zone in which the form was opened.
     for (name, value) in [("author", "mira"), ("comment", "x"), ("d", "x"), ("ea", "2096-01-01T12:00")] {
         set(&mut form, name, value);
     }
@@ -68,7 +68,7 @@ async fn a_chosen_zone_is_that_of_all_pages_but_not_of_a_form_that_was_open() {
 }
 
 #[tokio::test]
-async fn a_start_in_the_future_is_said_in_words() {
+async fn the_preview_shows_a_future_start() {
     let browser = Browser::new();
     let page = browser.page("/silences/new?n=a&o=%3D&v=b&on=0&sa=2096-01-02T08:00&d=2h").await;
     assert!(
@@ -125,32 +125,32 @@ async fn nine_nodes_are_a_table_in_which_each_fact_has_its_column() {
         assert_eq!(row.matches("<td").count(), columns, "{row}");
     }
     assert!(page.contains("8 of 9 nodes are alive"));
-    // What is done now, one of them does not know.
+    // The node that is down does not receive a new silence.
     browser.post_labels(&[&[("alertname", "A")], &[("alertname", "B")]]).await;
     let (_, mut form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
     set(&mut form, "author", "mira");
     set(&mut form, "comment", "x");
     let made = browser.post("/silences/new", &form).await.location.unwrap();
     assert!(
-        browser.page(&resolved("/silences/new", &made)).await.contains("Not known yet on <bdi>n5</bdi>: out of sight.")
+        browser.page(&resolved("/silences/new", &made)).await.contains("Not known yet on <bdi>n5</bdi>: unreachable.")
     );
 }
 
 #[tokio::test]
-async fn a_node_that_starts_says_on_the_alerts_that_it_tells_nobody() {
+async fn the_alerts_page_warns_until_the_node_has_settled() {
     let cluster = |settled| ClusterStatus { name: Some("n0".into()), settled, ..ClusterStatus::default() };
     for settled in [true, false] {
         let browser = Browser::of(clustered_api(CONFIG, cluster(settled)), &WebOptions::default(), "");
         browser.post_labels(&[&[("alertname", "A")]]).await;
         assert_eq!(
-            browser.page("/alerts").await.contains("is catching up.</b> It shows alerts and tells nobody"),
+            browser.page("/alerts").await.contains("is catching up.</b> It shows alerts and sends no notifications"),
             !settled
         );
     }
 }
 
 #[tokio::test]
-async fn a_page_on_which_nothing_fires_says_when_it_heard_last() {
+async fn an_empty_list_shows_when_alerts_were_last_received() {
     let browser = Browser::new();
     let over = serde_json::json!([{"labels": {"alertname": "A"}, "startsAt": "2020-01-01T00:00:00Z", "endsAt": "2020-01-01T01:00:00Z"}]);
     browser.post_alerts(&over.to_string()).await;
@@ -162,7 +162,7 @@ async fn a_page_on_which_nothing_fires_says_when_it_heard_last() {
 }
 
 #[tokio::test]
-async fn what_is_broken_is_seen_also_where_groups_are_made_by_something_else() {
+async fn alert_names_are_shown_when_grouping_by_other_labels() {
     let config = "{route: {receiver: x, group_by: [cluster]}, receivers: [{name: x}]}";
     let browser = Browser::of(api(config), &WebOptions::default(), "");
     browser
@@ -181,6 +181,6 @@ async fn what_is_broken_is_seen_also_where_groups_are_made_by_something_else() {
         page.split("<span class=\"t\">").skip(1).map(|rest| rest.split("</span> ").next().unwrap()).collect();
     assert!(rows[0].starts_with("<b><bdi>DiskFull</bdi></b>") && rows[1].starts_with("<b><bdi>HostDown</bdi></b>"));
     assert!(!rows[2].contains("JobLate"), "said once: {rows:?}");
-    assert!(page.contains("tells nobody: it has no integration"));
+    assert!(page.contains("notifies nobody: it has no integration"));
     assert!(browser.page("/cluster").await.contains("Nobody: its receiver has no integration."));
 }

@@ -1,16 +1,16 @@
-//! What a page that is open hears.
+//! Live updates of an open page.
 
 use http::header;
 use http_body_util::{BodyExt as _, Full};
 
 use super::*;
 
-/// The ids of a page or a piece that stand behind a mark.
+/// The values of the attribute `mark`.
 fn ids(text: &str, mark: &str) -> Vec<String> {
     text.split(&format!(" {mark}=\"")).skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
 }
 
-/// The address of the piece, for a page that shows this.
+/// The URL of the update for a page that shows `shown`.
 fn live(page: &str, shown: &str) -> String {
     let form = page.split("<form id=\"alert-list\"").nth(1).unwrap().split('>').next().unwrap();
     let address = resolved("/alerts", &attribute(form, "data-live").unwrap());
@@ -28,7 +28,7 @@ fn item<'p>(fragment: &'p str, mark: &str, id: &str) -> Option<&'p str> {
 }
 
 #[tokio::test]
-async fn each_alert_before_the_reader_is_told_as_it_is_now() {
+async fn an_update_has_the_current_state_of_each_shown_alert() {
     let browser = Browser::new();
     let disk = |instance| [("alertname", "DiskFull"), ("dc", "a"), ("instance", instance)];
     browser.post_labels(&[&disk("i1"), &disk("i2"), &disk("i3")]).await;
@@ -59,7 +59,7 @@ async fn each_alert_before_the_reader_is_told_as_it_is_now() {
 }
 
 #[tokio::test]
-async fn what_was_pushed_off_the_page_is_not_called_gone() {
+async fn alerts_that_moved_to_another_page_are_not_reported_as_gone() {
     let browser = Browser::new();
     let post = async |names: std::ops::Range<usize>, severity: &str| {
         let names: Vec<String> = names.map(|n| format!("Alert{n:03}")).collect();
@@ -79,7 +79,7 @@ async fn what_was_pushed_off_the_page_is_not_called_gone() {
 }
 
 #[tokio::test]
-async fn the_second_page_hears_of_itself_and_not_of_the_first() {
+async fn the_second_page_gets_its_own_updates() {
     let browser = Browser::new();
     let names: Vec<String> = (0..70).map(|n| format!("Alert{n:03}")).collect();
     let labels: Vec<_> = names.iter().map(|name| [("alertname", name.as_str())]).collect();
@@ -93,7 +93,7 @@ async fn the_second_page_hears_of_itself_and_not_of_the_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_that_listens_hears_of_news_and_takes_no_place_of_others() {
+async fn a_stream_announces_changes_and_does_not_count_against_the_concurrency_limit() {
     let browser = Browser::with(&WebOptions { get_concurrency: 1, ..WebOptions::default() }, "");
     let request = browser.request("GET", "/ui/stream").header("accept-encoding", "gzip").body(Full::default()).unwrap();
     let answer = browser.server.answer(request).await;
@@ -103,11 +103,11 @@ async fn a_page_that_listens_hears_of_news_and_takes_no_place_of_others() {
     );
     assert!(answer.headers().get(header::CONTENT_ENCODING).is_none());
     let mut body = answer.into_body();
-    let mut word =
+    let mut event =
         async || String::from_utf8(body.frame().await.unwrap().unwrap().into_data().unwrap().to_vec()).unwrap();
-    assert!(word().await.ends_with("data: news\n\n"), "it asks at once");
+    assert!(event().await.ends_with("data: news\n\n"), "it asks at once");
     browser.post_labels(&[&[("alertname", "A")]]).await;
-    assert_eq!(word().await, "data: news\n\n");
-    assert_eq!(word().await, "data: still\n\n");
+    assert_eq!(event().await, "data: news\n\n");
+    assert_eq!(event().await, "data: still\n\n");
     assert!(browser.page("/alerts").await.contains("<h1>1 firing</h1>"), "the one place is free");
 }

@@ -1,29 +1,29 @@
-//! What somebody sees who keeps the list of alerts open, and what is chosen on it.
+//! Live updates, selection and settings on the list of alerts.
 
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
 
 use crate::{
     support::{Server, wait_for},
-    tasks::{DOWN, Desk, ENTER},
+    tasks::{DOWN, ENTER, User},
 };
 
-impl Desk<'_> {
-    pub fn sees_news_without_losing_the_place(&self, server: &Server, news: &Value) {
+impl User<'_> {
+    pub fn sees_a_new_alert_announced(&self, server: &Server, alert: &Value) {
         let w = self.window;
         self.go("/alerts");
         w.see_text("h1", "firing");
         let before = self.number(".g");
-        server.post_alerts(&Value::from(vec![news.clone()]));
+        server.post_alerts(&Value::from(vec![alert.clone()]));
         w.see_text(".pill", "1 new group");
         assert_eq!(self.number(".g"), before, "nothing moved");
-        w.shoot("news");
+        w.screenshot("news");
         w.click_on(".pill");
         w.see_text(".g h2", "BrandNew");
     }
 
-    /// A row stays where it is, open as it is, and says what became of its alert.
-    pub fn sees_what_is_over_or_quieted_by_others(&self, server: &Server, alert: &Value) {
+    /// Rows keep their position and stay open while their state changes.
+    pub fn sees_alerts_resolved_and_silenced_in_place(&self, server: &Server, alert: &Value) {
         let w = self.window;
         let of = |instance: &str, ends: TimeDelta| {
             let mut alert = alert.clone();
@@ -47,7 +47,7 @@ impl Desk<'_> {
         w.see_text("h1", "2 firing");
         assert_eq!(self.number(".a"), 3);
         assert_eq!(self.number(".a details[open]"), 1);
-        w.shoot("changed");
+        w.screenshot("changed");
     }
 
     pub fn excludes_a_label_and_selects_over_pages(&self) {
@@ -97,14 +97,14 @@ impl Desk<'_> {
         self.go("/alerts");
         w.type_into("#rcv", "oncall");
         w.see_text("#rsugg li", "oncall-db");
-        w.shoot("receivers");
+        w.screenshot("receivers");
         assert_eq!(checker.map_or(Vec::new(), |checker| w.violations(checker)), Vec::<String>::new());
         assert_eq!(w.overflow(), 0);
         w.type_into("#rcv", DOWN);
         w.type_into("#rcv", ENTER);
         self.wait_for_url("receiver=oncall-db");
         w.see_text("h1", "1 firing");
-        // Signs in a name mean themselves.
+        // Special characters in a name are escaped.
         w.clear("#rcv");
         w.type_into("#rcv", "team 7 ");
         let team = w.see_text("#rsugg li", "team 7 (on call)");
@@ -113,6 +113,6 @@ impl Desk<'_> {
         wait_for("the field has what was chosen", std::time::Duration::from_secs(5), || {
             w.all("#rcv").first().filter(|field| w.value(field) == "team 7 \\(on call\\)").map(|_| ())
         });
-        w.see_text(".note", "No alert fits");
+        w.see_text(".note", "No alert matches");
     }
 }
