@@ -66,7 +66,7 @@ use self::{
     csrf::{Secret, is_same_origin},
     form_body::FormReader,
     request::{PageRequest, Pairs, cookie_text},
-    response::{SCRIPT, STYLE, asset, not_allowed, plain},
+    response::{SCRIPT, STYLE, asset, not_allowed, plain, see_other},
     snapshot::SnapshotCache,
     stream::Listeners,
     times::LocalTime,
@@ -132,6 +132,7 @@ impl Ui {
             return not_allowed(endpoint);
         }
         match endpoint {
+            Endpoint::UiRoot => return see_other(endpoint.root()),
             Endpoint::Style => return asset(STYLE, "text/css; charset=utf-8"),
             Endpoint::Script => return asset(SCRIPT, "text/javascript; charset=utf-8"),
             Endpoint::Stream => return self.listeners.listen(),

@@ -22,6 +22,8 @@ pub enum Endpoint<'p> {
     Routes,
     Status,
     Help,
+    /// `/ui/`, where Alertmanager has its second web interface. Redirects to the start page.
+    UiRoot,
     Style,
     Script,
     /// Completions for a filter.
@@ -51,6 +53,7 @@ impl<'p> Endpoint<'p> {
             "/routes" => Endpoint::Routes,
             "/status" => Endpoint::Status,
             "/help" => Endpoint::Help,
+            "/ui/" => Endpoint::UiRoot,
             "/ui/style.css" => Endpoint::Style,
             "/ui/script.js" => Endpoint::Script,
             "/ui/suggest" => Endpoint::Suggest,
@@ -95,6 +98,7 @@ impl<'p> Endpoint<'p> {
             Endpoint::Routes => "/routes",
             Endpoint::Status => "/status",
             Endpoint::Help => "/help",
+            Endpoint::UiRoot => "/ui/",
             Endpoint::Style => "/ui/style.css",
             Endpoint::Script => "/ui/script.js",
             Endpoint::Suggest => "/ui/suggest",
@@ -127,6 +131,7 @@ impl<'p> Endpoint<'p> {
             | Endpoint::RestoreSilences
             | Endpoint::Silence(_)
             | Endpoint::WhyAlert(_)
+            | Endpoint::UiRoot
             | Endpoint::Style
             | Endpoint::Script => "../",
             // Includes fragments, whose links are relative to the page that shows them.
@@ -154,7 +159,8 @@ mod tests {
             ("/silences/", None),
             ("/silences//edit", None),
             ("/why/ab", Some(Endpoint::WhyAlert("ab"))),
-            ("/ui/", None),
+            ("/ui/", Some(Endpoint::UiRoot)),
+            ("/ui/x", None),
             ("/Alerts", None),
         ] {
             assert_eq!(Endpoint::of(path), endpoint, "{path}");

@@ -496,3 +496,14 @@ async fn times_are_in_the_users_zone_and_pages_are_compressed() {
     let head = browser.request("HEAD", "/alerts").body(Full::default()).unwrap();
     assert_eq!(text(browser.server.answer(head).await).await, (200, String::new()));
 }
+
+#[tokio::test]
+async fn the_path_of_alertmanagers_second_interface_leads_to_the_start_page() {
+    for prefix in ["", "/am"] {
+        let browser = Browser::with(&WebOptions { route_prefix: prefix.into(), ..WebOptions::default() }, prefix);
+        let path = format!("{prefix}/ui/");
+        assert_eq!(browser.get("/ui").await.location.as_ref(), Some(&path));
+        let reply = browser.get("/ui/").await;
+        assert_eq!((reply.status, resolved(&path, &reply.location.unwrap())), (303, format!("{prefix}/")));
+    }
+}
