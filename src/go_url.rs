@@ -29,13 +29,9 @@ impl<'a> Parts<'a> {
     #[must_use]
     pub fn split(text: &'a str) -> Self {
         let (text, fragment) = cut(text, '#');
-        Parts { fragment, ..Parts::split_before_fragment(text) }
-    }
-
-    fn split_before_fragment(text: &'a str) -> Self {
         let (scheme, rest) = split_scheme(text);
         let (path, query) = cut(rest, '?');
-        let parts = Parts { scheme, path, query, ..Parts::default() };
+        let parts = Parts { scheme, path, query, fragment, ..Parts::default() };
         let Some(rest) = path.strip_prefix("//").filter(|rest| !scheme.is_empty() || !rest.starts_with('/')) else {
             return parts;
         };
@@ -253,18 +249,19 @@ impl fmt::Debug for Url {
     }
 }
 
-/// Whether Go's `ParseRequestURI` accepts the text: an absolute URL, an opaque one (`mailto:x`), an absolute path or `*`.
-/// Does not allocate for a valid text, since it runs for every posted alert.
+/// The rule for `generatorURL`: Go's `ParseRequestURI` must accept the text before the fragment. That is an absolute
+/// URL, an opaque one (`mailto:x`), an absolute path or `*`. Runs for every posted alert, so it does not allocate for
+/// valid texts.
 #[must_use]
 pub fn is_request_uri(text: &str) -> bool {
     if has_control_character(text) {
         return false;
     }
+    let (text, _fragment) = cut(text, '#');
     if text.starts_with('/') {
         return validate_escapes(cut(text, '?').0).is_ok();
     }
-    // A request has no fragment, so `#` is an ordinary character.
-    let parts = Parts::split_before_fragment(text);
+    let parts = Parts::split(text);
     text == "*" || (!parts.scheme.is_empty() && parts.validate().is_ok())
 }
 
@@ -366,9 +363,13 @@ fn validate_host(host: &str) -> Result<(), UrlError> {
             return Err(UrlError::IpLiteral);
         }
     }
+    // ASCII may be escaped only in the zone of an IPv6 address.
+    let zone = if in_brackets { host.find("%25") } else { None };
     for (at, byte) in host.bytes().enumerate() {
         if byte == b'%' {
-            validate_escape(&host.as_bytes()[at..], |value| !value.is_ascii() || value == b'%')?;
+            let fits_zone =
+                |value| zone.is_some_and(|zone| at > zone) && (value == b' ' || Component::Host.allows(value));
+            validate_escape(&host.as_bytes()[at..], |value| !value.is_ascii() || value == b'%' || fits_zone(value))?;
         } else if byte.is_ascii() && !Component::Host.allows(byte) {
             return Err(UrlError::Host(char::from(byte).to_string()));
         }
@@ -502,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn request_uris_that_go_accepts() {
+    fn request_uris_that_alertmanager_accepts() {
         for text in [
             "/foo",
             "//",
@@ -520,6 +521,10 @@ mod tests {
             "http://ü/",
             "a+b.c-d:e",
             "http://x/#a",
+            "http://x#a",
+            "http://x/#%zz",
+            "http://a%25b/",
+            "http://[::1%25e%20x]/",
             "http://prom:9090/graph?g0.expr=up%3D1",
         ] {
             assert!(is_request_uri(text), "{text}");
@@ -527,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn request_uris_that_go_refuses() {
+    fn request_uris_that_alertmanager_refuses() {
         for text in [
             "",
             "foo",
@@ -543,6 +548,9 @@ mod tests {
             "http://a^b/",
             "http://u ser@x/",
             "http://x/%2",
+            "http://[foo]/",
+            "http://a[b/",
+            "http://[::1%25%2f]/",
         ] {
             assert!(!is_request_uri(text), "{text}");
         }
