@@ -1,4 +1,6 @@
-//! Encodes the label sets of groups: each name and value follows its length.
+//! Encodes the label sets of groups: each name and value follows its length as a varint.
+
+use prost::encoding::encode_varint;
 
 use crate::alert::Labels;
 
@@ -20,12 +22,7 @@ pub fn write(labels: &Labels, out: &mut Vec<u8>) -> bool {
 }
 
 fn push(out: &mut Vec<u8>, text: &str) {
-    let length = text.len();
-    // Below LABELS_BYTES_MAX two groups of seven bits are enough.
-    if length >= 0x80 {
-        out.push(u8::try_from(length & 0x7F).unwrap_or(0) | 0x80);
-    }
-    out.push(u8::try_from(if length >= 0x80 { length >> 7 } else { length }).unwrap_or(0));
+    encode_varint(text.len() as u64, out);
     out.extend_from_slice(text.as_bytes());
 }
 
@@ -35,14 +32,8 @@ pub struct Pairs<'a>(pub &'a [u8]);
 
 impl<'a> Pairs<'a> {
     fn text(&mut self) -> Option<&'a str> {
-        let (first, mut rest) = self.0.split_first()?;
-        let mut length = usize::from(*first);
-        if length >= 0x80 {
-            let (second, behind) = rest.split_first()?;
-            length = (length & 0x7F) | usize::from(*second) << 7;
-            rest = behind;
-        }
-        let (text, rest) = rest.split_at_checked(length)?;
+        let length = prost::decode_length_delimiter(&mut self.0).ok()?;
+        let (text, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
         std::str::from_utf8(text).ok()
     }

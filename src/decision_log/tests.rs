@@ -594,3 +594,34 @@ fn invalid_questions_and_answers_about_silences_are_ignored() {
     assert_eq!(silence_activity::read_answer(&silence_activity::write_answer(None), &ids), Some(None));
     assert_eq!(silence_activity::read_answer(b"\xff", &ids), None);
 }
+
+#[test]
+fn a_block_of_the_first_release_is_read_and_written_unchanged() {
+    let recorded = hex::decode(concat!(
+        "0a026e311aa40109c74185bdcf9cc36e12036b65791a047465616d22027b7d2a8901046c6f6e6782017878787878787878787878",
+        "78787878787878787878787878787878787878787878787878787878787878787878787878787878787878787878787878787878",
+        "78787878787878787878787878787878787878787878787878787878787878787878787878787878787878787878787878787878",
+        "7878787878787878787878787878783219099b636c1da5d7ba3e1209616c6572746e616d6512036a6f62121c09a894584ba6ce7c",
+        "0c199b636c1da5d7ba3e22080101054174657374121c095d1910922d1703cf199b636c1da5d7ba3e220801010542746573742249",
+        "0807108080c489e5c5b20639c74185bdcf9cc36e4207776562686f6f6b620d09a894584ba6ce7c0c100218016a0d0802195d1910",
+        "922d1703cf20027001a20106080118a09c01a80101",
+    ))
+    .unwrap();
+    let at = Time::from_timestamp(1_800_000_000, 0).unwrap();
+    let mut decision = Decision { node: "n1".into(), id: 7, at, last: at, ..sent("A") };
+    let source = labels("B");
+    let inhibited = Muted::Inhibited { source: source.fingerprint(), labels: Some(source), rule: 2 };
+    decision.alerts[0].muted = Some(Arc::new(inhibited));
+    let group_labels = [("long", "x".repeat(130))].into_iter().collect();
+    decision.group = Arc::new(Group { key: "key".into(), labels: group_labels, route: "{}".into() });
+
+    let (mut dictionary, mut written) = (wire::Dictionary::default(), Vec::new());
+    dictionary.begin(&mut written, "n1");
+    dictionary.write_decision(&mut written, &decision);
+    assert_eq!(hex::encode(written), hex::encode(&recorded));
+
+    let mut records = wire::Records::default();
+    records.read(&recorded).unwrap();
+    let (node, message) = &records.decisions[0];
+    assert_eq!(records.decision(node, message), Some(decision));
+}

@@ -4,12 +4,9 @@
 //! block. Decisions refer to them by number, so that a reader needs the whole file. Unknown fields are ignored, so that
 //! older and newer nodes can read each other's decisions.
 
-use std::{borrow::Cow, collections::HashMap, mem, sync::Arc, time::Duration};
+use std::{collections::HashMap, mem, sync::Arc, time::Duration};
 
-use prost::{
-    Message as _,
-    encoding::{self, WireType},
-};
+use prost::{Message as _, encoding};
 
 use super::{
     dictionary::Written,
@@ -220,7 +217,7 @@ impl Dictionary {
     pub fn begin(&mut self, out: &mut Vec<u8>, node: &str) {
         self.sets_bytes = 0;
         self.written.clear_names();
-        push_bytes(out, NODE, node.as_bytes());
+        encoding::string::encode(NODE, &node.to_owned(), out);
     }
 
     pub fn write_repeat(out: &mut Vec<u8>, repeat: Repeat) {
@@ -252,7 +249,7 @@ impl Dictionary {
         // The length comes first: encoding into a buffer is cheaper than computing it in advance.
         self.scratch.clear();
         message.encode_raw(&mut self.scratch);
-        push_bytes(out, DECISIONS, &self.scratch);
+        encoding::bytes::encode(DECISIONS, &self.scratch, out);
         self.message = message;
     }
 
@@ -266,13 +263,9 @@ impl Dictionary {
             return;
         }
         let names = self.write_names(out, labels);
-        let values = labels.values_text().as_bytes();
+        let values = labels.values_text().to_owned();
         self.sets_bytes += values.len();
-        // A `LabelsMessage`, written directly, to save a copy.
-        begin_message(out, LABELS, 2 * NUMBER_BYTES + length_of(values));
-        encoding::fixed64::encode(1, &fingerprint.0, out);
-        encoding::fixed64::encode(3, &names, out);
-        push_bytes(out, 4, values);
+        encoding::message::encode(LABELS, &LabelsMessage { fingerprint: fingerprint.0, names, values }, out);
     }
 
     fn write_names(&mut self, out: &mut Vec<u8>, labels: &Labels) -> u64 {
@@ -289,15 +282,15 @@ impl Dictionary {
         let group = &decision.group;
         let (number, is_new) = self.written.group(group, &decision.receiver);
         if is_new {
-            self.scratch.clear();
-            label_bytes::write(&group.labels, &mut self.scratch);
-            let key = cut(&group.key, 4 * TEXT_BYTES_MAX);
-            let [receiver, route] = [&decision.receiver, &group.route].map(|text| cut(text, TEXT_BYTES_MAX));
-            let fields = [key.as_bytes(), receiver.as_bytes(), route.as_bytes(), &self.scratch];
-            // A `GroupMessage`, written directly, to save a copy.
-            begin_message(out, GROUPS, NUMBER_BYTES + fields.iter().map(|field| length_of(field)).sum::<usize>());
-            encoding::fixed64::encode(1, &number, out);
-            (2..).zip(fields).for_each(|(tag, field)| push_bytes(out, tag, field));
+            let mut message = GroupMessage {
+                number,
+                key: cut(&group.key, 4 * TEXT_BYTES_MAX),
+                receiver: cut(&decision.receiver, TEXT_BYTES_MAX),
+                route: cut(&group.route, TEXT_BYTES_MAX),
+                labels: Vec::with_capacity(128),
+            };
+            label_bytes::write(&group.labels, &mut message.labels);
+            encoding::message::encode(GROUPS, &message, out);
         }
         number
     }
@@ -321,25 +314,6 @@ impl Dictionary {
         });
         u32::try_from(index + 1).unwrap_or(0)
     }
-}
-
-/// Length of a `fixed64` field with its key.
-const NUMBER_BYTES: usize = 1 + 8;
-
-/// Length of a text or bytes field with its key, for field numbers below 16.
-fn length_of(bytes: &[u8]) -> usize {
-    1 + encoding::encoded_len_varint(bytes.len() as u64) + bytes.len()
-}
-
-fn begin_message(out: &mut Vec<u8>, tag: u32, length: usize) {
-    encoding::encode_key(tag, WireType::LengthDelimited, out);
-    encoding::encode_varint(length as u64, out);
-}
-
-fn push_bytes(out: &mut Vec<u8>, tag: u32, bytes: &[u8]) {
-    encoding::encode_key(tag, WireType::LengthDelimited, out);
-    encoding::encode_varint(bytes.len() as u64, out);
-    out.extend_from_slice(bytes);
 }
 
 impl DecisionMessage {
@@ -368,7 +342,7 @@ impl DecisionMessage {
         self.attempt = decision.attempt.as_ref().map(|attempt| AttemptMessage::of(attempt, at));
         self.notifications = decision.log.map(|log| log.notifications);
         self.logged = decision.log.map_or(0, |log| since(log.at));
-        self.silence_ended = decision.silence_ended.as_deref().map(|id| cut(id, NAME_BYTES_MAX).into_owned());
+        self.silence_ended = decision.silence_ended.as_deref().map(|id| cut(id, NAME_BYTES_MAX));
     }
 }
 
@@ -378,7 +352,7 @@ impl AttemptMessage {
             number: attempt.number,
             sent: micros(attempt.sent).saturating_sub(at),
             took: u64::try_from(attempt.took.as_micros()).unwrap_or(u64::MAX),
-            error: attempt.error.as_deref().map(|error| cut(error, TEXT_BYTES_MAX).into_owned()),
+            error: attempt.error.as_deref().map(|error| cut(error, TEXT_BYTES_MAX)),
             kind: attempt.kind.as_deref().map(str::to_owned),
             handed_over: attempt.handed_over,
         }
@@ -401,18 +375,15 @@ fn index_of<T: PartialEq>(all: &[T], one: &T) -> u32 {
 }
 
 fn names(list: &[Arc<str>]) -> Vec<String> {
-    list.iter().take(NAMES_MAX).map(|name| cut(name, NAME_BYTES_MAX).into_owned()).collect()
+    list.iter().take(NAMES_MAX).map(|name| cut(name, NAME_BYTES_MAX)).collect()
 }
 
-fn cut(text: &str, bytes_max: usize) -> Cow<'_, str> {
+fn cut(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
-        return Cow::Borrowed(text);
+        text.to_owned()
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(bytes_max)])
     }
-    let mut end = bytes_max;
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    Cow::Owned(format!("{}…", text.get(..end).unwrap_or_default()))
 }
 
 fn micros(time: Time) -> i64 {

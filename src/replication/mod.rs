@@ -1,21 +1,21 @@
-//! What nodes share and how it travels: the seam between the state of a node and the cluster that moves it.
+//! The state that nodes replicate: silences, notification log entries and alerts.
 //!
-//! Three kinds of records (silences, log entries, alerts), each with an encoding and a merge that is the same on
-//! every node and in whatever order records arrive. What changes here goes into an [`Outbox`], from which the
-//! cluster takes it; what arrives is handed to [`Replica::merge`]. Whoever changes a record says so to the outbox, whose
-//! digests are kept up to date so: comparing costs nothing where nothing changed. The same encoding of alerts is what
-//! the store keeps of them. [`Pauses`] gives alerts that ran out while this node stood still time for their next post.
-//! This room knows the three nouns and the store; of nodes, packets and time-outs it knows nothing.
+//! Each kind of record has an encoding, and a merge whose result does not depend on the order of arrival. Local changes
+//! go to the outbox, which also keeps the digests current; records of peers go to [`Replica::merge`]. [`AlertKeeper`]
+//! keeps alerts on disk. [`Pauses`] extends alerts that expired while the process was paused. This module knows nothing
+//! of members, packets or timeouts.
 
-mod alerts;
+mod keeper;
 mod pauses;
+mod wire;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use alerts::{AlertKeeper, decode_alert, encode_alert};
+pub use keeper::AlertKeeper;
 pub use pauses::Pauses;
+pub use wire::{decode_alert, encode_alert};
 
 use crate::{
     alert::{Alert, Change, Entry, Fingerprint},
@@ -28,14 +28,14 @@ use crate::{
     storage::snapshot::SnapshotError,
 };
 
-/// What a record of a peer did here.
+/// The effect of merging a peer's record.
 #[derive(Clone, Debug)]
 pub enum Merged {
-    /// We knew as much.
+    /// Nothing changed.
     Known,
-    /// A silence is newer now.
+    /// A silence changed.
     News,
-    /// More is known of what was told under this key.
+    /// The log entry with this key changed.
     Told(LogKey),
     /// An alert changed: inhibitor and dispatcher have to observe it.
     Alert(Arc<Entry>, Change),
@@ -50,10 +50,11 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Takes in a peer's record; what is news is made durable. The peer itself sees to it that all others get it.
+    /// Merges a peer's record and persists any change. The record is not forwarded: its sender delivers it to all
+    /// peers.
     ///
     /// # Errors
-    /// When the bytes are no record of this kind.
+    /// The bytes are not a record of this kind.
     pub fn merge(&self, kind: Kind, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
         let news = |changed| if changed { Merged::News } else { Merged::Known };
         match kind {
@@ -61,7 +62,7 @@ impl Replica {
             Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Told)),
             Kind::Alert => {
                 let alert = decode_alert(bytes)?;
-                if self.is_history(&alert, now) {
+                if self.was_collected(&alert, now) {
                     return Ok(Merged::Known);
                 }
                 let Some((entry, change)) = self.alerts.insert(&alert, now) else { return Ok(Merged::Known) };
@@ -71,14 +72,14 @@ impl Replica {
         }
     }
 
-    /// Others forget an alert that is over at another time than we do: it must not come back.
-    fn is_history(&self, alert: &Alert, now: Time) -> bool {
+    /// Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
+    fn was_collected(&self, alert: &Alert, now: Time) -> bool {
         alert.ends_at.is_some_and(|end| end < now - delta(OVER_SHARED))
             && self.alerts.get(alert.fingerprint()).is_none()
     }
 
-    /// What is held of a kind, in short: silences and log entries that are not past their time, and alerts that fire
-    /// or ended of late, but for guesses of this node.
+    /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts. Alerts
+    /// that fire only because of a local grace period are left out.
     #[must_use]
     pub fn digest(&self, kind: Kind, now: Time, is_guess: IsGuess<'_>) -> Digest {
         let Some(held) = self.keeper.outbox().held() else { return Digest::default() };

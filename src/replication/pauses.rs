@@ -1,5 +1,5 @@
-//! A node that stood still for long has missed posts, and so has one whose machine was suspended: alerts that seem to
-//! have run out meanwhile get the same grace as after a start.
+//! Detects that the process was paused or its machine suspended. It has then missed posts, so alerts that expired
+//! meanwhile get the same grace period as after a start.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -9,7 +9,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{AlertKeeper, alerts::with_told_end};
+use super::{AlertKeeper, keeper::with_notified_end};
 use crate::{
     alert::Alert,
     alert_store::Alerts,
@@ -17,15 +17,15 @@ use crate::{
     nflog::Nflog,
 };
 
-/// Senders wait for so long until they give a post up: what stands still for less has missed none.
+/// Prometheus's default timeout for a post. A shorter pause loses no posts.
 const PAUSE: Duration = Duration::from_secs(10);
-/// How often a node without a cluster looks at its clocks.
+/// The heartbeat interval of a node without a cluster.
 const BEAT: Duration = Duration::from_millis(750);
 
-/// Hears which alerts are given a grace, as they were before it, and when it begins.
-type Hearer = Box<dyn Fn(&[Alert], Time) + Send + Sync>;
+/// Called with the alerts that get a grace period, before they are changed, and with its start.
+type Listener = Box<dyn Fn(&[Alert], Time) + Send + Sync>;
 
-/// See the module's head. Clones are the same.
+/// The pause detector. Clones share their state.
 #[derive(Clone)]
 pub struct Pauses(Option<Arc<Inner>>);
 
@@ -34,9 +34,9 @@ struct Inner {
     alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
     keeper: AlertKeeper,
-    /// The last beat by both clocks; `None`: nobody beats.
+    /// The last heartbeat by both clocks; `None` before the first.
     beat: Mutex<Option<(Instant, Time)>>,
-    hearer: OnceLock<Hearer>,
+    listener: OnceLock<Listener>,
 }
 
 impl Pauses {
@@ -48,28 +48,28 @@ impl Pauses {
             nflog: Arc::clone(nflog),
             keeper: keeper.clone(),
             beat: Mutex::default(),
-            hearer: OnceLock::new(),
+            listener: OnceLock::new(),
         })))
     }
 
-    /// Nobody looks for pauses.
+    /// A detector that never finds a pause.
     #[must_use]
     pub fn ignored() -> Self {
         Pauses(None)
     }
 
-    /// Who has to know of guesses. Only the first one counts.
-    pub fn tell(&self, hearer: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
+    /// Sets the listener for grace periods. Later calls are ignored.
+    pub fn tell(&self, listener: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
         if let Some(inner) = &self.0 {
-            let _ = inner.hearer.set(Box::new(hearer));
+            let _ = inner.listener.set(Box::new(listener));
         }
     }
 
-    /// This node is alive. To be called several times within [`PAUSE`].
+    /// Records a heartbeat. Must be called several times within [`PAUSE`].
     pub fn beat(&self) {
         if let Some(inner) = &self.0 {
             inner.alerts.beat(&inner.clock);
-            inner.look(true);
+            inner.check(true);
         }
     }
 
@@ -81,10 +81,10 @@ impl Pauses {
         }
     }
 
-    /// To be called before ends are judged. When this returns, alerts have their grace if this node stood still.
+    /// Grants the grace periods if the process was paused. Call it before deciding whether alerts have expired.
     pub fn notice(&self) {
         if let Some(inner) = &self.0 {
-            inner.look(false);
+            inner.check(false);
         }
     }
 }
@@ -92,37 +92,40 @@ impl Pauses {
 impl Inner {
     /// The monotonic clock does not count the time in which the machine is suspended, and a wall clock that is set
     /// forward makes alerts run out just as well.
-    fn look(&self, is_beat: bool) {
+    fn check(&self, is_beat: bool) {
         let mut beat = self.beat.lock();
         if beat.is_none() && !is_beat {
             return;
         }
         let (monotonic, now) = (self.clock.monotonic(), self.clock.now());
-        let stood_still_since = beat
+        let paused_since = beat
             .filter(|(at, wall)| monotonic.saturating_duration_since(*at) > PAUSE || now - wall > delta(PAUSE))
             .map(|(_, wall)| wall);
-        if is_beat || stood_still_since.is_some() {
+        if is_beat || paused_since.is_some() {
             *beat = Some((monotonic, now));
         }
-        if let Some(since) = stood_still_since {
+        if let Some(since) = paused_since {
             self.give_grace(since, now);
         }
     }
 
     fn give_grace(&self, since: Time, now: Time) {
-        let run_out = self.alerts.expired_during_pause(since, now);
-        let ends = if run_out.is_empty() { Default::default() } else { self.nflog.told_ends() };
-        let alerts: Vec<Alert> =
-            run_out.into_iter().map(|alert| with_told_end(alert, &ends, now)).filter(|alert| !alert.explicit).collect();
+        let expired = self.alerts.expired_during_pause(since, now);
+        let ends = if expired.is_empty() { Default::default() } else { self.nflog.told_ends() };
+        let alerts: Vec<Alert> = expired
+            .into_iter()
+            .map(|alert| with_notified_end(alert, &ends, now))
+            .filter(|alert| !alert.explicit)
+            .collect();
         let seconds = (now - since).num_seconds();
         tracing::warn!(
             alerts = alerts.len(),
             seconds,
-            "this node stood still, or its clock was set forward: alerts that ran out meanwhile count as firing until \
-             their senders can have repeated them"
+            "process was paused or the clock jumped forward; alerts that expired meanwhile keep firing until \
+             their senders have had time to repeat them"
         );
-        if let Some(hearer) = self.hearer.get() {
-            hearer(&alerts, now);
+        if let Some(listener) = self.listener.get() {
+            listener(&alerts, now);
         }
         self.alerts.postpone_ends(&alerts, now);
         alerts.iter().for_each(|alert| self.keeper.outbox().note(alert.fingerprint()));
@@ -154,7 +157,7 @@ mod tests {
         pauses: Pauses,
         alerts: Arc<Alerts>,
         correction: Correction,
-        heard: Arc<Mutex<Vec<String>>>,
+        extended: Arc<Mutex<Vec<String>>>,
     }
 
     impl Node {
@@ -184,10 +187,10 @@ mod tests {
                 alerts.insert(&alert, at(0));
             }
             let pauses = Pauses::new(&clock, &alerts, &nflog, &AlertKeeper::new(store, Outbox::none(), &alerts));
-            let heard: Arc<Mutex<Vec<String>>> = Arc::default();
-            let told = Arc::clone(&heard);
-            pauses.tell(move |alerts, _| told.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
-            Node { pauses, alerts, correction, heard }
+            let extended: Arc<Mutex<Vec<String>>> = Arc::default();
+            let sink = Arc::clone(&extended);
+            pauses.tell(move |alerts, _| sink.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
+            Node { pauses, alerts, correction, extended }
         }
 
         fn end_of(&self, name: &str) -> i64 {
@@ -198,11 +201,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_ends_that_came_unheard_during_the_pause_or_come_soon_are_put_off() {
+    async fn only_implicit_ends_during_or_soon_after_the_pause_are_postponed() {
         let node = Node::with(&[
             ("past", 5, false),
             ("missed", 30, false),
-            ("told", 30, true),
+            ("explicit", 30, true),
             ("soon", 60, false),
             ("late", 300, false),
         ]);
@@ -212,13 +215,13 @@ mod tests {
         node.pauses.beat();
         tokio::time::advance(Duration::from_secs(42)).await;
         node.pauses.notice();
-        let ends = ["past", "missed", "told", "soon", "late"].map(|name| node.end_of(name));
+        let ends = ["past", "missed", "explicit", "soon", "late"].map(|name| node.end_of(name));
         assert_eq!(ends, [5, 50 + 15, 30, 50 + 30, 300]);
-        let mut heard = node.heard.lock().clone();
-        heard.sort();
-        assert_eq!(heard, ["missed", "soon"]);
+        let mut extended = node.extended.lock().clone();
+        extended.sort();
+        assert_eq!(extended, ["missed", "soon"]);
         node.pauses.beat();
-        assert_eq!(node.heard.lock().len(), 2, "once for each pause");
+        assert_eq!(node.extended.lock().len(), 2, "once for each pause");
     }
 
     #[tokio::test(start_paused = true)]
@@ -230,11 +233,11 @@ mod tests {
         assert_eq!(node.end_of("a"), 600 + 120);
         node.correction.set(TimeDelta::seconds(0));
         node.pauses.beat();
-        assert_eq!(node.heard.lock().len(), 1);
+        assert_eq!(node.extended.lock().len(), 1);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn where_nobody_beats_there_are_no_pauses() {
+    async fn no_pause_is_detected_without_heartbeats() {
         let node = Node::with(&[("a", 30, false)]);
         node.pauses.notice();
         tokio::time::advance(Duration::from_secs(60)).await;

@@ -1,0 +1,285 @@
+//! Writes alerts to disk and to the outbox, and loads them at the start.
+//!
+//! An alert is written when it changes, not when it is refreshed. Its end on disk is therefore stale, and after a
+//! restart an alert that seems to have expired gets a grace period to be posted again (see [`Alerts::restore`]).
+//!
+//! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
+//! pages. With fingerprints as keys it would touch one page for each alert.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+};
+
+use parking_lot::Mutex;
+
+use super::decode_alert;
+use crate::{
+    alert::{Alert, Change, Entry, Fingerprint, FingerprintMap},
+    alert_store::Alerts,
+    clock::Time,
+    nflog::{AlertHash, Nflog, Resolved},
+    outbox::Outbox,
+    storage::{OpenError, Record, Store, Table, Value},
+};
+
+/// The keys of alerts in the store.
+#[derive(Default)]
+struct Keys {
+    last: u64,
+    by_alert: FingerprintMap<u64>,
+}
+
+impl Keys {
+    /// The record of an alert under its number.
+    fn record(&mut self, entry: &Arc<Entry>) -> (Box<[u8]>, Value) {
+        let number = *self.by_alert.entry(entry.fingerprint()).or_insert_with(|| {
+            self.last += 1;
+            self.last
+        });
+        let record: Arc<dyn Record> = Arc::clone(entry) as _;
+        (key(number), Value::Record(record))
+    }
+}
+
+fn key(number: u64) -> Box<[u8]> {
+    Box::from(number.to_be_bytes())
+}
+
+/// Keeps alerts on disk. Writes are queued and never block.
+#[derive(Clone)]
+pub struct AlertKeeper {
+    store: Store,
+    outbox: Outbox,
+    numbers: Arc<Mutex<Keys>>,
+    alerts: Weak<Alerts>,
+}
+
+impl AlertKeeper {
+    /// For the alerts of this store. Call [`AlertKeeper::load`] before anything is written.
+    #[must_use]
+    pub fn new(store: Store, outbox: Outbox, alerts: &Arc<Alerts>) -> Self {
+        let numbers = Arc::new(Mutex::new(Keys::default()));
+        let (source, source_numbers) = (Arc::downgrade(alerts), Arc::clone(&numbers));
+        store.set_source(
+            Table::Alerts,
+            Box::new(move || {
+                let entries = source.upgrade().map_or_else(Vec::new, |alerts| alerts.snapshot());
+                let mut keys = source_numbers.lock();
+                entries.iter().map(|entry| keys.record(entry)).collect()
+            }),
+        );
+        AlertKeeper { store, outbox, numbers, alerts: Arc::downgrade(alerts) }
+    }
+
+    pub(super) fn outbox(&self) -> &Outbox {
+        &self.outbox
+    }
+
+    /// Queues the alerts that posts changed, for the disk and for the peers.
+    pub fn persist_changes(&self, changes: &[(Arc<Entry>, Change)]) {
+        let changed = || changes.iter().filter(|(_, change)| change.is_news()).map(|(entry, _)| entry);
+        for entry in changed() {
+            self.outbox.note(entry.fingerprint());
+            self.outbox.push_alert(entry);
+        }
+        self.write(changed());
+    }
+
+    /// Writes what a peer's record changed.
+    pub fn persist_merged(&self, entry: &Arc<Entry>, change: Change) {
+        self.outbox.note(entry.fingerprint());
+        if change.is_news() {
+            self.write(std::iter::once(entry));
+        }
+    }
+
+    /// Writes all entries before a clean stop, so that the next start has their current ends.
+    pub fn persist_all(&self, entries: &[Arc<Entry>]) {
+        self.write(entries.iter());
+    }
+
+    fn write<'a>(&self, entries: impl Iterator<Item = &'a Arc<Entry>>) {
+        let mut keys = self.numbers.lock();
+        let records: Vec<_> = entries.map(|entry| keys.record(entry)).collect();
+        // Queued under the lock, so that a removal that comes after is written after.
+        if !records.is_empty() {
+            self.store.write_unwatched(Table::Alerts, records);
+        }
+    }
+
+    /// Deletes garbage-collected alerts, except those that were posted again meanwhile.
+    pub fn remove(&self, fingerprints: &[Fingerprint]) {
+        let alerts = self.alerts.upgrade();
+        let is_back =
+            |fingerprint: Fingerprint| alerts.as_ref().is_some_and(|alerts| alerts.get(fingerprint).is_some());
+        let mut keys = self.numbers.lock();
+        fingerprints.iter().for_each(|fingerprint| self.outbox.note(*fingerprint));
+        let gone = fingerprints.iter().filter(|fingerprint| !is_back(**fingerprint));
+        let numbers = gone.filter_map(|fingerprint| keys.by_alert.remove(fingerprint));
+        let changes: Vec<_> = numbers.map(|number| (key(number), Value::Deleted)).collect();
+        if !changes.is_empty() {
+            self.store.write_unwatched(Table::Alerts, changes);
+        }
+    }
+
+    /// The alerts on disk, for [`Alerts::restore`].
+    ///
+    /// # Errors
+    /// When the file is damaged. A single record that cannot be read is left out and logged.
+    pub fn load(&self, nflog: &Nflog, now: Time) -> Result<Vec<Alert>, OpenError> {
+        let ends = nflog.told_ends();
+        let mut alerts = Vec::new();
+        let mut keys = self.numbers.lock();
+        for (key, bytes) in self.store.load(Table::Alerts)? {
+            let number = key.as_slice().try_into().map_or(0, u64::from_be_bytes);
+            keys.last = keys.last.max(number);
+            match decode_alert(&bytes) {
+                Ok(alert) => {
+                    keys.by_alert.insert(alert.fingerprint(), number);
+                    alerts.push(with_notified_end(alert, &ends, now));
+                }
+                Err(error) => tracing::error!(%error, "skipping an unreadable alert on disk"),
+            }
+        }
+        Ok(alerts)
+    }
+}
+
+/// Makes an expired alert's end explicit if a receiver was notified of it. Otherwise the grace period would make the
+/// alert fire again.
+pub(super) fn with_notified_end(alert: Alert, ends: &HashMap<AlertHash, Resolved>, now: Time) -> Alert {
+    let is_notified = || ends.get(&AlertHash::of(&alert.labels)).is_some_and(|end| end.is_end_of(&alert));
+    if alert.resolved_at(now) && is_notified() { Alert { explicit: true, ..alert } } else { alert }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::{
+        alert_store::AlertsConfig,
+        clock::Clock,
+        metrics::Metrics,
+        nflog::{End, LogKey, NflogConfig, Tell, Writer},
+        replication::wire::tests::{alert, at},
+        storage::{MemoryDisk, WriterMode, testing},
+    };
+
+    const RETENTION: Duration = Duration::from_secs(3600);
+
+    struct Node {
+        store: Store,
+        nflog: Arc<Nflog>,
+        alerts: Arc<Alerts>,
+        keeper: AlertKeeper,
+    }
+
+    fn start(disk: &MemoryDisk, now: i64) -> Node {
+        let metrics: Arc<Metrics> = testing::metrics();
+        let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task).unwrap();
+        let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
+        let nflog = Nflog::open(config, store.clone(), Outbox::none(), Clock::simulated(at(now)), metrics).unwrap();
+        let alerts = Arc::new(Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: RETENTION }));
+        let keeper = AlertKeeper::new(store.clone(), Outbox::none(), &alerts);
+        alerts.restore(keeper.load(&nflog, at(now)).unwrap(), at(now));
+        Node { store, nflog, alerts, keeper }
+    }
+
+    impl Node {
+        fn insert(&self, alert: &Alert) -> Arc<Entry> {
+            let (entry, change) = self.alerts.insert(alert, at(0)).unwrap();
+            self.keeper.persist_changes(&[(Arc::clone(&entry), change)]);
+            entry
+        }
+
+        /// Name of each alert, and whether it is over at `now`.
+        fn states(&self, now: i64) -> Vec<(String, bool)> {
+            let entries = self.alerts.snapshot();
+            let mut states: Vec<_> =
+                entries.iter().map(|entry| (entry.alert().name().to_owned(), entry.resolved_at(at(now)))).collect();
+            states.sort();
+            states
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn alerts_come_back_after_a_loss_of_power_and_removed_ones_do_not() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        node.insert(&alert("kept", 1000));
+        let gone = node.insert(&alert("gone", 1000));
+        node.store.flush().await.unwrap();
+        // Still (or again) in the alert store: it stays.
+        node.keeper.remove(&[gone.fingerprint()]);
+        assert_eq!(start(&disk, 10).states(10).len(), 2);
+        node.alerts.gc(at(5000), &|entry| entry.fingerprint() != gone.fingerprint());
+        node.keeper.remove(&[gone.fingerprint()]);
+        node.store.flush().await.unwrap();
+        disk.lose_power(|| false);
+        let node = start(&disk, 20);
+        assert_eq!(node.states(20), [("kept".to_owned(), false)]);
+        // The sequence continues, so a new alert does not overwrite an old one.
+        node.insert(&alert("new", 1000));
+        node.store.flush().await.unwrap();
+        drop(node);
+        assert_eq!(start(&disk, 30).states(30).len(), 2);
+    }
+
+    /// Logs a notification at 60 that the alert's first period expired at 50.
+    async fn notify_end(node: &Node, alert: &Entry) {
+        let end = End { alert: AlertHash::of(alert.labels()), period: 1, explicit: false, ends_at: at(50) };
+        let notification = Tell {
+            seen: None,
+            due: at(60),
+            sent: at(60),
+            done: at(60),
+            firing: Vec::new(),
+            resolved: vec![end],
+            known: Vec::new(),
+            memory: None,
+            repeat_interval: RETENTION,
+        };
+        let key = LogKey { group_key: "g".into(), receiver: "r".into(), integration: "webhook".into(), index: 0 };
+        node.nflog.record(&key, &notification).1.await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_alert_that_expired_during_a_restart_gets_a_grace_period_unless_its_end_was_notified() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        node.insert(&alert("silent", 50));
+        let notified = node.insert(&alert("sent", 50));
+        notify_end(&node, &notified).await;
+        node.store.flush().await.unwrap();
+        drop(node);
+        let node = start(&disk, 100);
+        assert_eq!(node.states(101), [("sent".to_owned(), true), ("silent".to_owned(), false)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_notified_end_does_not_end_a_later_firing_with_the_same_period() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 70);
+        let again = node.insert(&alert("again", 110));
+        notify_end(&node, &again).await;
+        again.lock().accepted_at = at(70);
+        node.keeper.persist_all(&node.alerts.snapshot());
+        node.store.flush().await.unwrap();
+        drop(node);
+        assert_eq!(start(&disk, 120).states(121), [("again".to_owned(), false)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_clean_stop_keeps_the_true_ends() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        let entry = node.insert(&alert("a", 50));
+        entry.lock().ends_at = Some(at(5000));
+        node.keeper.persist_all(&node.alerts.snapshot());
+        node.store.close().await.unwrap();
+        drop(node);
+        assert_eq!(start(&disk, 100).alerts.snapshot()[0].alert().ends_at, Some(at(5000)));
+    }
+}
