@@ -6,11 +6,9 @@ use std::{cell::RefCell, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 use super::{
-    Engine,
-    core::Due,
     flush_times,
     group::{Group, GroupState},
-    plan::{Ready, RouteInfo},
+    plan::{IntegrationInfo, RouteInfo},
 };
 use crate::{
     alert::{Alert, Entry, Fingerprint, Labels},
@@ -24,14 +22,22 @@ use crate::{
     silence::{SilenceId, Silences},
 };
 
+/// The result of running the mute stages over a group at a flush.
+pub(super) struct Evaluation {
+    pub now: Time,
+    /// One for each member, in the members' order.
+    pub facts: Vec<Fact>,
+    pub suppressed: Suppressed,
+}
+
 /// The unmuted alerts of a group at one moment, sorted for readers.
 #[derive(Clone)]
 pub(super) struct Batch {
-    pub group: Arc<Group>,
-    pub route: Arc<RouteInfo>,
-    pub now: Time,
+    group: Arc<Group>,
+    route: Arc<RouteInfo>,
+    now: Time,
     /// The flush this belongs to.
-    pub flush: Flush,
+    flush: Flush,
     alerts: Vec<Alert>,
     /// Of the alerts, like the fingerprints.
     facts: Vec<Fact>,
@@ -48,13 +54,13 @@ pub(super) struct Content {
     pub silence_ended: Option<SilenceId>,
     pub notification: Notification,
     /// The receiver does not want to hear of resolved alerts, and there is nothing else: it is written down only.
-    pub unspoken: bool,
+    pub log_only: bool,
     pub seen: Option<Arc<LogEntry>>,
     /// Ends were left out; they may be told from then on.
     pub ends_wait_until: Option<Instant>,
     /// The receiver would hear that alerts which ran out are over, but nodes that may know better have not answered. It
     /// hears so then at the latest.
-    pub doubted_until: Option<Time>,
+    pub held_until: Option<Time>,
     due: Time,
     firing: Vec<(AlertHash, u64)>,
     resolved: Vec<End>,
@@ -63,16 +69,17 @@ pub(super) struct Content {
 }
 
 /// What a flush is judged by, from one look at the mutes.
-pub(super) fn terms(route: &RouteInfo, ready: &Ready) -> Terms {
+pub(super) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
     Terms {
-        send_resolved: ready.integration.send_resolved,
+        send_resolved: integration.send_resolved,
         group_interval: route.route.group_interval,
         repeat_interval: route.route.repeat_interval,
     }
 }
 
 /// Runs the stages over the group at a tick and notes on each member what was found.
-pub(super) fn survey(state: &mut GroupState, silences: &Silences, now: Time, suppressed: &mut Suppressed) -> Vec<Fact> {
+pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -> Evaluation {
+    let mut suppressed = Suppressed::default();
     let route = state.route.clone();
     let muting = route.intervals.muting(now);
     let interval = muting.as_ref().map(|(stage, _)| *stage);
@@ -92,7 +99,7 @@ pub(super) fn survey(state: &mut GroupState, silences: &Silences, now: Time, sup
         }
         facts.push(fact);
     }
-    facts
+    Evaluation { now, facts, suppressed }
 }
 
 fn is_unconfirmed(entry: &Entry, now: Time) -> bool {
@@ -101,7 +108,7 @@ fn is_unconfirmed(entry: &Entry, now: Time) -> bool {
 
 impl Batch {
     /// The alerts as they are now, muted ones left out as the last survey found them, in its order.
-    pub fn as_surveyed(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush) -> Self {
+    pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush) -> Self {
         Self::collect(group, state, now, flush, Duration::ZERO, |member| member.muted)
     }
 
@@ -109,7 +116,7 @@ impl Batch {
     /// its end an alert that merely ran out still counts as firing.
     pub fn fresh(group: &Arc<Group>, silences: &Silences, now: Time, hold: Duration) -> Option<Self> {
         let mut state = group.lock();
-        if state.gone {
+        if state.removed {
             return None;
         }
         state.members.sort();
@@ -160,24 +167,22 @@ impl Batch {
         ends
     }
 
-    /// How alerts stood when a notification was due that could not be delivered yet.
-    pub fn note_due(&mut self, due: &Due, tells: u64) {
-        if due.is_empty() {
-            return;
-        }
-        let over = due.over(tells);
-        for fact in &mut self.facts {
-            fact.was_due = fact.resolved && due.was_due(fact.hash, fact.ends_at);
-            fact.was_over = !fact.resolved && over.binary_search(&fact.hash).is_ok();
-        }
+    pub fn facts_mut(&mut self) -> &mut [Fact] {
+        &mut self.facts
     }
 
     /// What this integration is to be told out of the batch.
-    pub fn content(self, ready: &Ready, seen: Option<Arc<LogEntry>>, engine: &Engine) -> Content {
-        let terms = terms(&self.route, ready);
+    pub fn content(
+        self,
+        integration: &IntegrationInfo,
+        seen: Option<Arc<LogEntry>>,
+        silences: &Silences,
+        external_url: &Arc<str>,
+    ) -> Content {
+        let terms = terms(&self.route, integration);
         let silence_ended = RefCell::default();
         let lifted = |place: usize, since: Time| {
-            let lifted = |alert: &Alert| engine.silences.lifted(&alert.labels, since, terms.group_interval, self.now);
+            let lifted = |alert: &Alert| silences.lifted(&alert.labels, since, terms.group_interval, self.now);
             let found = self.alerts.get(place).and_then(lifted);
             let is_lifted = found.is_some();
             silence_ended.replace(found);
@@ -187,43 +192,43 @@ impl Batch {
         let mut content = Content {
             reason,
             silence_ended: silence_ended.into_inner(),
-            notification: self.notification(ready, reason, seen.as_deref(), &engine.external_url),
-            unspoken: false,
+            notification: self.notification(integration, reason, seen.as_deref(), external_url),
+            log_only: false,
             due: self.flush.tick,
             firing: Vec::new(),
             resolved: Vec::new(),
             known: Vec::new(),
-            doubted_until: self.doubted_until(seen.as_deref()),
+            held_until: self.held_until(seen.as_deref()),
             seen,
             ends_wait_until: None,
         };
-        self.trace(&content, ready);
+        self.trace(&content, integration);
         if reason.is_some() {
             self.fill(&mut content, terms);
         }
         content
     }
 
-    fn doubted_until(&self, seen: Option<&LogEntry>) -> Option<Time> {
+    fn held_until(&self, seen: Option<&LogEntry>) -> Option<Time> {
         let entry = seen.filter(|_| !self.hold.is_zero())?;
         let held = self.facts.iter().filter(|fact| fact.held && matches!(entry.word(fact.hash), Word::Fired(_)));
         held.filter_map(|fact| fact.ends_at?.checked_add_signed(delta(self.hold))).min()
     }
 
     /// Why it is owed or not, alert by alert: for whoever searches a fault.
-    fn trace(&self, content: &Content, ready: &Ready) {
+    fn trace(&self, content: &Content, integration: &IntegrationInfo) {
         if !tracing::enabled!(tracing::Level::TRACE) {
             return;
         }
         for (fact, alert) in self.facts.iter().zip(&self.alerts) {
-            let told = content.seen.as_deref().and_then(|entry| entry.told(fact.hash));
-            tracing::trace!(at = %self.now, integration = ?ready.lane, reason = ?content.reason, labels = ?alert.labels, ?fact, ?told, "owed");
+            let logged = content.seen.as_deref().and_then(|entry| entry.told(fact.hash));
+            tracing::trace!(at = %self.now, integration = ?integration.lane, reason = ?content.reason, labels = ?alert.labels, ?fact, ?logged, "due");
         }
     }
 
     fn notification(
         &self,
-        ready: &Ready,
+        integration: &IntegrationInfo,
         reason: Option<Reason>,
         seen: Option<&LogEntry>,
         external_url: &Arc<str>,
@@ -234,7 +239,7 @@ impl Batch {
         };
         Notification {
             group_key: self.group.key.clone(),
-            receiver: ready.lane.receiver.clone(),
+            receiver: integration.lane.receiver.clone(),
             group_labels: self.group.labels.clone(),
             route_labels: Labels::default(),
             alerts: Vec::new(),
@@ -253,12 +258,12 @@ impl Batch {
             content.notification.route_labels = self.route_labels(&content.notification);
         }
         content.firing.reserve(self.alerts.len());
-        let is_told = |(fact, alert)| content.take_in(fact, alert, terms);
-        let told: Vec<bool> = self.facts.iter().zip(&mut self.alerts).map(is_told).collect();
+        let is_included = |(fact, alert)| content.add(fact, alert, terms);
+        let included: Vec<bool> = self.facts.iter().zip(&mut self.alerts).map(is_included).collect();
         // Mostly it is all of them: nothing is copied.
-        keep(&mut self.alerts, &told);
-        keep(&mut self.fingerprints, &told);
-        content.unspoken = self.alerts.is_empty();
+        keep(&mut self.alerts, &included);
+        keep(&mut self.fingerprints, &included);
+        content.log_only = self.alerts.is_empty();
         content.notification.alerts = self.alerts;
         content.notification.fingerprints = self.fingerprints;
     }
@@ -290,7 +295,7 @@ fn keep<T>(items: &mut Vec<T>, kept: &[bool]) {
 
 impl Content {
     /// Notes what is told of an alert by this notification. Returns whether the message has it.
-    fn take_in(&mut self, fact: &Fact, alert: &mut Alert, terms: Terms) -> bool {
+    fn add(&mut self, fact: &Fact, alert: &mut Alert, terms: Terms) -> bool {
         let seen = self.seen.as_deref();
         let fact = due::with_known_end(seen, fact);
         if due::standing_in(seen, &fact) == Standing::LeftOut {
@@ -317,7 +322,7 @@ impl Content {
     }
 
     /// Alerts of which it has an end that a sender gave.
-    pub fn over(&self) -> impl Iterator<Item = AlertHash> {
+    pub fn explicit_ends(&self) -> impl Iterator<Item = AlertHash> {
         self.resolved.iter().filter(|end| end.explicit).map(|end| end.alert)
     }
 
@@ -332,20 +337,13 @@ impl Content {
         self.seen.as_deref().map_or(0, |entry| entry.tells)
     }
 
-    /// The alerts that are told or written down with it.
-    pub fn hashes(&self) -> impl Iterator<Item = AlertHash> {
-        let firing = self.firing.iter().map(|(hash, _)| *hash);
-        firing.chain(self.resolved.iter().map(|end| end.alert))
-    }
-
-    /// The alerts that are told or written down with it: firing and resolved.
-    pub fn told(&self) -> (Vec<AlertHash>, Vec<AlertHash>) {
-        let firing = self.firing.iter().map(|(hash, _)| *hash).collect();
-        (firing, self.resolved.iter().map(|end| end.alert).collect())
+    /// The resolved alerts, including those that are only logged.
+    pub fn resolved(&self) -> impl Iterator<Item = AlertHash> {
+        self.resolved.iter().map(|end| end.alert)
     }
 
     /// The record of having told it.
-    pub fn tell(self, sent: Time, done: Time, memory: Option<Memory>, route: &RouteInfo) -> Tell {
+    pub fn into_log_record(self, sent: Time, done: Time, memory: Option<Memory>, route: &RouteInfo) -> Tell {
         Tell {
             seen: self.seen,
             due: self.due,

@@ -12,10 +12,10 @@ use crate::clock::{Time, delta};
 
 /// What the first tick of a group depends on.
 #[derive(Clone, Copy, Debug)]
-pub struct Beginning {
+pub struct FirstFlush {
     pub now: Time,
     /// When the group was last told, if the receiver still believes that something in it fires.
-    pub told_at: Option<Time>,
+    pub notified_at: Option<Time>,
     pub starts_at: Time,
     pub accepted_at: Time,
     pub group_wait: Duration,
@@ -24,9 +24,9 @@ pub struct Beginning {
 
 /// The first tick of a group. Never long before `now`.
 #[must_use]
-pub fn first_tick(begin: &Beginning) -> Time {
-    if let Some(told_at) = begin.told_at {
-        return next_after(told_at, begin.now - chrono::TimeDelta::nanoseconds(1), begin.group_interval);
+pub fn first_tick(begin: &FirstFlush) -> Time {
+    if let Some(notified_at) = begin.notified_at {
+        return next_after(notified_at, begin.now - chrono::TimeDelta::nanoseconds(1), begin.group_interval);
     }
     // An alert that has been burning longer than group_wait has waited enough, wherever it waited.
     if begin.starts_at + delta(begin.group_wait) < begin.now {
@@ -76,10 +76,10 @@ mod tests {
         Time::from_timestamp_millis(1_700_000_000_000 + millis).unwrap()
     }
 
-    fn begin(now: f64, told_at: Option<f64>, starts_at: f64, accepted_at: f64) -> Time {
-        first_tick(&Beginning {
+    fn begin(now: f64, notified_at: Option<f64>, starts_at: f64, accepted_at: f64) -> Time {
+        first_tick(&FirstFlush {
             now: at(now),
-            told_at: told_at.map(at),
+            notified_at: notified_at.map(at),
             starts_at: at(starts_at),
             accepted_at: at(accepted_at),
             group_wait: Duration::from_secs(30),

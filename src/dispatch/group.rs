@@ -11,9 +11,8 @@ use super::{
     plan::RouteInfo,
 };
 use crate::{
-    alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
+    alert::{Entry, Fingerprint, Labels},
     clock::Time,
-    config::model::Receiver,
     decision_log::{Group as Named, Run},
     notify::{
         due::Flush,
@@ -45,14 +44,14 @@ pub(super) struct GroupState {
     pub wake: Instant,
     /// A moment of the grid of ticks.
     pub anchor: Time,
-    pub rhythm: Rhythm,
+    pub anchor_source: AnchorSource,
     /// The group began anew then: flushes of before count neither for its rhythm nor as having just notified.
-    pub anew: Option<Time>,
+    pub reset_at: Option<Time>,
     /// It began anew for one of its alerts: after a start or a reload once for those that only the disk knew.
-    pub has_begun_anew: bool,
-    pub has_looked: bool,
+    pub was_reset: bool,
+    pub has_flushed: bool,
     /// How often it has looked.
-    pub looks: u64,
+    pub flushes: u64,
     /// Names of the intervals that muted the route at the last look.
     pub muted_by: Vec<Arc<str>>,
     /// What was decided last, and how often: for all integrations at once, then for each.
@@ -60,18 +59,18 @@ pub(super) struct GroupState {
     /// As rendered for the last notification.
     pub route_labels: Labels,
     /// Empty and out of the map: whoever still holds it starts over.
-    pub gone: bool,
+    pub removed: bool,
 }
 
 /// Where the grid of a group's ticks comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rhythm {
+pub(super) enum AnchorSource {
     /// From its first alert, and the log was not asked yet whether there was another one before.
     Unknown,
     /// From its first alert.
-    Own,
+    FirstAlert,
     /// From the last notification that is in the log.
-    Told,
+    LastNotification,
 }
 
 impl Group {
@@ -86,6 +85,26 @@ impl Group {
 }
 
 impl GroupState {
+    /// The state of a group that has no alert and no timer yet.
+    pub fn new(route: Arc<RouteInfo>, now: Time, instant: Instant) -> Self {
+        GroupState {
+            route,
+            members: Members::default(),
+            tick: now,
+            wake: instant,
+            anchor: now,
+            anchor_source: AnchorSource::Unknown,
+            reset_at: None,
+            was_reset: false,
+            has_flushed: false,
+            flushes: 0,
+            muted_by: Vec::new(),
+            runs: Vec::new(),
+            route_labels: Labels::default(),
+            removed: false,
+        }
+    }
+
     /// The run of the integration at this place; `None`: of all of them.
     pub fn run(&mut self, place: Option<usize>) -> &mut Run {
         let place = place.map_or(0, |place| place + 1);
@@ -108,30 +127,30 @@ impl GroupState {
     /// The flush of this moment of the grid.
     pub fn flush(&self, tick: Time) -> Flush {
         // Routes that share a name share what the log says of the last notification: each keeps its own rhythm.
-        let anew = if self.route.shares_name { Some(tick) } else { self.anew };
+        let anew = if self.route.shares_name { Some(tick) } else { self.reset_at };
         Flush { tick, anew }
     }
 
     /// Whether nothing fires here any more but `alert`, and looks have seen that: for this alert, which is news, it is as if
     /// there was no group. What only the disk knows to fire counts as over if `is_unheard` says that no receiver knows it.
-    pub fn is_over_for(&self, alert: Fingerprint, now: Time, is_unheard: impl Fn(&Entry) -> bool) -> bool {
+    pub fn is_over_for(&self, alert: Fingerprint, now: Time, is_unnotified: impl Fn(&Entry) -> bool) -> bool {
         let is_over = |member: &Member| {
             let entry = &member.entry;
-            let is_known = member.seen_over || (!self.has_looked && entry.resolved_at(now));
+            let is_known = member.seen_resolved || (!self.has_flushed && entry.resolved_at(now));
             let is_same = entry.fingerprint() == alert;
-            let is_new = !self.has_looked && is_same;
+            let is_new = !self.has_flushed && is_same;
             // It may have ended since, and fire again.
-            let was_in_doubt = is_same && member.was_in_doubt && !self.has_begun_anew;
-            is_known || is_new || ((was_in_doubt || entry.unconfirmed_until().is_some()) && is_unheard(entry))
+            let was_unconfirmed = is_same && member.was_unconfirmed && !self.was_reset;
+            is_known || is_new || ((was_unconfirmed || entry.unconfirmed_until().is_some()) && is_unnotified(entry))
         };
         // Of a group that an event has founded, or begun anew, the first look is still to come.
-        let is_old = self.has_looked || (self.rhythm != Rhythm::Unknown && !self.has_begun_anew);
+        let is_old = self.has_flushed || (self.anchor_source != AnchorSource::Unknown && !self.was_reset);
         // The newest are last, mostly.
         is_old && self.members.iter().rev().all(is_over)
     }
 
     /// The alert belongs here under the configuration `routed`.
-    pub fn take_in(&mut self, entry: &Arc<Entry>, routed: u64, now: Time) {
+    pub fn add(&mut self, entry: &Arc<Entry>, routed: u64, now: Time) {
         match self.members.get_mut(entry.fingerprint()) {
             Some(member) => {
                 member.routed = routed;
@@ -141,70 +160,5 @@ impl GroupState {
             }
             None => self.members.push(Member::new(entry.clone(), routed, now)),
         }
-    }
-}
-
-/// Which alerts of a group a reader wants.
-#[derive(Clone, Copy, Debug)]
-pub enum Selection<W> {
-    None,
-    All,
-    /// Those whose labels it accepts.
-    By(W),
-}
-
-/// A group as the API shows it.
-#[derive(Clone, Debug)]
-pub struct GroupView {
-    pub key: Arc<str>,
-    pub labels: Labels,
-    pub receiver: Arc<Receiver>,
-    pub route_labels: Labels,
-    /// Names of the time intervals that muted the group at its last look.
-    pub muted_by: Vec<Arc<str>>,
-    /// In the order of notifications: by job, then instance, then all labels. Resolved ones that are still owed
-    /// are among them.
-    pub alerts: Vec<(Fingerprint, Arc<Entry>)>,
-}
-
-impl GroupView {
-    /// See [`super::Dispatcher::groups`].
-    pub(super) fn of<W: Fn(&Labels) -> bool>(
-        group: &Group,
-        select: impl Fn(&Labels, &Receiver) -> Selection<W>,
-    ) -> Option<Self> {
-        let mut state = group.lock();
-        if state.gone {
-            return None;
-        }
-        state.members.sort();
-        let accepts = match select(&group.labels, &state.route.receiver) {
-            Selection::None => return None,
-            Selection::All => None,
-            Selection::By(accepts) => Some(accepts),
-        };
-        let members: Vec<&Arc<Entry>> = state.members.iter().map(|member| &member.entry).collect();
-        let members = Lookahead::new(members).prefetching(|few| {
-            let few = few.iter().map(|entry| &***entry);
-            prefetch(few.clone());
-            if accepts.is_some() {
-                prefetch_labels(few);
-            }
-        });
-        let mut alerts: Vec<_> = members.map(|entry| (entry.fingerprint(), Arc::clone(entry))).collect();
-        let view = GroupView {
-            key: group.key.clone(),
-            labels: group.labels.clone(),
-            receiver: state.route.receiver.clone(),
-            route_labels: state.route_labels.clone(),
-            muted_by: state.muted_by.clone(),
-            alerts: Vec::new(),
-        };
-        drop(state);
-        // Not under the lock: expressions may be slow.
-        if let Some(accepts) = accepts {
-            alerts.retain(|(_, alert)| accepts(alert.labels()));
-        }
-        (!alerts.is_empty()).then_some(GroupView { alerts, ..view })
     }
 }

@@ -32,17 +32,25 @@ pub(super) struct Member {
     /// Muted at the last look, by whatever stage.
     pub muted: bool,
     /// The last look found that it is over, or it came so.
-    pub seen_over: bool,
+    pub seen_resolved: bool,
     /// At the last look only the disk knew that it fires.
-    pub was_in_doubt: bool,
+    pub was_unconfirmed: bool,
     /// The configuration under which the alert was last routed here.
     pub routed: u64,
 }
 
 impl Member {
     pub fn new(entry: Arc<Entry>, routed: u64, now: Time) -> Self {
-        let (hash, seen_over) = (AlertHash::of(entry.labels()), entry.resolved_at(now));
-        Member { entry, hash, state: AlertState::Unprocessed, muted: false, seen_over, was_in_doubt: false, routed }
+        let (hash, seen_resolved) = (AlertHash::of(entry.labels()), entry.resolved_at(now));
+        Member {
+            entry,
+            hash,
+            state: AlertState::Unprocessed,
+            muted: false,
+            seen_resolved,
+            was_unconfirmed: false,
+            routed,
+        }
     }
 
     /// Notes what a look at a tick found.
@@ -53,7 +61,7 @@ impl Member {
             // Time intervals mute the group, not the alert.
             Some(Suppression::ActiveTimeInterval | Suppression::MuteTimeInterval) | None => AlertState::Active,
         };
-        (self.seen_over, self.was_in_doubt) = (fact.resolved, fact.unconfirmed);
+        (self.seen_resolved, self.was_unconfirmed) = (fact.resolved, fact.unconfirmed);
     }
 }
 

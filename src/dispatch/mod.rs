@@ -1,67 +1,68 @@
-//! Routing, grouping and the flush times of groups.
+//! Routes alerts into groups, flushes the groups, and delivers what is due. The rules are in `notify`; nothing here
+//! knows HTTP, disks or gossip.
 //!
-//! An alert enters by [`Dispatcher::observe`], finds its routes (a tree walked once for each alert, then
-//! remembered), and becomes a member of one aggregation group for each. A refresh of an alert is no event:
-//! groups hold the alert's one [`Entry`] and read it when they come round. Groups are plain data; one queue
-//! of times, driven by one task, brings each group up at its tick. At a tick the group looks at what it owes
-//! to each integration and hands that to bounded, fair work (`notify::lanes`); what fails is tried again
-//! from the same queue.
+//! [`Dispatcher`] is the interface. Behind it, in the order in which an alert passes them:
 //!
-//! Nothing here knows HTTP, disks or gossip; rules of delivery are `notify`'s.
+//! | part | job | state that it owns |
+//! |---|---|---|
+//! | `tree::Router` | finds an alert's routes | the routes of each known alert |
+//! | `placement::Placer` | adds the alert to one group for each route | |
+//! | `groups::Groups` | finds groups, and sets their timers | the map of groups |
+//! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
+//! | `flush::Flusher` | compares a group with the notification log | |
+//! | `delivery::Deliveries` | decides when what is due gets an `attempt::Attempt` | deliveries, lanes, back-offs |
+//! | `gate::Gate` | asks the peers whether this node may send | |
+//! | `send::Sender` | calls the integration, and writes the notification log | |
+//! | `report::Reporter` | log lines, metrics, spans, events and the decision log | what it logged last |
 //!
-//! Locks: a group's lock may be held while taking the core's, never the other way round; the locks of
-//! entries, log, silences and inhibitor are leaves. The configuration (`epoch`) is read-locked by whoever
-//! places alerts or looks at groups, and write-locked while all alerts are routed anew.
+//! `runner::Runner` has the tasks that drive them. A refresh of an alert passes none of them: groups share the alert's
+//! [`Entry`] with the store and read it when they flush.
+//!
+//! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
+//! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
 
+mod attempt;
 mod content;
-mod core;
-mod decision_records;
-mod deliver;
-mod failure_lines;
+mod delivery;
 mod flush;
 mod flush_times;
+mod gate;
 mod group;
-mod load;
+mod groups;
+mod log_notes;
 mod members;
-mod outcome;
+mod placement;
 mod plan;
-mod queue;
-mod recorder_events;
-mod spans;
+mod report;
+mod runner;
+mod send;
+mod timers;
 mod tree;
 mod views;
-mod waiting;
 
 use std::{
-    collections::HashMap,
     sync::{
-        Arc, OnceLock,
-        atomic::{AtomicU64, Ordering},
+        Arc,
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
-use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tokio::{
-    runtime::Handle,
-    sync::{Notify, watch},
-    time::Instant,
-};
+use parking_lot::RwLock;
+use tokio::time::Instant;
 
 use self::{
-    core::{Core, Event},
-    group::Group,
-    plan::Epoch,
+    delivery::Deliveries, groups::Groups, placement::Placer, plan::Epoch, report::Reporter, runner::Runner,
+    timers::Timers, views::Inspector,
 };
 pub use self::{
-    group::{GroupView, Selection},
     members::AlertState,
     plan::Plan,
-    views::{Debt, GroupLook, Hearing, HeldEnds},
+    views::{Debt, GroupLook, GroupView, Hearing, HeldEnds, Selection},
 };
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
-    clock::Clock,
+    clock::{Clock, Time},
     config::Receiver,
     decision_log::Decisions,
     event_recorder::Events,
@@ -74,9 +75,6 @@ use crate::{
     silence::Silences,
     trace::{self, Tracer},
 };
-
-/// So many things are brought up in one go before other tasks get a chance.
-const EVENTS_IN_A_ROW_MAX: usize = 8;
 
 /// What the dispatcher works with, whatever the configuration.
 pub struct DispatcherParts {
@@ -98,73 +96,52 @@ pub struct DispatcherParts {
 
 /// See the module's head. Cheap to clone; all clones are one dispatcher.
 #[derive(Clone)]
-pub struct Dispatcher(Arc<Engine>);
+pub struct Dispatcher(Arc<Inner>);
 
-struct Engine {
+struct Inner {
     clock: Clock,
-    random: Random,
     metrics: Arc<Metrics>,
-    nflog: Arc<Nflog>,
-    silences: Arc<Silences>,
-    peer: Peer,
-    pauses: Pauses,
-    decisions: Decisions,
-    events: Events,
-    tracer: Tracer,
-    /// Numbers for new groups; begins with the moment, so that a restart repeats none.
-    founded: AtomicU64,
-    external_url: Arc<str>,
-    start_at: Instant,
-    epoch: RwLock<Epoch>,
-    core: Mutex<Core>,
-    /// The queue has a new first, or the dispatcher was stopped.
-    wake: Notify,
-    /// No attempt is under way any more.
-    idle: Notify,
-    abandon: watch::Sender<bool>,
-    held_ends: Mutex<Option<HeldEnds>>,
-    /// Set when the dispatcher runs.
-    runtime: OnceLock<Handle>,
+    epoch: Arc<RwLock<Epoch>>,
+    placer: Placer,
+    groups: Arc<Groups>,
+    deliveries: Arc<Deliveries>,
+    reporter: Arc<Reporter>,
+    inspector: Inspector,
+    runner: Arc<Runner>,
+    started: AtomicBool,
 }
 
 impl Dispatcher {
     /// Nothing is dispatched before [`Dispatcher::start`], but the configuration's series and gauges exist.
     #[must_use]
     pub fn new(parts: DispatcherParts, plan: &Plan) -> Self {
-        let epoch = Epoch::new(plan, 1, &parts.metrics);
-        let born = parts.clock.now().timestamp_nanos_opt();
-        Dispatcher(Arc::new(Engine {
+        let epoch = Arc::new(RwLock::new(Epoch::new(plan, 1, &parts.metrics)));
+        let timers = Arc::new(Timers::default());
+        let groups = Arc::new(Groups::new(&parts, timers.clone()));
+        let deliveries = Arc::new(Deliveries::new(&parts, timers.clone()));
+        let reporter = Arc::new(Reporter::new(&parts));
+        Dispatcher(Arc::new(Inner {
+            placer: Placer::new(&parts, groups.clone(), reporter.clone()),
+            inspector: Inspector::new(&parts, deliveries.clone()),
+            runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
             clock: parts.clock,
-            random: parts.random,
             metrics: parts.metrics,
-            nflog: parts.nflog,
-            silences: parts.silences,
-            peer: parts.peer,
-            pauses: parts.pauses,
-            decisions: parts.decisions,
-            events: parts.events,
-            tracer: parts.tracer,
-            founded: AtomicU64::new(born.unwrap_or_default().cast_unsigned()),
-            external_url: parts.external_url,
-            start_at: parts.start_at,
-            epoch: RwLock::new(epoch),
-            core: Mutex::default(),
-            wake: Notify::new(),
-            idle: Notify::new(),
-            abandon: watch::channel(false).0,
-            held_ends: Mutex::default(),
-            runtime: OnceLock::new(),
+            epoch,
+            groups,
+            deliveries,
+            reporter,
+            started: AtomicBool::new(false),
         }))
     }
 
     /// Shows the alerts that exist already (those restored from disk) to the inhibitor, routes them, and begins to
     /// run groups on the current tokio runtime.
     pub fn start(&self, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
-        let epoch = self.0.write_epoch();
-        self.0.load(&epoch, &alerts(), true);
+        let epoch = self.0.epoch.write();
+        self.0.placer.load(&epoch, &alerts(), true);
         drop(epoch);
-        if self.0.runtime.set(Handle::current()).is_ok() {
-            tokio::spawn(self.0.clone().run());
+        if !self.0.started.swap(true, Ordering::Relaxed) {
+            tokio::spawn(self.0.runner.clone().run(self.0.epoch.clone()));
         }
     }
 
@@ -172,7 +149,7 @@ impl Dispatcher {
     /// shown to the inhibitor, then they join their groups. Refreshes change no group.
     pub fn observe(&self, changes: &[(Arc<Entry>, Change)]) {
         let began = self.0.clock.monotonic();
-        let epoch = self.0.read_epoch();
+        let epoch = self.0.epoch.read();
         for (entry, _) in changes {
             epoch.inhibitor.observe(entry);
         }
@@ -182,7 +159,7 @@ impl Dispatcher {
             if placed == 0 {
                 span = trace::child("dispatch.Dispatcher.routeAlert");
             }
-            self.0.place(&epoch, entry, *change);
+            self.0.placer.place(&epoch, entry, *change);
             placed += 1;
         }
         if placed > 0 {
@@ -196,20 +173,19 @@ impl Dispatcher {
     /// are shown to the new inhibitor first.
     /// Groups whose route did not change keep their rhythm and what is under way.
     pub fn reload(&self, plan: &Plan, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
-        let mut epoch = self.0.write_epoch();
+        let mut epoch = self.0.epoch.write();
         *epoch = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
-        self.0.load(&epoch, &alerts(), false);
+        self.0.placer.load(&epoch, &alerts(), false);
+        self.0.deliveries.move_to_successors(&self.0.groups);
         drop(epoch);
         // What failed may have been mended by the new configuration.
-        if self.0.core().wake_sleepers(self.0.clock.monotonic()) {
-            self.0.wake.notify_one();
-        }
+        self.0.deliveries.retry_all();
     }
 
     /// These alerts were dropped from the store. `current` looks one up there: an alert that was posted again meanwhile
     /// has a new entry, which is not forgotten.
     pub fn forget(&self, fingerprints: &[Fingerprint], current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
-        let epoch = self.0.read_epoch();
+        let epoch = self.0.epoch.read();
         epoch.router.forget(fingerprints);
         for fingerprint in fingerprints {
             epoch.inhibitor.forget(*fingerprint);
@@ -222,17 +198,17 @@ impl Dispatcher {
     /// The inhibition rules in force, with the alerts that they know. Waits while a configuration is loaded.
     #[must_use]
     pub fn inhibitor(&self) -> Arc<Inhibitor> {
-        Arc::clone(&self.0.read_epoch().inhibitor)
+        Arc::clone(&self.0.epoch.read().inhibitor)
     }
 
     /// Whether some group still holds the alert: a resolved one that it holds has to be told yet.
     #[must_use]
     pub fn still_owed(&self, entry: &Entry) -> bool {
-        let epoch = self.0.read_epoch();
+        let epoch = self.0.epoch.read();
         let paths = epoch.router.paths_of(entry.fingerprint(), entry.labels());
         paths.routes.iter().filter_map(|index| epoch.route(*index)).any(|route| {
             let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
-            let group = self.0.core().groups.get(&id).cloned();
+            let group = self.0.groups.get(id);
             group.is_some_and(|group| group.lock().members.contains(entry.fingerprint()))
         })
     }
@@ -241,7 +217,7 @@ impl Dispatcher {
     #[must_use]
     pub fn members_of(&self, route: usize, group: Fingerprint, key: &LogKey) -> Option<Vec<Arc<Entry>>> {
         let index = tree::RouteIndex(u32::try_from(route).ok()?);
-        let group = self.0.core().groups.get(&(index, group)).cloned()?;
+        let group = self.0.groups.get((index, group))?;
         if group.key != key.group_key {
             return None;
         }
@@ -251,18 +227,18 @@ impl Dispatcher {
 
     /// Whatever waits for others with this key decides anew.
     pub fn look_again(&self, key: &LogKey) {
-        self.0.look_again(key);
+        self.0.deliveries.wake(key);
     }
 
     /// Has the routes of these alerts fetched from memory, for questions that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
-        self.0.read_epoch().router.prefetch(alerts);
+        self.0.epoch.read().router.prefetch(alerts);
     }
 
     /// The receivers of the alert's routes in tree order, repetitions included.
     #[must_use]
     pub fn receivers_of(&self, fingerprint: Fingerprint, labels: &Labels) -> Arc<[Arc<str>]> {
-        self.0.read_epoch().router.paths_of(fingerprint, labels).receivers.clone()
+        self.0.epoch.read().router.paths_of(fingerprint, labels).receivers.clone()
     }
 
     /// Groups with their alerts, sorted by labels, then by receiver. `select` is asked once for each group, by its
@@ -273,165 +249,63 @@ impl Dispatcher {
         &self,
         select: impl Fn(&Labels, &Receiver) -> Selection<W>,
     ) -> Vec<GroupView> {
-        let epoch = self.0.read_epoch();
-        let mut groups: Vec<Arc<Group>> = self.0.core().groups.values().cloned().collect();
-        groups.sort_by_cached_key(|group| group.place.load(Ordering::Relaxed));
-        let mut views: Vec<(GroupView, &Arc<Group>)> =
-            groups.iter().filter_map(|group| Some((GroupView::of(group, &select)?, group))).collect();
+        let _no_reload = self.0.epoch.read();
+        GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, &select))
+    }
+
+    /// Ends that are held back at the moment.
+    #[must_use]
+    pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
+        self.0.reporter.held_ends().filter(|held| held.until > now)
+    }
+
+    /// All groups, in no order. Waits while a configuration is loaded.
+    #[must_use]
+    pub fn survey(&self, now: Time) -> Vec<GroupLook> {
+        let epoch = self.0.epoch.read();
+        let groups = self.0.groups.all();
         drop(epoch);
-        // They mostly are in order already, which this kind of sorting makes use of.
-        views.sort_by(|(a, _), (b, _)| {
-            (&a.labels, &a.receiver.name, &a.key).cmp(&(&b.labels, &b.receiver.name, &b.key))
-        });
-        if views.len() == groups.len() {
-            views.iter().enumerate().for_each(|(place, (_, group))| group.place.store(place, Ordering::Relaxed));
-        }
-        views.into_iter().map(|(view, _)| view).collect()
+        groups.into_iter().filter_map(|group| GroupLook::of(group, now)).collect()
+    }
+
+    /// How each integration of the group's receiver stands with it, in the order of the configuration.
+    #[must_use]
+    pub fn hearings(&self, group: &GroupLook) -> Vec<Hearing> {
+        self.hearings_of(group, None)
+    }
+
+    /// The same, with what was said of one alert.
+    #[must_use]
+    pub fn hearings_of(&self, group: &GroupLook, alert: Option<&Labels>) -> Vec<Hearing> {
+        self.0.inspector.statuses(group, alert)
+    }
+
+    /// The routes that an alert of these labels takes: places in the depth-first order of the tree.
+    #[must_use]
+    pub fn routes_of(&self, labels: &Labels) -> Vec<usize> {
+        self.0.epoch.read().router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
     }
 
     /// Gives back the memory of groups and alerts that are gone, every `--dispatch.maintenance-interval`. Nothing
     /// else waits for it: a group ends when its last alert leaves.
     pub fn maintain(&self) {
-        self.0.read_epoch().router.shrink();
-        let mut core = self.0.core();
-        core.shrink();
-        core.complaints.sweep(self.0.clock.monotonic());
+        self.0.epoch.read().router.shrink();
+        self.0.groups.shrink();
+        self.0.deliveries.shrink();
+        self.0.reporter.sweep();
     }
 
     /// Sets `alertmanager_alerts`, once groups run: to be called before a scrape.
     pub fn count_alerts(&self) {
-        if self.0.runtime.get().is_none() || self.0.clock.monotonic() < self.0.start_at {
-            return;
+        if self.0.started.load(Ordering::Relaxed) {
+            self.0.groups.count_alerts();
         }
-        let now = self.0.clock.now();
-        let groups: Vec<Arc<Group>> = self.0.core().groups.values().cloned().collect();
-        let gauge = &self.0.metrics.alerts;
-        if self.0.metrics.options().group_key {
-            gauge.reset();
-            for group in groups {
-                let mut states = States::default();
-                group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)).for_each(|m| states.add(m.state));
-                states.each(|state, count| gauge.with_label_values(&[&*group.key, state]).set(count));
-            }
-            return;
-        }
-        // An alert may be in several groups: the strongest state counts.
-        let mut by_alert: HashMap<Fingerprint, AlertState> = HashMap::new();
-        for group in groups {
-            for member in group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)) {
-                let known = by_alert.entry(member.entry.fingerprint()).or_insert(member.state);
-                *known = (*known).max(member.state);
-            }
-        }
-        let mut states = States::default();
-        by_alert.into_values().for_each(|state| states.add(state));
-        states.each(|state, count| gauge.with_label_values(&[state]).set(count));
     }
 
     /// No tick and no attempt begins from now on. Returns when those under way are done, or after `grace`, when
     /// what is left is abandoned; every one of them is a line in the log.
     pub async fn shutdown(&self, grace: Duration) {
-        self.0.core().stopped = true;
-        self.0.wake.notify_one();
-        if tokio::time::timeout(grace, self.0.until_idle()).await.is_err() {
-            let _ = self.0.abandon.send(true);
-            // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
-            let _ = tokio::time::timeout(Duration::from_secs(1), self.0.until_idle()).await;
-        }
-    }
-}
-
-#[derive(Default)]
-struct States([i64; 3]);
-
-impl States {
-    fn add(&mut self, state: AlertState) {
-        self.0[state as usize] += 1;
-    }
-
-    fn each(&self, mut set: impl FnMut(&str, i64)) {
-        ["unprocessed", "active", "suppressed"].into_iter().zip(self.0).for_each(|(state, count)| set(state, count));
-    }
-}
-
-impl Engine {
-    fn core(&self) -> MutexGuard<'_, Core> {
-        self.core.lock()
-    }
-
-    fn read_epoch(&self) -> RwLockReadGuard<'_, Epoch> {
-        self.epoch.read()
-    }
-
-    fn write_epoch(&self) -> RwLockWriteGuard<'_, Epoch> {
-        self.epoch.write()
-    }
-
-    fn count_groups(&self, core: &Core) {
-        let groups = i64::try_from(core.groups.len()).unwrap_or(i64::MAX);
-        self.metrics.dispatcher_aggregation_groups.set(groups);
-    }
-
-    /// The task that drives everything: brings up what is due and sleeps until the next.
-    async fn run(self: Arc<Self>) {
-        let mut in_a_row = 0;
-        loop {
-            self.pauses.notice();
-            let next = {
-                let mut core = self.core();
-                if core.stopped {
-                    return;
-                }
-                core.queue.pop_due(self.clock.monotonic()).ok_or_else(|| core.queue.next_at())
-            };
-            match next {
-                Ok((due, event)) => {
-                    self.bring_up(event, due);
-                    in_a_row += 1;
-                    if in_a_row == EVENTS_IN_A_ROW_MAX {
-                        in_a_row = 0;
-                        tokio::task::yield_now().await;
-                    }
-                }
-                Err(next_at) => {
-                    in_a_row = 0;
-                    tokio::select! {
-                        () = sleep_until(next_at) => {}
-                        () = self.wake.notified() => {}
-                    }
-                }
-            }
-        }
-    }
-
-    fn bring_up(self: &Arc<Self>, event: Event, due: Instant) {
-        match event {
-            Event::Tick(group) => {
-                // Not while alerts are being routed anew: the group may be incomplete.
-                let epoch = self.read_epoch();
-                self.tick(&group, due);
-                drop(epoch);
-            }
-            Event::Resume(key) => self.resume(&key, due),
-            Event::Probe => self.probe(due),
-        }
-    }
-
-    async fn until_idle(&self) {
-        loop {
-            let idle = self.idle.notified();
-            if self.core().lanes.running() == 0 {
-                return;
-            }
-            idle.await;
-        }
-    }
-}
-
-async fn sleep_until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at).await,
-        None => std::future::pending().await,
+        self.0.runner.shutdown(grace).await;
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
     inhibit::Inhibitor,
     metrics::Metrics,
     nflog::LogKey,
-    notify::{Integration, integration::Counters, lanes::Lane, mute::Intervals},
+    notify::{Integration, Notifier, integration::Counters, lanes::Lane, mute::Intervals},
     template::Templates,
     timeinterval::TimeInterval,
 };
@@ -62,7 +62,7 @@ pub(super) struct RouteInfo {
     pub index: RouteIndex,
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
-    pub integrations: Arc<[Arc<Ready>]>,
+    pub integrations: Arc<[Arc<IntegrationInfo>]>,
     /// Another route gives its groups the same names for the same receiver.
     pub shares_name: bool,
     pub intervals: Intervals,
@@ -71,8 +71,9 @@ pub(super) struct RouteInfo {
 }
 
 /// An integration with the names it goes by.
-pub(super) struct Ready {
-    pub integration: Integration,
+pub(super) struct IntegrationInfo {
+    pub notifier: Arc<dyn Notifier>,
+    pub send_resolved: bool,
     pub counters: Counters,
     pub lane: Lane,
     kind: Arc<str>,
@@ -84,11 +85,11 @@ impl Epoch {
         let router = Router::new(&plan.route);
         let used = used_receivers(plan, &router);
         count(plan, &used, metrics);
-        let mut ready: HashMap<Arc<str>, Arc<[Arc<Ready>]>> = HashMap::new();
+        let mut by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> = HashMap::new();
         for receiver in &used {
             let integrations = plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
-            let made = integrations.iter().map(|i| Arc::new(Ready::new(i, receiver, metrics)));
-            ready.insert(receiver.name.clone(), made.collect());
+            let made = integrations.iter().map(|i| Arc::new(IntegrationInfo::new(i, receiver, metrics)));
+            by_receiver.insert(receiver.name.clone(), made.collect());
         }
         let by_name: HashMap<&str, &Arc<Receiver>> = used.iter().map(|r| (&*r.name, r)).collect();
         let mut names: HashMap<(&str, &str), usize> = HashMap::new();
@@ -97,11 +98,12 @@ impl Epoch {
         }
         let info = |(index, route): (usize, &Arc<Route>)| {
             // The configuration was checked: every route has a receiver that exists.
-            let receiver = by_name.get(&*route.receiver).map_or_else(|| nobody(&route.receiver), |r| (*r).clone());
+            let receiver =
+                by_name.get(&*route.receiver).map_or_else(|| empty_receiver(&route.receiver), |r| (*r).clone());
             Arc::new(RouteInfo {
                 index: RouteIndex(u32::try_from(index).unwrap_or(u32::MAX)),
                 route: route.clone(),
-                integrations: ready.get(&route.receiver).cloned().unwrap_or_else(|| Arc::from([])),
+                integrations: by_receiver.get(&route.receiver).cloned().unwrap_or_else(|| Arc::from([])),
                 receiver,
                 shares_name: names.get(&(&*route.key, &*route.receiver)).is_some_and(|count| *count > 1),
                 intervals: Intervals::of(route, &plan.time_intervals),
@@ -143,19 +145,20 @@ fn count(plan: &Plan, used: &[Arc<Receiver>], metrics: &Metrics) {
     metrics.reset_notifications(used.iter().flat_map(|r| of(r).iter().map(|i| (i.kind, &*r.name))));
 }
 
-fn nobody(name: &Arc<str>) -> Arc<Receiver> {
+fn empty_receiver(name: &Arc<str>) -> Arc<Receiver> {
     let labels = [("name", &**name)].into_iter().collect();
     Arc::new(Receiver { name: name.clone(), labels, integrations: Vec::new() })
 }
 
-impl Ready {
+impl IntegrationInfo {
     fn new(integration: &Integration, receiver: &Receiver, metrics: &Metrics) -> Self {
         let (kind, index) = (integration.kind, integration.index);
-        Ready {
+        IntegrationInfo {
             counters: Counters::new(metrics, kind, &receiver.name),
             lane: Lane { receiver: receiver.name.clone(), kind, index },
             kind: Arc::from(kind),
-            integration: integration.clone(),
+            notifier: integration.notifier.clone(),
+            send_resolved: integration.send_resolved,
         }
     }
 

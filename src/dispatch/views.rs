@@ -1,14 +1,14 @@
 //! Groups, routes and debts as they are at one moment, for people who look. Nothing is changed here.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
-use super::{Dispatcher, Engine, core::Stage, group::Group, plan::Ready};
+use super::{DispatcherParts, delivery::Deliveries, group::Group, plan::IntegrationInfo};
 use crate::{
-    alert::{Entry, Fingerprint, Labels},
-    clock::{Time, delta},
+    alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
+    clock::Time,
     config::model::{Receiver, Route},
-    nflog::{AlertHash, LogEntry, Writer},
-    notify::{mute::Suppression, peer::claims},
+    nflog::{AlertHash, LogEntry, Nflog, Writer},
+    notify::{Peer, mute::Suppression, peer::claims},
 };
 
 /// A group as somebody sees it who asks why things are as they are. Its alerts are in no order.
@@ -69,41 +69,82 @@ pub struct HeldEnds {
     pub peers: Vec<Arc<str>>,
 }
 
-impl Dispatcher {
-    /// Ends that are held back at the moment.
-    #[must_use]
-    pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
-        let held = self.0.held_ends.lock();
-        held.clone().filter(|held| held.until > now)
+/// Which alerts of a group a reader wants.
+#[derive(Clone, Copy, Debug)]
+pub enum Selection<W> {
+    None,
+    All,
+    /// Those whose labels it accepts.
+    By(W),
+}
+
+/// A group as the API shows it.
+#[derive(Clone, Debug)]
+pub struct GroupView {
+    pub key: Arc<str>,
+    pub labels: Labels,
+    pub receiver: Arc<Receiver>,
+    pub route_labels: Labels,
+    /// Names of the time intervals that muted the group at its last look.
+    pub muted_by: Vec<Arc<str>>,
+    /// In the order of notifications: by job, then instance, then all labels. Resolved ones that are still owed
+    /// are among them.
+    pub alerts: Vec<(Fingerprint, Arc<Entry>)>,
+}
+
+impl GroupView {
+    /// Sorts the views of the groups that `view` selects.
+    pub(super) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
+        // Starting from the order of the previous listing makes the second sort nearly linear.
+        groups.sort_by_cached_key(|group| group.place.load(Ordering::Relaxed));
+        let mut views: Vec<_> = groups.iter().filter_map(|group| Some((view(group)?, group))).collect();
+        views.sort_by(|(a, _), (b, _)| {
+            (&a.labels, &a.receiver.name, &a.key).cmp(&(&b.labels, &b.receiver.name, &b.key))
+        });
+        if views.len() == groups.len() {
+            views.iter().enumerate().for_each(|(place, (_, group))| group.place.store(place, Ordering::Relaxed));
+        }
+        views.into_iter().map(|(view, _)| view).collect()
     }
 
-    /// All groups, in no order. Waits while a configuration is loaded.
-    #[must_use]
-    pub fn survey(&self, now: Time) -> Vec<GroupLook> {
-        let epoch = self.0.read_epoch();
-        let groups: Vec<Arc<Group>> = self.0.core().groups.values().cloned().collect();
-        drop(epoch);
-        groups.into_iter().filter_map(|group| GroupLook::of(group, now)).collect()
-    }
-
-    /// How each integration of the group's receiver stands with it, in the order of the configuration.
-    #[must_use]
-    pub fn hearings(&self, look: &GroupLook) -> Vec<Hearing> {
-        self.hearings_of(look, None)
-    }
-
-    /// The same, with what was said of one alert.
-    #[must_use]
-    pub fn hearings_of(&self, look: &GroupLook, alert: Option<&Labels>) -> Vec<Hearing> {
-        let integrations = look.group.lock().route.integrations.clone();
-        let hash = alert.map(AlertHash::of);
-        integrations.iter().map(|ready| self.0.hearing(look, ready, hash)).collect()
-    }
-
-    /// The routes that an alert of these labels takes: places in the depth-first order of the tree.
-    #[must_use]
-    pub fn routes_of(&self, labels: &Labels) -> Vec<usize> {
-        self.0.read_epoch().router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
+    /// See [`super::Dispatcher::groups`].
+    pub(super) fn of<W: Fn(&Labels) -> bool>(
+        group: &Group,
+        select: impl Fn(&Labels, &Receiver) -> Selection<W>,
+    ) -> Option<Self> {
+        let mut state = group.lock();
+        if state.removed {
+            return None;
+        }
+        state.members.sort();
+        let accepts = match select(&group.labels, &state.route.receiver) {
+            Selection::None => return None,
+            Selection::All => None,
+            Selection::By(accepts) => Some(accepts),
+        };
+        let members: Vec<&Arc<Entry>> = state.members.iter().map(|member| &member.entry).collect();
+        let members = Lookahead::new(members).prefetching(|few| {
+            let few = few.iter().map(|entry| &***entry);
+            prefetch(few.clone());
+            if accepts.is_some() {
+                prefetch_labels(few);
+            }
+        });
+        let mut alerts: Vec<_> = members.map(|entry| (entry.fingerprint(), Arc::clone(entry))).collect();
+        let view = GroupView {
+            key: group.key.clone(),
+            labels: group.labels.clone(),
+            receiver: state.route.receiver.clone(),
+            route_labels: state.route_labels.clone(),
+            muted_by: state.muted_by.clone(),
+            alerts: Vec::new(),
+        };
+        drop(state);
+        // Not under the lock: expressions may be slow.
+        if let Some(accepts) = accepts {
+            alerts.retain(|(_, alert)| accepts(alert.labels()));
+        }
+        (!alerts.is_empty()).then_some(GroupView { alerts, ..view })
     }
 }
 
@@ -114,12 +155,12 @@ impl GroupLook {
         crate::alert::fingerprint_of([(&*self.key, &*self.receiver.name)].into_iter())
     }
 
-    fn of(group: Arc<Group>, now: Time) -> Option<Self> {
+    pub(super) fn of(group: Arc<Group>, now: Time) -> Option<Self> {
         let state = group.lock();
-        if state.gone {
+        if state.removed {
             return None;
         }
-        let look = GroupLook {
+        let snapshot = GroupLook {
             key: group.key.clone(),
             route_index: state.route.index.0 as usize,
             route: state.route.route.clone(),
@@ -127,55 +168,58 @@ impl GroupLook {
             labels: group.labels.clone(),
             entries: state.members.iter().map(|member| member.entry.clone()).collect(),
             next_look: state.tick,
-            has_looked: state.has_looked,
+            has_looked: state.has_flushed,
             muted_by: state.route.intervals.muting(now),
             group: group.clone(),
         };
         drop(state);
-        Some(look)
+        Some(snapshot)
     }
 }
 
-impl Engine {
-    fn hearing(&self, look: &GroupLook, ready: &Ready, alert: Option<AlertHash>) -> Hearing {
-        let key = ready.log_key(&look.key);
+/// Collects the state of a group's integrations from the log, the deliveries and the peers.
+pub(super) struct Inspector {
+    nflog: Arc<Nflog>,
+    peer: Peer,
+    deliveries: Arc<Deliveries>,
+}
+
+impl Inspector {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
+        Inspector { nflog: parts.nflog.clone(), peer: parts.peer.clone(), deliveries }
+    }
+
+    pub fn statuses(&self, snapshot: &GroupLook, alert: Option<&Labels>) -> Vec<Hearing> {
+        let integrations = snapshot.group.lock().route.integrations.clone();
+        let hash = alert.map(AlertHash::of);
+        integrations.iter().map(|integration| self.status(snapshot, integration, hash)).collect()
+    }
+
+    fn status(&self, snapshot: &GroupLook, integration: &IntegrationInfo, alert: Option<AlertHash>) -> Hearing {
+        let key = integration.log_key(&snapshot.key);
         let entry = self.nflog.peek(&key);
-        let (now, instant) = (self.clock.now(), self.clock.monotonic());
-        let debt = self.core().deliveries.get(&key).map(|delivery| {
-            let next_try = match delivery.stage {
-                Stage::Asleep(until) => Some(now + delta(until.saturating_duration_since(instant))),
-                Stage::Waiting | Stage::Running => None,
-            };
-            Debt {
-                since: now - delta(instant.saturating_duration_since(delivery.since)),
-                failures: delivery.failures.count(),
-                error: delivery.failures.last_text().map(str::to_owned),
-                next_try,
-                is_running: delivery.stage == Stage::Running,
-            }
-        });
         let tells = entry.as_deref().map_or(0, |entry| entry.tells);
-        let words = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.told(alert));
+        let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.told(alert));
         Hearing {
-            kind: ready.lane.kind,
-            index: ready.lane.index,
+            kind: integration.lane.kind,
+            index: integration.lane.index,
             told: entry.as_deref().filter(|entry| entry.tells > 0).map(|entry| (entry.told_at, last_writer(entry))),
             is_open: entry.as_deref().is_some_and(LogEntry::is_open),
-            debt,
+            debt: self.deliveries.status(&key),
             order: self.peer.order(&key, tells),
             holder: self.peer.holder(&key, tells),
-            fired: words.and_then(|told| told.fired).map(|word| word.done),
-            resolved: words.and_then(|told| told.resolved).map(|word| word.done),
+            fired: record.and_then(|record| record.fired).map(|sent| sent.done),
+            resolved: record.and_then(|record| record.resolved).map(|sent| sent.done),
         }
     }
 }
 
 /// Who said the last word of the entry.
 pub(super) fn last_writer(entry: &LogEntry) -> Writer {
-    let words = entry.all_told().flat_map(|(_, told)| {
-        let fired = told.fired.as_ref().map(|word| (word.done, word.writer));
-        let resolved = told.resolved.as_ref().map(|word| (word.done, word.writer));
+    let sends = entry.all_told().flat_map(|(_, record)| {
+        let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));
+        let resolved = record.resolved.as_ref().map(|sent| (sent.done, sent.writer));
         [fired, resolved]
     });
-    words.flatten().max_by_key(|(done, _)| *done).map_or(Writer::UNKNOWN, |(_, writer)| writer)
+    sends.flatten().max_by_key(|(done, _)| *done).map_or(Writer::UNKNOWN, |(_, writer)| writer)
 }

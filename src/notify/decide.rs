@@ -10,7 +10,7 @@ use super::peer::Others;
 pub struct Situation {
     pub now: Instant,
     /// The difference between what is and what was told is not empty.
-    pub owed: bool,
+    pub is_due: bool,
     /// When the key may be told.
     pub tick: Instant,
     /// Not before then after own failures.
@@ -33,7 +33,7 @@ pub enum Decision {
 /// The first rule that applies wins.
 #[must_use]
 pub fn decide(s: &Situation) -> Decision {
-    if !s.owed {
+    if !s.is_due {
         return Decision::Skip;
     }
     let barriers = [Some(s.tick), s.retry_at, s.others.claim_until, Some(s.others.turn)];
@@ -74,7 +74,7 @@ mod tests {
             let base = base();
             let mut s = Situation {
                 now: moment(base, now),
-                owed: true,
+                is_due: true,
                 tick: moment(base, tick),
                 retry_at: retry.map(|ms| moment(base, ms)),
                 others: Others { claim_until: claim.map(|ms| moment(base, ms)), turn: moment(base, turn) },
@@ -104,7 +104,7 @@ mod tests {
         let now = base();
         let later = now + Duration::from_secs(1);
         let others = Others { claim_until: Some(later), turn: later };
-        let s = Situation { now, owed: false, tick: later, retry_at: Some(later), others, asked: false };
+        let s = Situation { now, is_due: false, tick: later, retry_at: Some(later), others, asked: false };
         assert_eq!(decide(&s), Decision::Skip);
     }
 
@@ -112,7 +112,7 @@ mod tests {
     fn nothing_is_sent_without_asking_first() {
         let now = base();
         let others = Others { claim_until: None, turn: now };
-        let s = Situation { now, owed: true, tick: now, retry_at: None, others, asked: false };
+        let s = Situation { now, is_due: true, tick: now, retry_at: None, others, asked: false };
         assert_eq!(decide(&s), Decision::Ask);
         assert_eq!(decide(&Situation { asked: true, ..s }), Decision::Send);
     }

@@ -39,13 +39,13 @@ pub struct Lane {
 }
 
 #[derive(Debug)]
-struct Line<J> {
+struct LaneState<J> {
     /// Never tried since the last success of theirs.
     new: VecDeque<J>,
-    again: VecDeque<J>,
+    retries: VecDeque<J>,
     running: usize,
     /// The lane stands in the ring of lanes that take turns.
-    in_ring: bool,
+    in_rotation: bool,
     /// Jobs that failed last, each with whether it failed again after a success of another one: what is wrong then is not
     /// the receiver.
     failing: HashMap<J, bool>,
@@ -68,9 +68,9 @@ struct Outage {
 /// Jobs that run or wait. `J` is whatever the caller needs to start one.
 #[derive(Debug)]
 pub struct Lanes<J> {
-    lines: HashMap<Lane, Line<J>>,
+    states: HashMap<Lane, LaneState<J>>,
     /// Lanes with waiting jobs, each once, in the order of their turns.
-    ring: VecDeque<Lane>,
+    rotation: VecDeque<Lane>,
     running: usize,
     running_max: usize,
     per_lane_max: usize,
@@ -82,13 +82,13 @@ impl<J> Default for Lanes<J> {
     }
 }
 
-impl<J> Default for Line<J> {
+impl<J> Default for LaneState<J> {
     fn default() -> Self {
-        Line {
+        LaneState {
             new: VecDeque::new(),
-            again: VecDeque::new(),
+            retries: VecDeque::new(),
             running: 0,
-            in_ring: false,
+            in_rotation: false,
             failing: HashMap::new(),
             first: None,
             outage: None,
@@ -96,9 +96,9 @@ impl<J> Default for Line<J> {
     }
 }
 
-impl<J> Line<J> {
+impl<J> LaneState<J> {
     fn has_waiting(&self) -> bool {
-        !self.new.is_empty() || !self.again.is_empty()
+        !self.new.is_empty() || !self.retries.is_empty()
     }
 
     /// When the next waiting job may start, as far as an outage is concerned; `None`: at once, or there is none.
@@ -118,8 +118,8 @@ impl<J> Lanes<J> {
     #[must_use]
     pub fn with_limits(running_max: usize, per_lane_max: usize) -> Self {
         Lanes {
-            lines: HashMap::new(),
-            ring: VecDeque::new(),
+            states: HashMap::new(),
+            rotation: VecDeque::new(),
             running: 0,
             running_max,
             per_lane_max: per_lane_max.max(1),
@@ -136,57 +136,58 @@ impl<J> Lanes<J> {
 impl<J: Clone + Eq + Hash> Lanes<J> {
     /// Starts `job` at once if the limits and the turns allow it: then it is handed back. Otherwise it waits.
     pub fn enter(&mut self, lane: &Lane, job: J) -> Option<J> {
-        let line = match self.lines.entry(lane.clone()) {
+        let state = match self.states.entry(lane.clone()) {
             hash_map::Entry::Occupied(known) => known.into_mut(),
-            hash_map::Entry::Vacant(free) => free.insert(Line::default()),
+            hash_map::Entry::Vacant(free) => free.insert(LaneState::default()),
         };
-        let allowed = line.running < self.per_lane_max && (self.running < self.running_max || line.running == 0);
-        if allowed && !line.has_waiting() && line.outage.is_none() {
-            line.running += 1;
+        let allowed = state.running < self.per_lane_max && (self.running < self.running_max || state.running == 0);
+        if allowed && !state.has_waiting() && state.outage.is_none() {
+            state.running += 1;
             self.running += 1;
             return Some(job);
         }
-        if line.failing.contains_key(&job) {
-            line.again.push_back(job);
+        if state.failing.contains_key(&job) {
+            state.retries.push_back(job);
         } else {
-            line.new.push_back(job);
+            state.new.push_back(job);
         }
-        if !line.in_ring {
-            line.in_ring = true;
-            self.ring.push_back(lane.clone());
+        if !state.in_rotation {
+            state.in_rotation = true;
+            self.rotation.push_back(lane.clone());
         }
         None
     }
 
     /// A job of this lane has ended.
     pub fn leave(&mut self, lane: &Lane) {
-        if let Some(line) = self.lines.get_mut(lane) {
-            line.running = line.running.saturating_sub(1);
+        if let Some(state) = self.states.get_mut(lane) {
+            state.running = state.running.saturating_sub(1);
             self.running = self.running.saturating_sub(1);
-            if line.is_idle() {
-                self.lines.remove(lane);
+            if state.is_idle() {
+                self.states.remove(lane);
             }
         }
     }
 
     /// The next waiting job that may start now, and its lane; it counts as running from here on.
     pub fn start_next(&mut self, now: Instant) -> Option<(Lane, J)> {
-        for _ in 0..self.ring.len() {
-            let lane = self.ring.pop_front()?;
-            let Some(line) = self.lines.get_mut(&lane) else { continue };
-            let allowed = line.running < self.per_lane_max && (self.running < self.running_max || line.running == 0);
-            let is_time = line.waits_until().is_none_or(|until| until <= now);
-            let job = if allowed && is_time { line.new.pop_front().or_else(|| line.again.pop_front()) } else { None };
+        for _ in 0..self.rotation.len() {
+            let lane = self.rotation.pop_front()?;
+            let Some(state) = self.states.get_mut(&lane) else { continue };
+            let allowed = state.running < self.per_lane_max && (self.running < self.running_max || state.running == 0);
+            let is_time = state.waits_until().is_none_or(|until| until <= now);
+            let job =
+                if allowed && is_time { state.new.pop_front().or_else(|| state.retries.pop_front()) } else { None };
             if job.is_some() {
-                line.running += 1;
+                state.running += 1;
                 self.running += 1;
-                if let Some(outage) = &mut line.outage {
+                if let Some(outage) = &mut state.outage {
                     outage.tried_at = now;
                 }
             }
-            line.in_ring = line.has_waiting();
-            if line.in_ring {
-                self.ring.push_back(lane.clone());
+            state.in_rotation = state.has_waiting();
+            if state.in_rotation {
+                self.rotation.push_back(lane.clone());
             }
             if let Some(job) = job {
                 return Some((lane, job));
@@ -198,34 +199,34 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     /// When a lane that is out may try again next, if something waits for that.
     #[must_use]
     pub fn next_try(&self) -> Option<Instant> {
-        self.ring.iter().filter_map(|lane| self.lines.get(lane)?.waits_until()).min()
+        self.rotation.iter().filter_map(|lane| self.states.get(lane)?.waits_until()).min()
     }
 
     /// The receiver did not take the job, and may take it later. A lane that is out waits for `longest` at most until it
     /// tries again.
     pub fn failed(&mut self, lane: &Lane, job: &J, now: Instant, longest: Duration) {
-        let line = self.lines.entry(lane.clone()).or_default();
-        line.failing.entry(job.clone()).or_insert(false);
-        let is_another = line.first.get_or_insert_with(|| job.clone()) != job;
-        if !is_another && line.outage.is_none() {
+        let state = self.states.entry(lane.clone()).or_default();
+        state.failing.entry(job.clone()).or_insert(false);
+        let is_another = state.first.get_or_insert_with(|| job.clone()) != job;
+        if !is_another && state.outage.is_none() {
             return;
         }
-        let before = line.outage.unwrap_or(Outage { since: now, tried_at: now, next_at: now, new_at: now });
+        let before = state.outage.unwrap_or(Outage { since: now, tried_at: now, next_at: now, new_at: now });
         let pause = (now.saturating_duration_since(before.since) / 3).max(PAUSE_MIN).min(longest);
-        line.outage = Some(Outage { next_at: now + pause, new_at: now + PAUSE, ..before });
+        state.outage = Some(Outage { next_at: now + pause, new_at: now + PAUSE, ..before });
     }
 
     /// The receiver has taken the job. Returns others that failed before, and should be tried again at once.
     pub fn succeeded(&mut self, lane: &Lane, job: &J) -> Vec<J> {
-        let Some(line) = self.lines.get_mut(lane) else { return Vec::new() };
-        (line.first, line.outage) = (None, None);
-        if line.failing.is_empty() {
+        let Some(state) = self.states.get_mut(lane) else { return Vec::new() };
+        (state.first, state.outage) = (None, None);
+        if state.failing.is_empty() {
             return Vec::new();
         }
-        line.failing.remove(job);
-        let woken = line.failing.iter_mut().filter(|(_, in_vain)| !**in_vain);
-        let woken = woken.map(|(job, in_vain)| {
-            *in_vain = true;
+        state.failing.remove(job);
+        let woken = state.failing.iter_mut().filter(|(_, was_retried)| !**was_retried);
+        let woken = woken.map(|(job, was_retried)| {
+            *was_retried = true;
             job.clone()
         });
         woken.collect()
@@ -233,25 +234,25 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
 
     /// Nobody wants this job done any more.
     pub fn forget(&mut self, lane: &Lane, job: &J) {
-        if let Some(line) = self.lines.get_mut(lane) {
-            line.failing.remove(job);
-            if line.is_idle() {
-                self.lines.remove(lane);
+        if let Some(state) = self.states.get_mut(lane) {
+            state.failing.remove(job);
+            if state.is_idle() {
+                self.states.remove(lane);
             }
         }
     }
 
     /// Whether the receiver seems to take nothing at the moment.
     #[must_use]
-    pub fn is_out(&self, lane: &Lane) -> bool {
-        self.lines.get(lane).is_some_and(|line| line.outage.is_some())
+    pub fn is_down(&self, lane: &Lane) -> bool {
+        self.states.get(lane).is_some_and(|state| state.outage.is_some())
     }
 
     /// What stands in the way may have been mended: everything is tried again.
-    pub fn begin_anew(&mut self) {
-        for line in self.lines.values_mut() {
-            (line.first, line.outage) = (None, None);
-            line.failing.clear();
+    pub fn reset(&mut self) {
+        for state in self.states.values_mut() {
+            (state.first, state.outage) = (None, None);
+            state.failing.clear();
         }
     }
 }
@@ -389,6 +390,6 @@ mod tests {
         let mut lanes = Lanes::with_limits(2, 2);
         lanes.enter(&lane("a"), 1);
         lanes.leave(&lane("a"));
-        assert!(lanes.lines.is_empty() && lanes.running() == 0);
+        assert!(lanes.states.is_empty() && lanes.running() == 0);
     }
 }

@@ -82,7 +82,7 @@ impl Failures {
     }
 
     /// What stood in the way may have been mended: the back-off begins anew.
-    pub fn begin_anew(&mut self) {
+    pub fn reset(&mut self) {
         self.count = 0;
     }
 
@@ -110,7 +110,7 @@ impl Failures {
 pub struct Episode {
     deadline: Instant,
     pub attempts: u32,
-    pub last_error: Option<NotifyError>,
+    pub last_reason: Option<FailureReason>,
     /// It is among the failed notifications already.
     pub is_counted: bool,
 }
@@ -118,7 +118,7 @@ pub struct Episode {
 impl Episode {
     #[must_use]
     pub fn begin(now: Instant, group_interval: Duration) -> Self {
-        Episode { deadline: now + group_interval.max(EPISODE_MIN), attempts: 0, last_error: None, is_counted: false }
+        Episode { deadline: now + group_interval.max(EPISODE_MIN), attempts: 0, last_reason: None, is_counted: false }
     }
 
     #[must_use]
@@ -129,7 +129,7 @@ impl Episode {
     /// Under which reason the episode counts as failed.
     #[must_use]
     pub fn failure(&self) -> FailureReason {
-        self.last_error.as_ref().map_or(FailureReason::ContextDeadlineExceeded, |error| error.reason)
+        self.last_reason.unwrap_or(FailureReason::ContextDeadlineExceeded)
     }
 }
 

@@ -84,7 +84,7 @@ async fn a_receiver_that_hangs_or_breaks_down_ends_its_spans() {
     assert_eq!(calls.len(), 3);
     assert_eq!((calls[0].took, calls[0].attribute("alerting.notify.error.reason")), (60.0, "contextDeadlineExceeded"));
     let attempts = named(&told, "notify.RetryStage.Exec");
-    assert_eq!(attempts[1].failure.as_deref(), Some("the integration broke down (a fault of the program)"));
+    assert_eq!(attempts[1].failure.as_deref(), Some("the integration panicked (this is a bug)"));
     assert_eq!(attempts[2].failure, None);
 }
 

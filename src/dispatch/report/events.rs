@@ -4,35 +4,49 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh64::xxh64;
 
-use super::{
-    Engine,
-    content::Content,
-    group::{Group, GroupState},
-    plan::{Ready, RouteInfo},
-};
 use crate::{
     alert::Entry,
     clock::Time,
-    event_recorder::{self, Event, Notification},
-    nflog::LogKey,
+    dispatch::{
+        DispatcherParts,
+        attempt::Target,
+        content::Content,
+        group::{Group, GroupState},
+        plan::RouteInfo,
+    },
+    event_recorder::{self, Event, Events, Notification},
     notify::{
         Reason,
         mute::{Mute, Stages},
     },
+    silence::Silences,
 };
 
-impl Engine {
-    pub(super) fn record_grouped(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+pub(super) struct EventWriter {
+    events: Events,
+    silences: Arc<Silences>,
+}
+
+impl EventWriter {
+    pub fn new(parts: &DispatcherParts) -> Self {
+        EventWriter { events: parts.events.clone(), silences: parts.silences.clone() }
+    }
+
+    pub fn record(&self, event: Event) {
+        self.events.record(|| event);
+    }
+
+    pub fn record_grouped(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
         self.events.record(|| Event::AlertGrouped { alert: entry.alert(), group: named(group, route) });
     }
 
     /// Its end was told, or need not be told, and it leaves.
-    pub(super) fn record_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+    pub fn record_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
         self.events.record(|| Event::AlertResolved { alert: entry.alert(), group: named(group, route) });
     }
 
     /// What silences and rules keep quiet at this look.
-    pub(super) fn record_mutes(&self, state: &GroupState, now: Time) {
+    pub fn record_mutes(&self, state: &GroupState, now: Time) {
         if !self.events.is_recording() {
             return;
         }
@@ -64,31 +78,25 @@ impl Engine {
     }
 
     /// What is sent, to be recorded when it is taken. `None`: nobody wants to know.
-    pub(super) fn notification_event(
-        &self,
-        route: &RouteInfo,
-        ready: &Ready,
-        key: &LogKey,
-        content: &Content,
-    ) -> Option<Event> {
+    pub fn notification_event(&self, target: &Target, content: &Content) -> Option<Event> {
         if !self.events.is_recording() {
             return None;
         }
-        let group = self.core().deliveries.get(key).map(|delivery| delivery.group.clone())?;
-        let (firing, resolved) = content.told();
+        let Target { group, route, integration, .. } = target;
+        let (firing, resolved) = (content.firing().collect(), content.resolved().collect());
         let state = group.lock();
         Some(Event::Notification(Box::new(Notification {
-            group: named(&group, route),
+            group: named(group, route),
             matchers: route.route.matchers.iter().cloned().collect(),
-            group_uuid: uuid_of(&group),
+            group_uuid: uuid_of(group),
             alerts: content.notification.alerts.clone(),
             firing,
             resolved,
             muted: state.members.iter().filter(|member| member.muted).map(|member| member.hash).collect(),
             repeat_interval: route.route.repeat_interval,
             reason: reason(content.notification.reason),
-            flush: state.looks,
-            integration: (ready.lane.kind, ready.lane.index),
+            flush: state.flushes,
+            integration: (integration.lane.kind, integration.lane.index),
         })))
     }
 }

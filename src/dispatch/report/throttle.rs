@@ -7,31 +7,31 @@ use tokio::time::Instant;
 
 use crate::notify::lanes::Lane;
 
-const PACE: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
-pub(super) struct Complaints(HashMap<Lane, Complaint>);
+pub(super) struct Throttle(HashMap<Lane, Streak>);
 
-struct Complaint {
+struct Streak {
     since: Instant,
-    said_at: Instant,
+    logged_at: Instant,
     /// Failures since the last line.
-    unsaid: u64,
+    unlogged: u64,
 }
 
-impl Complaints {
+impl Throttle {
     /// One more attempt has failed. Returns for how many failures a line is due now, if one is.
     pub fn add(&mut self, lane: &Lane, now: Instant) -> Option<u64> {
-        let Some(complaint) = self.0.get_mut(lane) else {
-            self.0.insert(lane.clone(), Complaint { since: now, said_at: now, unsaid: 0 });
+        let Some(streak) = self.0.get_mut(lane) else {
+            self.0.insert(lane.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
             return Some(1);
         };
-        complaint.unsaid += 1;
-        if now < complaint.said_at + PACE {
+        streak.unlogged += 1;
+        if now < streak.logged_at + INTERVAL {
             return None;
         }
-        complaint.said_at = now;
-        Some(std::mem::take(&mut complaint.unsaid))
+        streak.logged_at = now;
+        Some(std::mem::take(&mut streak.unlogged))
     }
 
     /// The receiver has taken a notification. Returns for how long it had been complained of, if a minute has passed since
@@ -40,14 +40,14 @@ impl Complaints {
         if self.0.is_empty() {
             return None;
         }
-        let over = self.0.get(lane).filter(|complaint| now >= complaint.said_at + PACE).map(|c| c.since)?;
+        let since = self.0.get(lane).filter(|streak| now >= streak.logged_at + INTERVAL).map(|streak| streak.since)?;
         self.0.remove(lane);
-        Some(now.saturating_duration_since(over))
+        Some(now.saturating_duration_since(since))
     }
 
     /// Forgets receivers that have not failed for long.
     pub fn sweep(&mut self, now: Instant) {
-        self.0.retain(|_, complaint| now < complaint.said_at + 10 * PACE);
+        self.0.retain(|_, streak| now < streak.logged_at + 10 * INTERVAL);
     }
 }
 
@@ -59,12 +59,12 @@ mod tests {
     fn a_dead_receiver_is_one_line_a_minute() {
         let lane = Lane { receiver: "team".into(), kind: "webhook", index: 0 };
         let start = crate::clock::Clock::system().monotonic();
-        let mut complaints = Complaints::default();
-        let lines: Vec<u64> = (0..150).filter_map(|s| complaints.add(&lane, start + Duration::from_secs(s))).collect();
+        let mut throttle = Throttle::default();
+        let lines: Vec<u64> = (0..150).filter_map(|s| throttle.add(&lane, start + Duration::from_secs(s))).collect();
         assert_eq!(lines, [1, 60, 60]);
         let at = |seconds| start + Duration::from_secs(seconds);
-        assert_eq!(complaints.end(&lane, at(150)), None, "the last line is young");
-        assert_eq!(complaints.end(&lane, at(200)), Some(Duration::from_secs(200)));
-        assert_eq!(complaints.add(&lane, at(201)), Some(1));
+        assert_eq!(throttle.end(&lane, at(150)), None, "the last line is young");
+        assert_eq!(throttle.end(&lane, at(200)), Some(Duration::from_secs(200)));
+        assert_eq!(throttle.add(&lane, at(201)), Some(1));
     }
 }

@@ -1,0 +1,335 @@
+//! How alerts find their groups: one by one as they come, and all at once at the start and at a reload.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use super::{
+    DispatcherParts, content,
+    flush_times::{self, FirstFlush},
+    group::{AnchorSource, Group, GroupState},
+    groups::{GroupId, Groups},
+    members::Member,
+    plan::{Epoch, RouteInfo},
+    report::Reporter,
+    tree::{self, RouteIndex},
+};
+use crate::{
+    alert::{Alert, Change, Entry, text},
+    clock::{Clock, Time},
+    nflog::{AlertHash, LogEntry, Nflog, Note, Word},
+    notify::{
+        due::{self, Fact},
+        lanes::Lane,
+    },
+};
+
+/// Ends of which an integration has still to hear, and whose group the new configuration has not.
+type PendingEnds = HashSet<(Lane, AlertHash)>;
+
+/// Why an alert is being placed.
+#[derive(Clone, Copy)]
+enum Trigger<'a> {
+    /// It is new or changed.
+    Event(Change),
+    /// The process begins.
+    Start,
+    /// The configuration is new.
+    Reload(&'a PendingEnds),
+}
+
+pub(super) struct Placer {
+    clock: Clock,
+    nflog: Arc<Nflog>,
+    groups: Arc<Groups>,
+    reporter: Arc<Reporter>,
+    /// The next [`Group::number`]. Starts at the time in nanoseconds, so that a restart repeats none.
+    next_number: AtomicU64,
+}
+
+impl Placer {
+    pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, reporter: Arc<Reporter>) -> Self {
+        let next_number = AtomicU64::new(parts.clock.now().timestamp_nanos_opt().unwrap_or_default().cast_unsigned());
+        Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, reporter, next_number }
+    }
+
+    /// The alert takes its place in the groups of its routes.
+    pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>, change: Change) {
+        self.join_all(epoch, entry, Trigger::Event(change));
+    }
+
+    fn join_all(&self, epoch: &Epoch, entry: &Arc<Entry>, trigger: Trigger<'_>) {
+        for index in &epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes {
+            self.join(epoch, *index, entry, trigger);
+        }
+    }
+
+    fn join(&self, epoch: &Epoch, index: RouteIndex, entry: &Arc<Entry>, trigger: Trigger) {
+        let Some(route) = epoch.route(index) else { return };
+        let id = (index, tree::group_fingerprint(&route.route, entry.labels()));
+        loop {
+            let Some(group) = self.groups.get(id) else {
+                if self.create_group(epoch, route, id, entry, trigger) {
+                    return;
+                }
+                continue;
+            };
+            let mut state = group.lock();
+            if state.removed {
+                // It ended between the look-up and the lock, and is out of the map by now.
+                continue;
+            }
+            let (alert, now) = (entry.alert(), self.clock.now());
+            let is_member = state.members.contains(entry.fingerprint());
+            let is_unconfirmed = entry.unconfirmed_until().is_some();
+            if !is_member && !self.belongs(&group, route, entry, &alert, now, trigger) {
+                return;
+            }
+            let resets = match trigger {
+                Trigger::Event(_) if alert.resolved_at(now) => false,
+                Trigger::Event(Change::Confirmed { .. }) => {
+                    !state.was_reset && self.is_unnotified(&group, route, entry)
+                }
+                Trigger::Start if is_unconfirmed || alert.resolved_at(now) => false,
+                Trigger::Event(_) | Trigger::Start => {
+                    state.is_over_for(entry.fingerprint(), now, |other| self.is_unnotified(&group, route, other))
+                }
+                Trigger::Reload(_) => false,
+            };
+            state.add(entry, epoch.number, now);
+            if resets {
+                self.reset(&group, &mut state, &alert, now);
+            } else if matches!(trigger, Trigger::Reload(_))
+                || !is_member && !is_unconfirmed && !self.is_finished(&group, route, entry, &alert, now)
+            {
+                self.advance_first_flush(&group, &mut state, &alert, now);
+            }
+            if !is_member && matches!(trigger, Trigger::Event(_)) {
+                self.reporter.alert_grouped(&group, route, entry);
+            }
+            return;
+        }
+    }
+
+    /// Whether the alert is over and nobody waits for its end: peers tell of many such after a start.
+    fn is_finished(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
+        alert.resolved_at(now) && !self.is_end_due(group, route, entry, alert, now)
+    }
+
+    /// Of several alerts of a new group the one that is due first decides when it begins.
+    fn advance_first_flush(&self, group: &Arc<Group>, state: &mut GroupState, alert: &Alert, now: Time) {
+        let tick = first_flush(&state.route, alert, now, None);
+        let is_new = state.anchor_source != AnchorSource::LastNotification && !state.has_flushed;
+        if is_new && tick < state.tick {
+            self.schedule_first_flush(group, state, tick);
+        }
+    }
+
+    /// The group has nothing left that concerns this alert: it goes on as if it was new.
+    fn reset(&self, group: &Arc<Group>, state: &mut GroupState, alert: &Alert, now: Time) {
+        (state.anchor_source, state.reset_at, state.was_reset) = (AnchorSource::FirstAlert, Some(now), true);
+        let tick = first_flush(&state.route, alert, now, None);
+        self.schedule_first_flush(group, state, tick);
+    }
+
+    /// Whether some integration does not know that the alert fires.
+    fn is_unnotified(&self, group: &Group, route: &RouteInfo, entry: &Entry) -> bool {
+        let hash = AlertHash::of(entry.labels());
+        let knows = |log: Arc<LogEntry>| matches!(log.word(hash), Word::Fired(_));
+        !route
+            .integrations
+            .iter()
+            .all(|integration| self.nflog.peek(&integration.log_key(&group.key)).is_some_and(knows))
+    }
+
+    /// The group's first look is at `tick`. The start may be held back; a grid of its own begins with that look.
+    fn schedule_first_flush(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time) {
+        self.groups.schedule(group, state, tick);
+        state.anchor = if state.anchor_source == AnchorSource::LastNotification { tick } else { state.tick };
+    }
+
+    /// Whether the alert has a place in a group that does not hold it. A resolved one that was there before
+    /// the group has it only if its end is still to be told.
+    fn belongs(
+        &self,
+        group: &Group,
+        route: &RouteInfo,
+        entry: &Entry,
+        alert: &Alert,
+        now: Time,
+        trigger: Trigger,
+    ) -> bool {
+        !alert.resolved_at(now)
+            || match trigger {
+                Trigger::Event(_) => true,
+                Trigger::Start => self.is_end_due(group, route, entry, alert, now),
+                Trigger::Reload(pending) => {
+                    self.take_over(group, route, entry, pending);
+                    self.is_end_due(group, route, entry, alert, now)
+                }
+            }
+    }
+
+    /// What a group owed that is gone is owed by the one that takes its place, unless somebody has told it by now.
+    fn take_over(&self, group: &Group, route: &RouteInfo, entry: &Entry, pending: &PendingEnds) {
+        if pending.is_empty() {
+            return;
+        }
+        let hash = AlertHash::of(entry.labels());
+        for integration in
+            route.integrations.iter().filter(|integration| pending.contains(&(integration.lane.clone(), hash)))
+        {
+            let key = integration.log_key(&group.key);
+            if self.nflog.peek(&key).is_none_or(|log| log.told(hash).is_none()) {
+                self.nflog.note(&key, &[(hash, Note::Missed(self.clock.now()))]);
+            }
+        }
+    }
+
+    /// Makes the group with this alert in it. `false`: somebody else was faster.
+    fn create_group(
+        &self,
+        epoch: &Epoch,
+        route: &Arc<RouteInfo>,
+        id: GroupId,
+        entry: &Arc<Entry>,
+        trigger: Trigger,
+    ) -> bool {
+        let labels = tree::group_labels(&route.route, entry.labels());
+        let key: Arc<str> = format!("{}:{}", route.route.key, text::label_set(&labels)).into();
+        let (alert, now) = (entry.alert(), self.clock.now());
+        let mut state = GroupState::new(route.clone(), now, self.clock.monotonic());
+        state.reset_at = matches!(trigger, Trigger::Reload(_)).then_some(now);
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        let group = Arc::new(Group::new(id.1, labels, key, number, state));
+        if !self.belongs(&group, route, entry, &alert, now, trigger) {
+            return true;
+        }
+        let mut state = group.lock();
+        state.add(entry, epoch.number, now);
+        if !self.groups.insert(id, &group) {
+            return false;
+        }
+        // One new alert does not ask the log: the first look will.
+        // What a new configuration mends or adds goes at once.
+        let notified_at = if matches!(trigger, Trigger::Start) { self.notified_at(&group, route) } else { None };
+        state.anchor_source = match (trigger, notified_at) {
+            (Trigger::Event(_), _) if !self.is_finished(&group, route, entry, &alert, now) => AnchorSource::Unknown,
+            (_, None) => AnchorSource::FirstAlert,
+            (_, Some(_)) => AnchorSource::LastNotification,
+        };
+        self.schedule_first_flush(&group, &mut state, first_flush(route, &alert, now, notified_at));
+        if matches!(trigger, Trigger::Event(_)) {
+            self.reporter.alert_grouped(&group, route, entry);
+        }
+        true
+    }
+
+    /// The tick at which the group was last told, if a receiver still believes that something in it fires.
+    fn notified_at(&self, group: &Group, route: &RouteInfo) -> Option<Time> {
+        let entries =
+            route.integrations.iter().filter_map(|integration| self.nflog.peek(&integration.log_key(&group.key)));
+        entries.filter(|entry| due::says_firing(entry)).map(|entry| entry.due_at).max()
+    }
+
+    /// Whether this resolved alert is still to be told to some integration.
+    fn is_end_due(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
+        let fact = Fact::of(alert, AlertHash::of(entry.labels()), now);
+        route.integrations.iter().any(|integration| {
+            let told = self.nflog.peek(&integration.log_key(&group.key));
+            due::keeps(told.as_deref(), &fact, content::terms(route, integration), false)
+        })
+    }
+
+    /// All alerts anew, under a new configuration. Groups whose route goes on keep their alerts, their rhythm and
+    /// what is under way; the others end, and what they owed is found again by those that take their place.
+    pub fn load(&self, epoch: &Epoch, alerts: &[Arc<Entry>], is_start: bool) {
+        let (now, mut pending) = (self.clock.now(), PendingEnds::new());
+        let kept = self.carry_over(epoch, &mut pending);
+        let trigger = if is_start { Trigger::Start } else { Trigger::Reload(&pending) };
+        // Every source first: nothing that is inhibited may be told.
+        for entry in alerts {
+            epoch.inhibitor.observe(entry);
+        }
+        for entry in alerts {
+            self.join_all(epoch, entry, trigger);
+        }
+        let (mut pending, mut left) = (PendingEnds::new(), Vec::new());
+        for group in kept {
+            let mut state = group.lock();
+            let leaves = |member: &Member| member.routed != epoch.number;
+            self.collect_pending_ends(&group, &state, now, leaves, &mut pending);
+            left.extend(state.members.iter().filter(|member| leaves(member)).map(|member| member.entry.clone()));
+            state.members.retain(|member| !leaves(member));
+            if state.members.is_empty() {
+                self.groups.remove(&group, &mut state);
+            }
+        }
+        if !pending.is_empty() {
+            for entry in &left {
+                self.join_all(epoch, entry, Trigger::Reload(&pending));
+            }
+        }
+    }
+
+    /// Groups whose route goes on, under the new configuration. They look at once what is due by it.
+    fn carry_over(&self, epoch: &Epoch, pending: &mut PendingEnds) -> Vec<Arc<Group>> {
+        let mut successors: HashMap<RouteIndex, Option<Arc<RouteInfo>>> = HashMap::new();
+        let now = self.clock.now();
+        self.groups.reroute(|group, state| {
+            let successor =
+                successors.entry(state.route.index).or_insert_with(|| epoch.successor(&state.route).cloned()).clone();
+            let Some(route) = successor else {
+                self.collect_pending_ends(group, state, now, |_| true, pending);
+                return false;
+            };
+            state.route = route;
+            // Its integrations may stand elsewhere.
+            state.runs.clear();
+            state.was_reset = false;
+            if state.has_flushed || state.anchor_source == AnchorSource::LastNotification {
+                state.reset_at = Some(now);
+                self.groups.schedule(group, state, now);
+            }
+            true
+        })
+    }
+
+    /// Ends of which an integration has still to hear, of the alerts that leave the group.
+    fn collect_pending_ends(
+        &self,
+        group: &Group,
+        state: &GroupState,
+        now: Time,
+        leaves: impl Fn(&Member) -> bool,
+        pending: &mut PendingEnds,
+    ) {
+        if !state.members.iter().any(&leaves) {
+            return;
+        }
+        for integration in state.route.integrations.iter() {
+            let Some(log) = self.nflog.peek(&integration.log_key(&group.key)) else { continue };
+            let terms = content::terms(&state.route, integration);
+            let leaving = state.members.iter().filter(|member| leaves(member));
+            let facts = leaving.map(|member| Fact::of(&member.entry.lock(), member.hash, now));
+            let ends = facts.filter(|fact| fact.resolved && due::keeps(Some(&log), fact, terms, false));
+            pending.extend(ends.map(|fact| (integration.lane.clone(), fact.hash)));
+        }
+    }
+}
+
+/// The first tick of a group that begins with this alert.
+fn first_flush(route: &RouteInfo, alert: &Alert, now: Time, notified_at: Option<Time>) -> Time {
+    flush_times::first_tick(&FirstFlush {
+        now,
+        notified_at,
+        starts_at: alert.starts_at,
+        accepted_at: alert.accepted_at,
+        group_wait: route.route.group_wait,
+        group_interval: route.route.group_interval,
+    })
+}

@@ -1,0 +1,165 @@
+//! Runs one attempt: passes the gate, calls the integration, and writes the notification log.
+
+use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc};
+
+use futures_util::FutureExt as _;
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    DispatcherParts,
+    attempt::{Attempt, CutOff, Failure, NotDue, Outcome, Request, Response, Target},
+    content::Content,
+    delivery::Deliveries,
+    gate::{Gate, Permit, Verdict},
+    log_notes,
+    report::{self, Reporter},
+};
+use crate::{
+    clock::{Clock, Time},
+    nflog::Nflog,
+    notify::{FailureReason, Notification, NotifyError, Progress, Receipt, retry},
+};
+
+pub(super) struct Sender {
+    clock: Clock,
+    nflog: Arc<Nflog>,
+    gate: Gate,
+    deliveries: Arc<Deliveries>,
+    reporter: Arc<Reporter>,
+    abandon: watch::Sender<bool>,
+}
+
+impl Sender {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
+        Sender {
+            clock: parts.clock.clone(),
+            nflog: parts.nflog.clone(),
+            gate: Gate::new(parts, deliveries.clone()),
+            deliveries,
+            reporter,
+            abandon: watch::channel(false).0,
+        }
+    }
+
+    /// A panic of the integration is returned as a failure.
+    pub async fn run(&self, attempt: &mut Attempt) -> Outcome {
+        tokio::select! {
+            // A response that has arrived wins over the shutdown.
+            biased;
+            outcome = AssertUnwindSafe(self.notify(attempt)).catch_unwind() => {
+                outcome.unwrap_or_else(|_| panicked(self.clock.monotonic()))
+            }
+            () = self.abandoned() => Outcome::Abandoned,
+        }
+    }
+
+    /// Ends all running attempts with [`Outcome::Abandoned`].
+    pub fn abandon_all(&self) {
+        let _ = self.abandon.send(true);
+    }
+
+    async fn abandoned(&self) {
+        let _ = self.abandon.subscribe().wait_for(|abandon| *abandon).await;
+    }
+
+    async fn notify(&self, attempt: &mut Attempt) -> Outcome {
+        let (content, permit) = match self.gate.may_notify(attempt).await {
+            Verdict::Go(content, permit) => (content, permit),
+            Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
+            Verdict::Wait(wait) => return Outcome::Wait(wait),
+        };
+        let (target, notification) = (&attempt.target, &content.notification);
+        let Some((cancel, episode)) = self.deliveries.begin_request(target, notification.now) else {
+            return Outcome::NotDue(NotDue::default());
+        };
+        if !notification.route_labels.is_empty() {
+            target.group.lock().route_labels = notification.route_labels.clone();
+        }
+        let (sent, began) = (self.clock.now(), self.clock.monotonic());
+        let request = attempt.request.insert(Request::new(&content, sent, began, episode));
+        if content.log_only {
+            Reporter::request_skipped(target, request);
+            return self.delivered(target, content, (sent, sent), Receipt::default());
+        }
+        let call = || self.call(target, notification, permit, &cancel, began);
+        match self.reporter.request(target, request, &content, call).await {
+            Response::Accepted(receipt) => self.delivered(target, content, (sent, self.clock.now()), receipt),
+            Response::Failed(failure) => {
+                self.not_delivered(target, &content, failure.error.progress);
+                Outcome::Failed(failure)
+            }
+            Response::Abandoned => {
+                self.not_delivered(target, &content, Progress::Ambiguous);
+                Outcome::Abandoned
+            }
+        }
+    }
+
+    /// Calls the integration and waits for its answer, the permit's limit, `cancel` or the shutdown.
+    async fn call(
+        &self,
+        target: &Target,
+        notification: &Notification,
+        mut permit: Permit,
+        cancel: &Notify,
+        began: Instant,
+    ) -> Response {
+        let mut answer = pin!(async {
+            tokio::select! {
+                biased;
+                answer = target.integration.notifier.notify(notification) => Some(answer),
+                () = cancel.notified() => None,
+                () = self.abandoned() => None,
+            }
+        });
+        let mut in_time = timeout_at(began + permit.limit(), &mut answer).await;
+        if in_time.is_err() && permit.limit() < retry::ATTEMPT_LIMIT_MAX && notification.handed_over.is_set() {
+            permit.extend(target, retry::ATTEMPT_LIMIT_MAX);
+            in_time = timeout_at(began + permit.limit(), answer).await;
+        }
+        match in_time.ok().flatten() {
+            Some(Ok(receipt)) => Response::Accepted(receipt),
+            Some(Err(error)) => Response::Failed(Failure { error, began, cut_off: None }),
+            None if *self.abandon.borrow() => Response::Abandoned,
+            None => {
+                let waited = self.clock.monotonic().saturating_duration_since(began).min(permit.limit());
+                let cut_off = if waited < permit.limit() { CutOff::ForNewAlerts } else { CutOff::AtLimit };
+                Response::Failed(Failure { error: retry::cut_off(waited), began, cut_off: Some(cut_off) })
+            }
+        }
+    }
+
+    fn delivered(&self, target: &Target, content: Content, (sent, done): (Time, Time), receipt: Receipt) -> Outcome {
+        let faults = content.notification.faults.text();
+        let record = content.into_log_record(sent, done, receipt.memory, &target.route);
+        let _span = report::log_write_span();
+        // Not waiting for the disk: a crash before the write causes a duplicate whether we wait or not.
+        let (entry, _durable) = self.nflog.record(&target.key, &record);
+        Outcome::Notified { entry, faults }
+    }
+
+    /// Keeps the firing alerts due even if they resolve before the next attempt.
+    fn not_delivered(&self, target: &Target, content: &Content, progress: Progress) {
+        self.deliveries.postpone(&target.key, content);
+        log_notes::missed(&self.nflog, &target.key, content.firing(), self.clock.now());
+        if progress == Progress::Ambiguous {
+            // The receiver may have got these ends, so a later firing has to count as a new one.
+            log_notes::write(&self.nflog, &target.key, &content.ends());
+        }
+    }
+}
+
+fn panicked(began: Instant) -> Outcome {
+    let error = NotifyError {
+        message: "the integration panicked (this is a bug)".to_owned(),
+        retry: false,
+        reason: FailureReason::Other,
+        progress: Progress::Ambiguous,
+        retry_after: None,
+        counts_at_once: false,
+    };
+    Outcome::Failed(Failure { error, began, cut_off: None })
+}
