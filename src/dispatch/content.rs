@@ -1,5 +1,5 @@
-//! What a notification would say: the group's alerts at one moment, and out of them one notification for one
-//! integration with the record that the log gets when it was taken.
+//! Builds the content of a notification: a snapshot of the group's unmuted alerts, and from it the message for one
+//! integration and its record for the notification log.
 
 use std::{cell::RefCell, sync::Arc, time::Duration};
 
@@ -30,7 +30,7 @@ pub(super) struct Evaluation {
     pub suppressed: Suppressed,
 }
 
-/// The unmuted alerts of a group at one moment, sorted for readers.
+/// The unmuted alerts of a group at one moment, in the order of notifications.
 #[derive(Clone)]
 pub(super) struct Batch {
     group: Arc<Group>,
@@ -39,36 +39,36 @@ pub(super) struct Batch {
     /// The flush this belongs to.
     flush: Flush,
     alerts: Vec<Alert>,
-    /// Of the alerts, like the fingerprints.
+    /// Parallel to `alerts`, as is `fingerprints`.
     facts: Vec<Fact>,
     fingerprints: Vec<Fingerprint>,
-    /// So long after its end an alert that ran out still counts as firing.
+    /// How long after its end an expired alert still counts as firing.
     hold: Duration,
 }
 
 /// One notification, ready to be sent.
 pub(super) struct Content {
-    /// `None`: nothing is owed (any more).
+    /// `None` if nothing is due.
     pub reason: Option<Reason>,
     /// The silence whose end made it due again.
     pub silence_ended: Option<SilenceId>,
     pub notification: Notification,
-    /// The receiver does not want to hear of resolved alerts, and there is nothing else: it is written down only.
+    /// Only resolved alerts are due and `send_resolved` is off: the log is written, and nothing is sent.
     pub log_only: bool,
     pub seen: Option<Arc<LogEntry>>,
-    /// Ends were left out; they may be told from then on.
+    /// Resolved alerts were left out because of an orphaned request, and may be sent from this instant.
     pub ends_wait_until: Option<Instant>,
-    /// The receiver would hear that alerts which ran out are over, but nodes that may know better have not answered. It
-    /// hears so then at the latest.
+    /// Expired alerts count as firing because peers did not answer. The first of them is notified as resolved at this
+    /// time at the latest.
     pub held_until: Option<Time>,
     due: Time,
     firing: Vec<(AlertHash, u64)>,
     resolved: Vec<End>,
-    /// Ends that are known and need not be told.
+    /// Ends that are logged without being notified.
     known: Vec<End>,
 }
 
-/// What a flush is judged by, from one look at the mutes.
+/// The settings that decide what is due for an integration.
 pub(super) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
     Terms {
         send_resolved: integration.send_resolved,
@@ -77,7 +77,7 @@ pub(super) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
     }
 }
 
-/// Runs the stages over the group at a tick and notes on each member what was found.
+/// Runs the mute stages over the group, and stores the result in each member.
 pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -> Evaluation {
     let mut suppressed = Suppressed::default();
     let route = state.route.clone();
@@ -86,7 +86,7 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -
     state.muted_by = muting.map(|(_, names)| names).unwrap_or_default();
     let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
     let mut facts = Vec::with_capacity(state.members.len());
-    // All at first: memory answers many questions at once as fast as one.
+    // A pass of its own, so that the cache misses overlap.
     let fingerprints: Vec<Fingerprint> = state.members.iter().map(|member| member.entry.fingerprint()).collect();
     for (member, fingerprint) in state.members.iter_mut().zip(fingerprints) {
         let mute = stages.mute(fingerprint, member.entry.labels());
@@ -107,13 +107,13 @@ fn is_unconfirmed(entry: &Entry, now: Time) -> bool {
 }
 
 impl Batch {
-    /// The alerts as they are now, muted ones left out as the last survey found them, in its order.
+    /// The current alerts, without those that the last [`evaluate`] found muted.
     pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush) -> Self {
         Self::collect(group, state, now, flush, Duration::ZERO, |member| member.muted)
     }
 
-    /// The alerts as they are now, all stages run again. `None` if the group is gone. For so long as `hold` after
-    /// its end an alert that merely ran out still counts as firing.
+    /// The current alerts, with the mute stages run again. `None` if the group was removed. An expired alert counts as
+    /// firing for `hold` after its end.
     pub fn fresh(group: &Arc<Group>, silences: &Silences, now: Time, hold: Duration) -> Option<Self> {
         let mut state = group.lock();
         if state.removed {
@@ -148,7 +148,7 @@ impl Batch {
             fact.held = fact.resolved && !fact.explicit && !alert.resolved_at(now - delta(hold));
             fact.resolved &= !fact.held;
             if !fact.resolved {
-                // It must not resolve while it is on its way.
+                // It must not turn resolved while the message is rendered and sent.
                 alert.ends_at = None;
             }
             alerts.push(alert);
@@ -157,7 +157,7 @@ impl Batch {
         Batch { group: group.clone(), route: state.route.clone(), now, flush, alerts, facts, fingerprints, hold }
     }
 
-    /// Only what fires is to be told now. Returns the rest.
+    /// Removes the resolved alerts and returns their facts.
     pub fn leave_out_ends(&mut self) -> Vec<Fact> {
         let ends = self.facts.iter().filter(|fact| fact.resolved).copied().collect();
         let fires: Vec<bool> = self.facts.iter().map(|fact| !fact.resolved).collect();
@@ -171,7 +171,7 @@ impl Batch {
         &mut self.facts
     }
 
-    /// What this integration is to be told out of the batch.
+    /// Compares the batch with the log entry `seen`, and builds the integration's notification.
     pub fn content(
         self,
         integration: &IntegrationInfo,
@@ -215,7 +215,7 @@ impl Batch {
         held.filter_map(|fact| fact.ends_at?.checked_add_signed(delta(self.hold))).min()
     }
 
-    /// Why it is owed or not, alert by alert: for whoever searches a fault.
+    /// Logs the inputs of the decision for each alert, for debugging.
     fn trace(&self, content: &Content, integration: &IntegrationInfo) {
         if !tracing::enabled!(tracing::Level::TRACE) {
             return;
@@ -260,7 +260,7 @@ impl Batch {
         content.firing.reserve(self.alerts.len());
         let is_included = |(fact, alert)| content.add(fact, alert, terms);
         let included: Vec<bool> = self.facts.iter().zip(&mut self.alerts).map(is_included).collect();
-        // Mostly it is all of them: nothing is copied.
+        // Filtered in place: usually all are included.
         keep(&mut self.alerts, &included);
         keep(&mut self.fingerprints, &included);
         content.log_only = self.alerts.is_empty();
@@ -287,14 +287,14 @@ impl Batch {
     }
 }
 
-/// Those for which `kept` says so, in their order.
+/// Retains the items whose flag in `kept` is set.
 fn keep<T>(items: &mut Vec<T>, kept: &[bool]) {
     let mut kept = kept.iter();
     items.retain(|_| kept.next().is_some_and(|kept| *kept));
 }
 
 impl Content {
-    /// Notes what is told of an alert by this notification. Returns whether the message has it.
+    /// Adds an alert to the log record. Returns whether the message includes it.
     fn add(&mut self, fact: &Fact, alert: &mut Alert, terms: Terms) -> bool {
         let seen = self.seen.as_deref();
         let fact = due::with_known_end(seen, fact);
@@ -311,7 +311,7 @@ impl Content {
         if let Some(ends_at) = fact.end_for_log() {
             self.resolved.push(End { alert: fact.hash, period: fact.period, explicit: fact.explicit, ends_at });
         }
-        // As it is known to be by now, which may be over although this copy fires.
+        // The log may know an end that this copy of the alert lacks.
         alert.ends_at = fact.ends_at;
         terms.send_resolved
     }
@@ -321,18 +321,18 @@ impl Content {
         self.firing.iter().map(|(hash, _)| *hash)
     }
 
-    /// Alerts of which it has an end that a sender gave.
+    /// The alerts that a sender has resolved.
     pub fn explicit_ends(&self) -> impl Iterator<Item = AlertHash> {
         self.resolved.iter().filter(|end| end.explicit).map(|end| end.alert)
     }
 
-    /// Notes of the ends that it tells.
+    /// Log notes for the resolved alerts.
     pub fn ends(&self) -> Vec<(AlertHash, Note)> {
         let Some(seen) = self.seen.as_deref() else { return Vec::new() };
         self.resolved.iter().filter_map(|end| seen.note_of(*end)).collect()
     }
 
-    /// How often the log entry says that something was told.
+    /// The log entry's count of notifications.
     pub fn tells(&self) -> u64 {
         self.seen.as_deref().map_or(0, |entry| entry.tells)
     }
@@ -342,7 +342,7 @@ impl Content {
         self.resolved.iter().map(|end| end.alert)
     }
 
-    /// The record of having told it.
+    /// The record to write to the log after the delivery.
     pub fn into_log_record(self, sent: Time, done: Time, memory: Option<Memory>, route: &RouteInfo) -> Tell {
         Tell {
             seen: self.seen,

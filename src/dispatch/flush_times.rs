@@ -1,10 +1,9 @@
-//! When a group looks at what it owes: a grid of ticks that follows from facts every node shares
-//! (docs/notifying.md). Pure.
+//! When a group is flushed: a grid of flush times (ticks) that follows from facts all nodes share (docs/notifying.md).
+//! Pure.
 //!
-//! A group that the receiver believes to be quiet begins with `group_wait` after the first alert was
-//! accepted; one that was told before goes on from the tick of that. From then on it ticks every
-//! `group_interval`, whether there was something to tell or not. Where nodes have different grids all move to that
-//! of the newest notification.
+//! A new group is first flushed `group_wait` after its first alert was accepted; an open group continues from the tick
+//! of its last notification. After that it is flushed every `group_interval`, whether anything is due or not. Nodes
+//! with different grids all move to that of the newest notification.
 
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use crate::clock::{Time, delta};
 #[derive(Clone, Copy, Debug)]
 pub struct FirstFlush {
     pub now: Time,
-    /// When the group was last told, if the receiver still believes that something in it fires.
+    /// The tick of the last notification, if that left an alert firing.
     pub notified_at: Option<Time>,
     pub starts_at: Time,
     pub accepted_at: Time,
@@ -28,7 +27,7 @@ pub fn first_tick(begin: &FirstFlush) -> Time {
     if let Some(notified_at) = begin.notified_at {
         return next_after(notified_at, begin.now - chrono::TimeDelta::nanoseconds(1), begin.group_interval);
     }
-    // An alert that has been burning longer than group_wait has waited enough, wherever it waited.
+    // An alert that has been firing for longer than group_wait does not wait again.
     if begin.starts_at + delta(begin.group_wait) < begin.now {
         return begin.now;
     }

@@ -1,5 +1,4 @@
-//! One aggregation group: its alerts, its route, and when it looks next. Data under a lock; what is done with
-//! it is in `flush` and `engine`.
+//! One aggregation group: its alerts, its route and its schedule. `placement` and `flush` change it.
 
 use std::sync::{Arc, atomic::AtomicUsize};
 
@@ -26,11 +25,11 @@ pub(super) struct Group {
     pub labels: Labels,
     /// `<route key>:<group labels>`, the name in the notification log and in payloads.
     pub key: Arc<str>,
-    /// No other group of this node has or had it.
+    /// Unique among all groups that this node ever had.
     pub number: u64,
-    /// Its place among all groups when they were last listed: a hint for sorting them again.
+    /// Its index in the last sorted listing of all groups, which speeds up the next sort.
     pub place: AtomicUsize,
-    /// As the decision log names it.
+    /// Its description for the decision log, cached.
     pub named: Mutex<Option<Arc<Named>>>,
     state: Mutex<GroupState>,
 }
@@ -38,34 +37,33 @@ pub(super) struct Group {
 pub(super) struct GroupState {
     pub route: Arc<RouteInfo>,
     pub members: Members,
-    /// When the group looks next, by the wall clock …
+    /// The next flush, by the wall clock.
     pub tick: Time,
-    /// … and by the monotonic one; the queue's slot of another moment is out of date.
+    /// The next flush, by the monotonic clock. Timers for other instants are stale.
     pub wake: Instant,
-    /// A moment of the grid of ticks.
+    /// Any point on the grid of flush times.
     pub anchor: Time,
     pub anchor_source: AnchorSource,
-    /// The group began anew then: flushes of before count neither for its rhythm nor as having just notified.
+    /// When the schedule was last reset. Earlier notifications neither anchor the schedule nor delay the next one.
     pub reset_at: Option<Time>,
-    /// It began anew for one of its alerts: after a start or a reload once for those that only the disk knew.
+    /// An alert has reset the schedule. Restored alerts may do so only once after a start or a reload.
     pub was_reset: bool,
     pub has_flushed: bool,
-    /// How often it has looked.
     pub flushes: u64,
-    /// Names of the intervals that muted the route at the last look.
+    /// Names of the intervals that muted the route at the last flush.
     pub muted_by: Vec<Arc<str>>,
-    /// What was decided last, and how often: for all integrations at once, then for each.
+    /// The current runs of equal decisions: one for the whole group, then one for each integration.
     pub runs: Vec<Run>,
     /// As rendered for the last notification.
     pub route_labels: Labels,
-    /// Empty and out of the map: whoever still holds it starts over.
+    /// Removed from the map. Callers must look the group up again.
     pub removed: bool,
 }
 
-/// Where the grid of a group's ticks comes from.
+/// Where [`GroupState::anchor`] comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AnchorSource {
-    /// From its first alert, and the log was not asked yet whether there was another one before.
+    /// From its first alert, until the first flush has checked the log for an earlier notification.
     Unknown,
     /// From its first alert.
     FirstAlert,
@@ -105,7 +103,7 @@ impl GroupState {
         }
     }
 
-    /// The run of the integration at this place; `None`: of all of them.
+    /// The run of the integration with this index, or of the whole group for `None`.
     pub fn run(&mut self, place: Option<usize>) -> &mut Run {
         let place = place.map_or(0, |place| place + 1);
         if self.runs.len() <= place {
@@ -114,7 +112,7 @@ impl GroupState {
         &mut self.runs[place]
     }
 
-    /// How each alert stands, for peers to compare with their own.
+    /// The state of each alert, for peers to compare with their own.
     pub fn marks(&self, now: Time) -> Vec<Mark> {
         let mark = |member: &Member| {
             let alert = member.entry.lock();
@@ -124,15 +122,15 @@ impl GroupState {
         self.members.iter().map(mark).collect()
     }
 
-    /// The flush of this moment of the grid.
+    /// The flush at this point of the grid.
     pub fn flush(&self, tick: Time) -> Flush {
-        // Routes that share a name share what the log says of the last notification: each keeps its own rhythm.
+        // Routes with the same key share a log entry, but each keeps its own schedule.
         let anew = if self.route.shares_name { Some(tick) } else { self.reset_at };
         Flush { tick, anew }
     }
 
-    /// Whether nothing fires here any more but `alert`, and looks have seen that: for this alert, which is news, it is as if
-    /// there was no group. What only the disk knows to fire counts as over if `is_unheard` says that no receiver knows it.
+    /// Whether flushes have seen all alerts resolved, so that the newly firing `alert` starts the group over. An
+    /// unconfirmed alert counts as resolved if `is_unnotified` holds for it.
     pub fn is_over_for(&self, alert: Fingerprint, now: Time, is_unnotified: impl Fn(&Entry) -> bool) -> bool {
         let is_over = |member: &Member| {
             let entry = &member.entry;
@@ -143,13 +141,13 @@ impl GroupState {
             let was_unconfirmed = is_same && member.was_unconfirmed && !self.was_reset;
             is_known || is_new || ((was_unconfirmed || entry.unconfirmed_until().is_some()) && is_unnotified(entry))
         };
-        // Of a group that an event has founded, or begun anew, the first look is still to come.
+        // A group that an alert has just created or reset is still in its group_wait.
         let is_old = self.has_flushed || (self.anchor_source != AnchorSource::Unknown && !self.was_reset);
-        // The newest are last, mostly.
+        // In reverse, because firing alerts tend to be at the end.
         is_old && self.members.iter().rev().all(is_over)
     }
 
-    /// The alert belongs here under the configuration `routed`.
+    /// Adds the alert, or confirms that it belongs here under the configuration number `routed`.
     pub fn add(&mut self, entry: &Arc<Entry>, routed: u64, now: Time) {
         match self.members.get_mut(entry.fingerprint()) {
             Some(member) => {

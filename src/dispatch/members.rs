@@ -1,5 +1,5 @@
-//! The alerts of one group. Most groups hold a few, some hold a hundred thousand: a plain list, and an
-//! index by fingerprint only where the list is long. Readers get them sorted; the list stays so between them.
+//! The alerts of one group. Most groups hold a few, some a hundred thousand: a list that is sorted on demand, with an
+//! index by fingerprint only if it is long.
 
 use std::{mem, sync::Arc};
 
@@ -12,11 +12,11 @@ use crate::{
 
 const INDEX_FROM: usize = 24;
 
-/// What the last look of the group found; `alertmanager_alerts{state}`. The greater one counts for an alert
-/// that is in several groups.
+/// An alert's state at its group's last flush, for `alertmanager_alerts{state}`. The greatest counts for an alert that
+/// is in several groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
-    /// No look yet.
+    /// Not flushed yet.
     Unprocessed,
     Active,
     /// Inhibited or silenced.
@@ -29,11 +29,11 @@ pub(super) struct Member {
     pub entry: Arc<Entry>,
     pub hash: AlertHash,
     pub state: AlertState,
-    /// Muted at the last look, by whatever stage.
+    /// Muted at the last flush, by any stage.
     pub muted: bool,
-    /// The last look found that it is over, or it came so.
+    /// Resolved at the last flush, or when it joined.
     pub seen_resolved: bool,
-    /// At the last look only the disk knew that it fires.
+    /// At the last flush it was restored from disk and not yet posted again.
     pub was_unconfirmed: bool,
     /// The configuration under which the alert was last routed here.
     pub routed: u64,
@@ -53,7 +53,7 @@ impl Member {
         }
     }
 
-    /// Notes what a look at a tick found.
+    /// Stores what a flush found.
     pub fn note(&mut self, fact: &Fact, suppression: Option<Suppression>) {
         self.muted = fact.muted;
         self.state = match suppression {
@@ -69,11 +69,11 @@ impl Member {
 pub(super) struct Members {
     list: Vec<Member>,
     index: Option<Box<Index>>,
-    /// Some came since the list was sorted.
+    /// Members were added since the last sort.
     unsorted: bool,
 }
 
-/// Places in the list.
+/// Indices into the list.
 #[derive(Debug)]
 struct Index(FingerprintMap<usize>);
 
@@ -148,7 +148,7 @@ impl Members {
                     ((job.is_none(), job, instance.is_none(), instance, labels), place)
                 })
                 .collect();
-            // Most are in order already, which this kind of sorting makes use of.
+            // The stable sort is fast on nearly sorted input.
             keys.sort();
             keys.into_iter().map(|(_, place)| place).collect::<Vec<_>>()
         };
@@ -159,7 +159,7 @@ impl Members {
         }
     }
 
-    /// Keeps the members that `keep` accepts; returns whether any went.
+    /// Keeps the members that `keep` accepts; returns whether any was removed.
     pub fn retain(&mut self, keep: impl FnMut(&Member) -> bool) -> bool {
         let before = self.list.len();
         self.list.retain(keep);

@@ -76,7 +76,7 @@ use crate::{
     trace::{self, Tracer},
 };
 
-/// What the dispatcher works with, whatever the configuration.
+/// The dispatcher's dependencies that a reload does not change.
 pub struct DispatcherParts {
     pub clock: Clock,
     pub random: Random,
@@ -90,11 +90,11 @@ pub struct DispatcherParts {
     pub tracer: Tracer,
     /// `--web.external-url` without a trailing slash.
     pub external_url: Arc<str>,
-    /// Process start plus `--dispatch.start-delay`: no group looks before it.
+    /// Process start plus `--dispatch.start-delay`: no group is flushed earlier.
     pub start_at: Instant,
 }
 
-/// See the module's head. Cheap to clone; all clones are one dispatcher.
+/// Groups alerts and notifies their receivers. Cheap to clone; all clones are one dispatcher.
 #[derive(Clone)]
 pub struct Dispatcher(Arc<Inner>);
 
@@ -134,8 +134,8 @@ impl Dispatcher {
         }))
     }
 
-    /// Shows the alerts that exist already (those restored from disk) to the inhibitor, routes them, and begins to
-    /// run groups on the current tokio runtime.
+    /// Passes the alerts restored from disk to the inhibitor, routes them, and starts flushing groups on the current
+    /// tokio runtime.
     pub fn start(&self, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
         let epoch = self.0.epoch.write();
         self.0.placer.load(&epoch, &alerts(), true);
@@ -145,8 +145,8 @@ impl Dispatcher {
         }
     }
 
-    /// Takes in what a batch of alerts changed in the store, whether a post or a peer's record changed it: first they are
-    /// shown to the inhibitor, then they join their groups. Refreshes change no group.
+    /// Handles alerts that a post or a peer has changed in the store: passes them to the inhibitor, then adds them to
+    /// their groups. Refreshes change no group.
     pub fn observe(&self, changes: &[(Arc<Entry>, Change)]) {
         let began = self.0.clock.monotonic();
         let epoch = self.0.epoch.read();
@@ -169,16 +169,15 @@ impl Dispatcher {
         }
     }
 
-    /// A new configuration. `alerts` lists the store; it is asked when no alert can slip through between, and all
-    /// are shown to the new inhibitor first.
-    /// Groups whose route did not change keep their rhythm and what is under way.
+    /// Applies a new configuration. `alerts` lists the store; it is called under the configuration's lock, so that no
+    /// alert is missed. Groups whose route did not change keep their schedule and their deliveries.
     pub fn reload(&self, plan: &Plan, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
         let mut epoch = self.0.epoch.write();
         *epoch = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
         self.0.placer.load(&epoch, &alerts(), false);
         self.0.deliveries.move_to_successors(&self.0.groups);
         drop(epoch);
-        // What failed may have been mended by the new configuration.
+        // The new configuration may have fixed what failed.
         self.0.deliveries.retry_all();
     }
 
@@ -201,7 +200,7 @@ impl Dispatcher {
         Arc::clone(&self.0.epoch.read().inhibitor)
     }
 
-    /// Whether some group still holds the alert: a resolved one that it holds has to be told yet.
+    /// Whether a group still holds the alert. A group holds a resolved alert until it has been notified.
     #[must_use]
     pub fn still_owed(&self, entry: &Entry) -> bool {
         let epoch = self.0.epoch.read();
@@ -213,7 +212,7 @@ impl Dispatcher {
         })
     }
 
-    /// The alerts of the group of this key, if the group has its place where the peer says, or `None`.
+    /// The alerts of the group that a peer asks about. `None` if there is no such group, or it has another key here.
     #[must_use]
     pub fn members_of(&self, route: usize, group: Fingerprint, key: &LogKey) -> Option<Vec<Arc<Entry>>> {
         let index = tree::RouteIndex(u32::try_from(route).ok()?);
@@ -225,12 +224,12 @@ impl Dispatcher {
         Some(state.members.iter().map(|member| member.entry.clone()).collect())
     }
 
-    /// Whatever waits for others with this key decides anew.
+    /// Makes a delivery that waits for peers decide again.
     pub fn look_again(&self, key: &LogKey) {
         self.0.deliveries.wake(key);
     }
 
-    /// Has the routes of these alerts fetched from memory, for questions that follow.
+    /// Loads the routes of these alerts into the CPU cache, for calls of [`Dispatcher::receivers_of`] that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         self.0.epoch.read().router.prefetch(alerts);
     }
@@ -268,26 +267,25 @@ impl Dispatcher {
         groups.into_iter().filter_map(|group| GroupLook::of(group, now)).collect()
     }
 
-    /// How each integration of the group's receiver stands with it, in the order of the configuration.
+    /// The status of each integration of the group's receiver, in the order of the configuration.
     #[must_use]
     pub fn hearings(&self, group: &GroupLook) -> Vec<Hearing> {
         self.hearings_of(group, None)
     }
 
-    /// The same, with what was said of one alert.
+    /// The same, including when `alert` was last notified.
     #[must_use]
     pub fn hearings_of(&self, group: &GroupLook, alert: Option<&Labels>) -> Vec<Hearing> {
         self.0.inspector.statuses(group, alert)
     }
 
-    /// The routes that an alert of these labels takes: places in the depth-first order of the tree.
+    /// The routes that match these labels, as indices in the depth-first order of the tree.
     #[must_use]
     pub fn routes_of(&self, labels: &Labels) -> Vec<usize> {
         self.0.epoch.read().router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
     }
 
-    /// Gives back the memory of groups and alerts that are gone, every `--dispatch.maintenance-interval`. Nothing
-    /// else waits for it: a group ends when its last alert leaves.
+    /// Frees unused capacity; call it every `--dispatch.maintenance-interval`. Empty groups are removed without it.
     pub fn maintain(&self) {
         self.0.epoch.read().router.shrink();
         self.0.groups.shrink();
@@ -302,8 +300,8 @@ impl Dispatcher {
         }
     }
 
-    /// No tick and no attempt begins from now on. Returns when those under way are done, or after `grace`, when
-    /// what is left is abandoned; every one of them is a line in the log.
+    /// Stops flushes and new attempts. Returns when the running attempts have ended; those still running after `grace`
+    /// are abandoned and logged.
     pub async fn shutdown(&self, grace: Duration) {
         self.0.runner.shutdown(grace).await;
     }

@@ -1,4 +1,4 @@
-//! How alerts find their groups: one by one as they come, and all at once at the start and at a reload.
+//! Adds alerts to their groups: one by one as they arrive, and all at once at the start and at a reload.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -28,7 +28,7 @@ use crate::{
     },
 };
 
-/// Ends of which an integration has still to hear, and whose group the new configuration has not.
+/// Resolved alerts that are still due for an integration, and that a reload has taken out of their group.
 type PendingEnds = HashSet<(Lane, AlertHash)>;
 
 /// Why an alert is being placed.
@@ -36,7 +36,7 @@ type PendingEnds = HashSet<(Lane, AlertHash)>;
 enum Trigger<'a> {
     /// It is new or changed.
     Event(Change),
-    /// The process begins.
+    /// The process is starting.
     Start,
     /// The configuration is new.
     Reload(&'a PendingEnds),
@@ -57,7 +57,7 @@ impl Placer {
         Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, reporter, next_number }
     }
 
-    /// The alert takes its place in the groups of its routes.
+    /// Adds the alert to one group for each of its routes.
     pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>, change: Change) {
         self.join_all(epoch, entry, Trigger::Event(change));
     }
@@ -80,7 +80,7 @@ impl Placer {
             };
             let mut state = group.lock();
             if state.removed {
-                // It ended between the look-up and the lock, and is out of the map by now.
+                // Removed between the look-up and the lock.
                 continue;
             }
             let (alert, now) = (entry.alert(), self.clock.now());
@@ -115,12 +115,12 @@ impl Placer {
         }
     }
 
-    /// Whether the alert is over and nobody waits for its end: peers tell of many such after a start.
+    /// Whether the alert is resolved and due for no integration. Peers send many such alerts after a start.
     fn is_finished(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
         alert.resolved_at(now) && !self.is_end_due(group, route, entry, alert, now)
     }
 
-    /// Of several alerts of a new group the one that is due first decides when it begins.
+    /// The first flush of a new group is the earliest that any of its alerts asks for.
     fn advance_first_flush(&self, group: &Arc<Group>, state: &mut GroupState, alert: &Alert, now: Time) {
         let tick = first_flush(&state.route, alert, now, None);
         let is_new = state.anchor_source != AnchorSource::LastNotification && !state.has_flushed;
@@ -129,14 +129,14 @@ impl Placer {
         }
     }
 
-    /// The group has nothing left that concerns this alert: it goes on as if it was new.
+    /// Schedules the group as if this alert had created it.
     fn reset(&self, group: &Arc<Group>, state: &mut GroupState, alert: &Alert, now: Time) {
         (state.anchor_source, state.reset_at, state.was_reset) = (AnchorSource::FirstAlert, Some(now), true);
         let tick = first_flush(&state.route, alert, now, None);
         self.schedule_first_flush(group, state, tick);
     }
 
-    /// Whether some integration does not know that the alert fires.
+    /// Whether some integration was not notified that the alert fires.
     fn is_unnotified(&self, group: &Group, route: &RouteInfo, entry: &Entry) -> bool {
         let hash = AlertHash::of(entry.labels());
         let knows = |log: Arc<LogEntry>| matches!(log.word(hash), Word::Fired(_));
@@ -146,14 +146,13 @@ impl Placer {
             .all(|integration| self.nflog.peek(&integration.log_key(&group.key)).is_some_and(knows))
     }
 
-    /// The group's first look is at `tick`. The start may be held back; a grid of its own begins with that look.
+    /// If the start delay postpones the flush, the grid moves with it, unless it comes from the log.
     fn schedule_first_flush(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time) {
         self.groups.schedule(group, state, tick);
         state.anchor = if state.anchor_source == AnchorSource::LastNotification { tick } else { state.tick };
     }
 
-    /// Whether the alert has a place in a group that does not hold it. A resolved one that was there before
-    /// the group has it only if its end is still to be told.
+    /// Whether the alert should join the group. At a start or a reload, a resolved alert joins only if it is still due.
     fn belongs(
         &self,
         group: &Group,
@@ -174,7 +173,7 @@ impl Placer {
             }
     }
 
-    /// What a group owed that is gone is owed by the one that takes its place, unless somebody has told it by now.
+    /// Makes an end that was due in the alert's old group due in this one, unless the log has a record of the alert.
     fn take_over(&self, group: &Group, route: &RouteInfo, entry: &Entry, pending: &PendingEnds) {
         if pending.is_empty() {
             return;
@@ -190,7 +189,8 @@ impl Placer {
         }
     }
 
-    /// Makes the group with this alert in it. `false`: somebody else was faster.
+    /// Creates the group with this alert in it, if the alert belongs there. Returns `false` if another thread was
+    /// first.
     fn create_group(
         &self,
         epoch: &Epoch,
@@ -214,8 +214,8 @@ impl Placer {
         if !self.groups.insert(id, &group) {
             return false;
         }
-        // One new alert does not ask the log: the first look will.
-        // What a new configuration mends or adds goes at once.
+        // For a posted alert the first flush reads the log. After a reload, new groups do not wait for the old
+        // schedule.
         let notified_at = if matches!(trigger, Trigger::Start) { self.notified_at(&group, route) } else { None };
         state.anchor_source = match (trigger, notified_at) {
             (Trigger::Event(_), _) if !self.is_finished(&group, route, entry, &alert, now) => AnchorSource::Unknown,
@@ -229,14 +229,14 @@ impl Placer {
         true
     }
 
-    /// The tick at which the group was last told, if a receiver still believes that something in it fires.
+    /// The tick of the group's last notification, if that left an alert firing.
     fn notified_at(&self, group: &Group, route: &RouteInfo) -> Option<Time> {
         let entries =
             route.integrations.iter().filter_map(|integration| self.nflog.peek(&integration.log_key(&group.key)));
         entries.filter(|entry| due::says_firing(entry)).map(|entry| entry.due_at).max()
     }
 
-    /// Whether this resolved alert is still to be told to some integration.
+    /// Whether this resolved alert is still due for some integration.
     fn is_end_due(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
         let fact = Fact::of(alert, AlertHash::of(entry.labels()), now);
         route.integrations.iter().any(|integration| {
@@ -245,13 +245,13 @@ impl Placer {
         })
     }
 
-    /// All alerts anew, under a new configuration. Groups whose route goes on keep their alerts, their rhythm and
-    /// what is under way; the others end, and what they owed is found again by those that take their place.
+    /// Routes all alerts under a new configuration. Groups whose route is unchanged keep their schedule. The others are
+    /// removed, and what was due in them becomes due in the groups that replace them.
     pub fn load(&self, epoch: &Epoch, alerts: &[Arc<Entry>], is_start: bool) {
         let (now, mut pending) = (self.clock.now(), PendingEnds::new());
         let kept = self.carry_over(epoch, &mut pending);
         let trigger = if is_start { Trigger::Start } else { Trigger::Reload(&pending) };
-        // Every source first: nothing that is inhibited may be told.
+        // The inhibitor must know all sources before any group can be flushed.
         for entry in alerts {
             epoch.inhibitor.observe(entry);
         }
@@ -276,7 +276,8 @@ impl Placer {
         }
     }
 
-    /// Groups whose route goes on, under the new configuration. They look at once what is due by it.
+    /// Moves groups with an unchanged route to the new configuration and returns them; removes the others. Those that
+    /// are past their `group_wait` are flushed at once.
     fn carry_over(&self, epoch: &Epoch, pending: &mut PendingEnds) -> Vec<Arc<Group>> {
         let mut successors: HashMap<RouteIndex, Option<Arc<RouteInfo>>> = HashMap::new();
         let now = self.clock.now();
@@ -288,7 +289,7 @@ impl Placer {
                 return false;
             };
             state.route = route;
-            // Its integrations may stand elsewhere.
+            // The indices of its integrations may have changed.
             state.runs.clear();
             state.was_reset = false;
             if state.has_flushed || state.anchor_source == AnchorSource::LastNotification {
@@ -299,7 +300,7 @@ impl Placer {
         })
     }
 
-    /// Ends of which an integration has still to hear, of the alerts that leave the group.
+    /// Adds to `pending` the resolved alerts that leave the group while they are still due.
     fn collect_pending_ends(
         &self,
         group: &Group,

@@ -48,7 +48,7 @@ impl Plan {
     }
 }
 
-/// See the module's head.
+/// One configuration in force. `number` rises with each reload.
 pub(super) struct Epoch {
     pub number: u64,
     pub router: Router,
@@ -63,14 +63,14 @@ pub(super) struct RouteInfo {
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
     pub integrations: Arc<[Arc<IntegrationInfo>]>,
-    /// Another route gives its groups the same names for the same receiver.
+    /// Another route has the same key and receiver, so their groups share log entries.
     pub shares_name: bool,
     pub intervals: Intervals,
     pub inhibitor: Arc<Inhibitor>,
     pub templates: Arc<Templates>,
 }
 
-/// An integration with the names it goes by.
+/// An integration with its metrics and its lane.
 pub(super) struct IntegrationInfo {
     pub notifier: Arc<dyn Notifier>,
     pub send_resolved: bool,
@@ -120,7 +120,7 @@ impl Epoch {
         self.routes.get(index.0 as usize)
     }
 
-    /// The route that goes on where `old` was: the same place in the tree, the same groups.
+    /// The route that replaces `old`: same id, receiver and grouping.
     pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
         self.routes.iter().find(|new| {
             let (new, old) = (&new.route, &old.route);
@@ -172,7 +172,7 @@ impl IntegrationInfo {
         }
     }
 
-    /// `webhook`, shared.
+    /// For example `webhook`.
     pub fn kind(&self) -> &Arc<str> {
         &self.kind
     }

@@ -89,7 +89,7 @@ impl Timers {
     }
 }
 
-/// Things due at moments, earliest first, in order of arrival among equals.
+/// A min-heap by time; equal times keep their order of insertion.
 #[derive(Debug)]
 struct Queue<T> {
     heap: BinaryHeap<Reverse<Slot<T>>>,
@@ -110,7 +110,7 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Returns whether it is now the first to come: whoever sleeps until the first has to wake up.
+    /// Returns whether the item is now the earliest.
     fn push(&mut self, at: Instant, what: T) -> bool {
         let first = self.next_at().is_none_or(|next| at < next);
         self.arrivals += 1;
@@ -118,7 +118,7 @@ impl<T> Queue<T> {
         first
     }
 
-    /// The next thing, if it is due by `now`.
+    /// The earliest item, if its time is not after `now`.
     fn pop_due(&mut self, now: Instant) -> Option<(Instant, T)> {
         if self.next_at()? > now {
             return None;

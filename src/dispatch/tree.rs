@@ -1,7 +1,7 @@
 //! The routing tree: which routes an alert takes.
 //!
-//! Walked once for each alert; the answer is remembered by fingerprint until the alert is forgotten or the
-//! configuration changes (each configuration has a router of its own). Alerts with the same answer share it.
+//! The tree is walked once for each alert. The result is cached by fingerprint until the alert is dropped or the
+//! configuration changes, and is shared among alerts with the same routes.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -22,7 +22,7 @@ use crate::{
 /// From this many children on, a node looks them up by value instead of trying each.
 const INDEX_FROM: usize = 8;
 
-/// Place of a route in the depth-first order of its tree, root first.
+/// Index of a route in the depth-first order of its tree, root first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RouteIndex(pub u32);
 
@@ -39,13 +39,13 @@ struct Node {
 #[derive(Debug)]
 struct ByValue {
     label: Box<str>,
-    /// Places in `children`, ascending.
+    /// Indices into `children`, ascending.
     places: HashMap<Box<str>, Vec<usize>>,
-    /// Places of the children that have to be tried in any case, ascending.
+    /// Indices of the children that have to be tried in any case, ascending.
     rest: Vec<usize>,
 }
 
-/// See the module's head.
+/// The routing tree of one configuration, with its cache.
 #[derive(Debug)]
 pub struct Router {
     root: Node,
@@ -65,7 +65,7 @@ pub struct Paths {
 #[derive(Debug, Default)]
 struct Known {
     by_alert: FingerprintMap<Arc<Paths>>,
-    /// Each answer once, by its routes.
+    /// Each distinct result, by its routes.
     answers: HashMap<Box<[RouteIndex]>, Arc<Paths>>,
 }
 
@@ -112,18 +112,18 @@ impl Router {
         Paths { routes, receivers }
     }
 
-    /// Walks the tree without remembering.
+    /// Walks the tree, bypassing the cache.
     #[must_use]
     pub fn walk(&self, labels: &Labels) -> Vec<RouteIndex> {
         let mut found = Vec::new();
         if !self.root.walk(labels, &mut found) {
-            // A root that has matchers of its own is refused by the configuration; it is the last resort.
+            // Only a fallback: the configuration rejects a root with matchers.
             found.push(self.root.index);
         }
         found
     }
 
-    /// The alert does not exist any more.
+    /// Drops these alerts from the cache.
     pub fn forget(&self, fingerprints: &[Fingerprint]) {
         let mut known = self.lock();
         for fingerprint in fingerprints {
@@ -134,7 +134,7 @@ impl Router {
         }
     }
 
-    /// Gives back the memory of many alerts that are gone.
+    /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
         let mut known = self.lock();
         if known.by_alert.capacity() > 4 * known.by_alert.len().max(64) {
@@ -224,7 +224,7 @@ impl ByValue {
         }
     }
 
-    /// Places of the children that may match, ascending.
+    /// Indices of the children that may match, ascending.
     fn candidates(&self, labels: &Labels) -> impl Iterator<Item = usize> {
         let value = labels.get(&self.label).unwrap_or("");
         let named: &[usize] = self.places.get(value).map_or(&[], Vec::as_slice);

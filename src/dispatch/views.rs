@@ -1,4 +1,4 @@
-//! Groups, routes and debts as they are at one moment, for people who look. Nothing is changed here.
+//! Read-only snapshots of groups and deliveries, for the API and the web pages.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -11,46 +11,46 @@ use crate::{
     notify::{Peer, mute::Suppression, peer::claims},
 };
 
-/// A group as somebody sees it who asks why things are as they are. Its alerts are in no order.
+/// A group as the web pages show it. Its alerts are in no particular order.
 #[derive(Clone)]
 pub struct GroupLook {
     pub key: Arc<str>,
-    /// Place of the route in the depth-first order of its tree.
+    /// Index of the route in the depth-first order of its tree.
     pub route_index: usize,
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
     pub labels: Labels,
-    /// Resolved ones that are still owed are among them.
+    /// Includes resolved alerts that are still due.
     pub entries: Vec<Arc<Entry>>,
     pub next_look: Time,
-    /// Some tick has passed.
+    /// It has been flushed at least once.
     pub has_looked: bool,
     /// What mutes the route at the moment asked for, with the names of the intervals.
     pub muted_by: Option<(Suppression, Vec<Arc<str>>)>,
     group: Arc<Group>,
 }
 
-/// How one integration stands with one group.
+/// The status of one integration for one group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Hearing {
-    /// `webhook`, and its place among the integrations of that kind.
+    /// For example `webhook`; `index` counts the receiver's integrations of that kind.
     pub kind: &'static str,
     pub index: usize,
-    /// The last notification that was answered, and who sent it.
+    /// When the last notification was accepted, and which node sent it.
     pub told: Option<(Time, Writer)>,
-    /// It believes that something fires.
+    /// Some alert was last notified as firing.
     pub is_open: bool,
     pub debt: Option<Debt>,
-    /// Names of the nodes in the order of their turns; empty without a cluster.
+    /// Names of the nodes by position; empty without a cluster.
     pub order: Vec<Arc<str>>,
-    /// Another node's hand on it.
+    /// The peer that holds a claim.
     pub holder: Option<(Arc<str>, claims::Phase)>,
-    /// Of the alert that was asked for: when the receiver was last told that it fires, and that it is over.
+    /// When the requested alert was last notified as firing, and as resolved.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,
 }
 
-/// What is owed and being worked on.
+/// A delivery in progress.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Debt {
     pub since: Time,
@@ -61,7 +61,7 @@ pub struct Debt {
     pub is_running: bool,
 }
 
-/// Ends that are held back, since nodes that may know better are out of sight.
+/// Expired alerts are not notified as resolved, because peers that may still receive them are unreachable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldEnds {
     /// The first of them is notified then at the latest.
@@ -87,8 +87,8 @@ pub struct GroupView {
     pub route_labels: Labels,
     /// Names of the time intervals that muted the group at its last look.
     pub muted_by: Vec<Arc<str>>,
-    /// In the order of notifications: by job, then instance, then all labels. Resolved ones that are still owed
-    /// are among them.
+    /// In the order of notifications: by job, then instance, then all labels. Includes resolved alerts that are still
+    /// due.
     pub alerts: Vec<(Fingerprint, Arc<Entry>)>,
 }
 
@@ -149,7 +149,7 @@ impl GroupView {
 }
 
 impl GroupLook {
-    /// A number for the group that stays as long as it lives: of its key and its receiver.
+    /// A stable id: the hash of the group's key and receiver.
     #[must_use]
     pub fn id(&self) -> Fingerprint {
         crate::alert::fingerprint_of([(&*self.key, &*self.receiver.name)].into_iter())
@@ -214,7 +214,7 @@ impl Inspector {
     }
 }
 
-/// Who said the last word of the entry.
+/// The node that sent the entry's last notification.
 pub(super) fn last_writer(entry: &LogEntry) -> Writer {
     let sends = entry.all_told().flat_map(|(_, record)| {
         let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));

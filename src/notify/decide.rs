@@ -1,30 +1,29 @@
-//! Whether this node may speak about a key now: the order of reasons in docs/notifying.md as one pure
-//! function, asked again whenever an input changed.
+//! Whether this node may notify a key now: "Order" of docs/notifying.md as a pure function, called again whenever an
+//! input has changed.
 
 use tokio::time::Instant;
 
 use super::peer::Others;
 
-/// All that the decision rests on. Moments are monotonic: a wall clock that is set moves none of them.
+/// The inputs of the decision. All times are monotonic.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation {
     pub now: Instant,
-    /// The difference between what is and what was told is not empty.
     pub is_due: bool,
-    /// When the key may be told.
+    /// When the notification became due.
     pub tick: Instant,
-    /// Not before then after own failures.
+    /// The end of this node's back-off.
     pub retry_at: Option<Instant>,
     pub others: Others,
-    /// The other nodes were asked since the alerts were last looked at, and all have answered or the limit passed.
+    /// The peers were asked in this attempt, and all have answered or timed out.
     pub asked: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Nothing is owed: own failures are forgotten.
+    /// Nothing is due.
     Skip,
-    /// Not before this moment; look again then.
+    /// Decide again at this instant.
     Wait(Instant),
     Ask,
     Send,
@@ -61,8 +60,8 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the barriers are, waiting as told and asking leads to Send in a few steps, and every wait
-        /// ends at one of the barriers.
+        /// Whatever the barriers are, following the decisions leads to Send in a few steps, right after the last
+        /// barrier.
         #[test]
         fn a_debt_is_sent_once_every_barrier_has_passed(
             now in 0u64..100_000,

@@ -1,13 +1,11 @@
-//! How many attempts may be under way, and whose turn it is: a pure queue discipline.
+//! Limits concurrent attempts and queues the rest fairly. Pure.
 //!
-//! Each integration of each receiver is a lane, served first come first served, with a limit of its own, so
-//! that one slow receiver fills its lane and no more. Over all lanes there is another limit; below it lanes
-//! take turns. A lane in which nothing runs may always start one: however many receivers hang, the others
-//! are served.
+//! Each integration of each receiver is a lane: a FIFO queue with its own limit, so that a slow receiver fills only its
+//! lane. Under the limit for all lanes they are served round-robin. An idle lane may always start one job, however many
+//! other receivers hang.
 //!
-//! A lane is out when two of its jobs have failed since the last success. Then one job tries for all, each time another
-//! one, and the first success lets all go on. A job that was never tried goes before those that have failed: what one
-//! message is refused for need not concern the next.
+//! A lane is down when two of its jobs have failed since the last success. Then the jobs probe it one at a time, and
+//! the first success releases all. Untried jobs go first, because a refusal may be specific to one message.
 
 use std::{
     collections::{HashMap, VecDeque, hash_map},
@@ -18,16 +16,16 @@ use std::{
 
 use tokio::time::Instant;
 
-/// At most so many attempts at once over all lanes (beside the one each lane may always run).
+/// Concurrent attempts over all lanes. An idle lane may start one beyond it.
 const RUNNING_MAX: usize = 256;
-/// At most so many attempts at once to one integration.
+/// Concurrent attempts for one integration.
 const RUNNING_PER_LANE_MAX: usize = 64;
-/// While a lane is out, a job that was never tried starts so long after the last attempt.
+/// While a lane is down, the wait between a failure and an untried job.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The others try after a third of the time for which the lane has been out, but not before this: as a back-off that grows by
-/// half each time would have it.
+/// The shortest wait before a failed job probes. The wait is a third of the outage so far, which approximates the
+/// back-off.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// An attempt that has not been answered for so long does not hold up the next one of a lane that is out.
+/// A probe that is unanswered for this long no longer delays the next one.
 const UNANSWERED: Duration = Duration::from_secs(10);
 
 /// Which integration of which receiver.
@@ -40,14 +38,13 @@ pub struct Lane {
 
 #[derive(Debug)]
 struct LaneState<J> {
-    /// Never tried since the last success of theirs.
+    /// Queued jobs that have not failed.
     new: VecDeque<J>,
     retries: VecDeque<J>,
     running: usize,
-    /// The lane stands in the ring of lanes that take turns.
     in_rotation: bool,
-    /// Jobs that failed last, each with whether it failed again after a success of another one: what is wrong then is not
-    /// the receiver.
+    /// Jobs whose last attempt failed, and whether another job's success has already triggered their retry. If they
+    /// fail after that, the message is at fault and not the receiver.
     failing: HashMap<J, bool>,
     /// The first that failed since the last success.
     first: Option<J>,
@@ -59,9 +56,9 @@ struct Outage {
     since: Instant,
     /// When the last attempt began.
     tried_at: Instant,
-    /// Not before then, for those that have failed …
+    /// The earliest start of a job that has failed.
     next_at: Instant,
-    /// … and for new ones.
+    /// The earliest start of an untried job.
     new_at: Instant,
 }
 
@@ -69,7 +66,7 @@ struct Outage {
 #[derive(Debug)]
 pub struct Lanes<J> {
     states: HashMap<Lane, LaneState<J>>,
-    /// Lanes with waiting jobs, each once, in the order of their turns.
+    /// Lanes with queued jobs, each once, in round-robin order.
     rotation: VecDeque<Lane>,
     running: usize,
     running_max: usize,
@@ -126,7 +123,7 @@ impl<J> Lanes<J> {
         }
     }
 
-    /// Attempts under way.
+    /// The number of running attempts.
     #[must_use]
     pub fn running(&self) -> usize {
         self.running
@@ -134,7 +131,7 @@ impl<J> Lanes<J> {
 }
 
 impl<J: Clone + Eq + Hash> Lanes<J> {
-    /// Starts `job` at once if the limits and the turns allow it: then it is handed back. Otherwise it waits.
+    /// Returns `job` if it may start at once; otherwise queues it.
     pub fn enter(&mut self, lane: &Lane, job: J) -> Option<J> {
         let state = match self.states.entry(lane.clone()) {
             hash_map::Entry::Occupied(known) => known.into_mut(),
@@ -196,14 +193,13 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         None
     }
 
-    /// When a lane that is out may try again next, if something waits for that.
+    /// The earliest time at which a lane that is down and has queued jobs may probe.
     #[must_use]
     pub fn next_try(&self) -> Option<Instant> {
         self.rotation.iter().filter_map(|lane| self.states.get(lane)?.waits_until()).min()
     }
 
-    /// The receiver did not take the job, and may take it later. A lane that is out waits for `longest` at most until it
-    /// tries again.
+    /// Records a retryable failure. A lane that is down waits at most `longest` between probes.
     pub fn failed(&mut self, lane: &Lane, job: &J, now: Instant, longest: Duration) {
         let state = self.states.entry(lane.clone()).or_default();
         state.failing.entry(job.clone()).or_insert(false);
@@ -216,7 +212,7 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         state.outage = Some(Outage { next_at: now + pause, new_at: now + PAUSE, ..before });
     }
 
-    /// The receiver has taken the job. Returns others that failed before, and should be tried again at once.
+    /// Records a success. Returns the jobs that failed before and should be retried at once.
     pub fn succeeded(&mut self, lane: &Lane, job: &J) -> Vec<J> {
         let Some(state) = self.states.get_mut(lane) else { return Vec::new() };
         (state.first, state.outage) = (None, None);
@@ -232,7 +228,7 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         woken.collect()
     }
 
-    /// Nobody wants this job done any more.
+    /// Forgets the failure of a job that will not be retried.
     pub fn forget(&mut self, lane: &Lane, job: &J) {
         if let Some(state) = self.states.get_mut(lane) {
             state.failing.remove(job);
@@ -242,13 +238,13 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         }
     }
 
-    /// Whether the receiver seems to take nothing at the moment.
+    /// Whether the lane is in an outage.
     #[must_use]
     pub fn is_down(&self, lane: &Lane) -> bool {
         self.states.get(lane).is_some_and(|state| state.outage.is_some())
     }
 
-    /// What stands in the way may have been mended: everything is tried again.
+    /// Forgets all failures and outages.
     pub fn reset(&mut self) {
         for state in self.states.values_mut() {
             (state.first, state.outage) = (None, None);

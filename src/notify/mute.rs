@@ -1,5 +1,5 @@
-//! The stages that take alerts out of a notification, in their order: inhibition, active time, mute time,
-//! silence. They look at labels and the moment only, so resolved alerts pass them like firing ones.
+//! The stages that mute alerts, in their order: inhibition, active time, mute time, silence. They depend only on labels
+//! and time, so they treat resolved alerts like firing ones.
 
 use std::{collections::BTreeMap, hash::Hasher as _, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::{
     timeinterval::TimeInterval,
 };
 
-/// The stage that took an alert out; label `reason` of `alertmanager_notifications_suppressed_total`.
+/// The stage that muted an alert; label `reason` of `alertmanager_notifications_suppressed_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Suppression {
     Inhibition,
@@ -37,12 +37,12 @@ impl Suppression {
     }
 }
 
-/// What takes an alert out.
+/// What mutes an alert.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Mute {
     Inhibited {
         source: Fingerprint,
-        /// Place in the list of rules.
+        /// Index in the list of rules.
         rule: usize,
     },
     /// Its route is muted, by this stage.
@@ -61,7 +61,7 @@ impl Mute {
         }
     }
 
-    /// Tells it from others, mostly.
+    /// A hash of the cause.
     fn mark(&self) -> u64 {
         match self {
             Mute::Inhibited { source, rule } => source.0.wrapping_add(*rule as u64),
@@ -120,7 +120,7 @@ pub struct Stages<'a> {
 }
 
 impl Stages<'_> {
-    /// What takes the alert out: the first stage that does.
+    /// The first stage that mutes the alert.
     #[must_use]
     pub fn mute(&self, fingerprint: Fingerprint, labels: &Labels) -> Option<Mute> {
         if let Some((source, rule)) = self.inhibitor.inhibited_by(labels, self.now) {
@@ -134,7 +134,7 @@ impl Stages<'_> {
     }
 }
 
-/// Alerts taken out in one flush.
+/// The alerts muted in one flush.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Suppressed {
     /// By stage.
@@ -148,7 +148,7 @@ impl Suppressed {
         self.marks = self.marks.rotate_left(5) ^ by.mark();
     }
 
-    /// Stays the same as long as the same alerts are taken out by the same.
+    /// A hash of the causes, in order.
     #[must_use]
     pub fn marks(&self) -> u64 {
         self.marks

@@ -10,19 +10,18 @@ use super::{FailureReason, NotifyError, Progress};
 const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
 const BACK_OFF_MAX: Duration = Duration::from_secs(60);
 const GROWTH: f64 = 1.5;
-/// Half up or down.
+/// Jitter: ± 50 %.
 const SPREAD: f64 = 0.5;
-/// What has just failed gets so long at least, however long the attempt took: a receiver that is starting, or whose
-/// connection broke, is not there in the same moment, and may not be done with the first request.
+/// The shortest wait between two attempts: the receiver may still be handling the previous request.
 const PAUSE: Duration = Duration::from_millis(100);
 /// An answer's `Retry-After` is honoured up to here: maintenance that is over sooner than announced must not delay a page.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
-/// Bounds of the longest wait between attempts, which is a part of `group_interval`: a receiver that is back gets what is
-/// due no later than with a back-off that begins anew at each flush.
+/// Bounds of the longest wait between attempts. It is a fraction of `group_interval`, so that a recovered receiver is
+/// notified no later than with a back-off that restarts at each flush.
 const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
 
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
-/// No attempt takes longer. One whose message the receiver has already may take as long at once.
+/// The longest limit of an attempt. It applies at once when the receiver has the whole message.
 pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
 /// An episode is at least this long, however short the group interval is.
 const EPISODE_MIN: Duration = Duration::from_secs(10);
@@ -42,7 +41,7 @@ pub fn longest_wait(group_interval: Duration) -> Duration {
     (group_interval * 4 / 5).clamp(LONGEST_WAIT.start, LONGEST_WAIT.end)
 }
 
-/// What is remembered about a key from its first failure until it is told or no longer owed.
+/// The retry state of a key, from its first failure until it is notified or no longer due.
 #[derive(Clone, Debug)]
 pub struct Failures {
     /// Attempts that failed since the last success, over all episodes.
@@ -81,7 +80,7 @@ impl Failures {
         }
     }
 
-    /// What stood in the way may have been mended: the back-off begins anew.
+    /// Restarts the back-off from its first step.
     pub fn reset(&mut self) {
         self.count = 0;
     }
@@ -92,26 +91,26 @@ impl Failures {
         self.count
     }
 
-    /// What the last failed attempt complained of.
+    /// The error message of the last failed attempt.
     #[must_use]
     pub fn last_text(&self) -> Option<&str> {
         self.last_text.as_deref()
     }
 
-    /// The attempt was cut off at its limit: a receiver that is merely slower costs one copy, not one each time.
+    /// Call it when an attempt was cut off at its limit, so that a slow receiver is not cut off on every attempt.
     pub fn double_limit(&mut self) {
         self.attempt_limit = (self.attempt_limit * 2).min(ATTEMPT_LIMIT_MAX);
     }
 }
 
-/// One notification in the sense of the metrics: from its first attempt to success, or to the end of the time
-/// after which it counts as failed and the next attempts count as a new one.
+/// One notification as the metrics count it: from its first attempt until a success or a deadline. After the deadline
+/// it counts as failed, and the next attempt starts a new episode.
 #[derive(Clone, Debug)]
 pub struct Episode {
     deadline: Instant,
     pub attempts: u32,
     pub last_reason: Option<FailureReason>,
-    /// It is among the failed notifications already.
+    /// Already counted as a failed notification.
     pub is_counted: bool,
 }
 

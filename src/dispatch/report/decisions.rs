@@ -213,7 +213,7 @@ impl DecisionWriter {
         decision
     }
 
-    /// Whose claim stands.
+    /// The peer that holds a valid claim.
     fn holder(&self, key: &LogKey) -> Option<Claim> {
         let tells = self.nflog.peek(key).map_or(0, |entry| entry.tells);
         let (holder, phase) = self.peer.holder(key, tells)?;
@@ -225,7 +225,7 @@ impl DecisionWriter {
         Some(Claim { holder, phase })
     }
 
-    /// The other node that has told it since the tick.
+    /// The peer that has notified since `tick`, if any.
     fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
         let entry = entry.filter(|entry| entry.told_at >= tick - CLOCK_NOISE)?;
         let writer = last_writer(entry);
@@ -285,7 +285,7 @@ fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> O
     }
 }
 
-/// Everything of a look that makes a difference to who reads of it.
+/// A hash of everything that a flush's entry shows. Consecutive flushes with the same one are only counted.
 fn signature_of(facts: &[Fact], suppressed: &Suppressed, state: &GroupState) -> Signature {
     let mut signature = Signature::new().with(suppressed.marks());
     for name in &state.muted_by {
@@ -297,7 +297,7 @@ fn signature_of(facts: &[Fact], suppressed: &Suppressed, state: &GroupState) -> 
     })
 }
 
-/// Among the integrations of the receiver.
+/// The index among the receiver's integrations.
 fn place_of(route: &RouteInfo, integration: &Arc<IntegrationInfo>) -> Option<usize> {
     route.integrations.iter().position(|other| Arc::ptr_eq(other, integration))
 }

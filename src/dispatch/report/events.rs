@@ -40,12 +40,11 @@ impl EventWriter {
         self.events.record(|| Event::AlertGrouped { alert: entry.alert(), group: named(group, route) });
     }
 
-    /// Its end was told, or need not be told, and it leaves.
     pub fn record_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
         self.events.record(|| Event::AlertResolved { alert: entry.alert(), group: named(group, route) });
     }
 
-    /// What silences and rules keep quiet at this look.
+    /// One event for each silence or inhibition rule that mutes an alert at this flush.
     pub fn record_mutes(&self, state: &GroupState, now: Time) {
         if !self.events.is_recording() {
             return;
@@ -77,7 +76,7 @@ impl EventWriter {
         }
     }
 
-    /// What is sent, to be recorded when it is taken. `None`: nobody wants to know.
+    /// The event to record if the receiver accepts the content. `None` if the recorder is off.
     pub fn notification_event(&self, target: &Target, content: &Content) -> Option<Event> {
         if !self.events.is_recording() {
             return None;
@@ -101,7 +100,7 @@ impl EventWriter {
     }
 }
 
-/// A name for this life of the group in the form of a UUID.
+/// A UUID that changes when a group with the same key is created again.
 fn uuid_of(group: &Group) -> String {
     let text = format!("{} {}", group.number, group.key);
     let mut bytes = [0; 16];

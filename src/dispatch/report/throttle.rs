@@ -1,5 +1,4 @@
-//! What the log says of receivers that take nothing: the first failure at once, then one line a minute that stands for
-//! all of them. Pure.
+//! Limits log lines about a failing integration: the first failure at once, then one line a minute for all. Pure.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -20,7 +19,7 @@ struct Streak {
 }
 
 impl Throttle {
-    /// One more attempt has failed. Returns for how many failures a line is due now, if one is.
+    /// Counts a failure. If a line is to be logged now, returns how many failures it covers.
     pub fn add(&mut self, lane: &Lane, now: Instant) -> Option<u64> {
         let Some(streak) = self.0.get_mut(lane) else {
             self.0.insert(lane.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
@@ -34,8 +33,8 @@ impl Throttle {
         Some(std::mem::take(&mut streak.unlogged))
     }
 
-    /// The receiver has taken a notification. Returns for how long it had been complained of, if a minute has passed since
-    /// the last line: one that takes some and refuses others is no news each time.
+    /// Handles a success. Returns how long the integration had been failing, but only if the last line is a minute old:
+    /// a receiver that refuses some messages must not cause a line for each that it accepts.
     pub fn end(&mut self, lane: &Lane, now: Instant) -> Option<Duration> {
         if self.0.is_empty() {
             return None;

@@ -1,4 +1,4 @@
-//! What nodes say to each other of who is notifying: plain values.
+//! The values that nodes exchange about which of them is notifying.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::nflog::LogKey;
 /// The name of a node.
 pub type Name = Arc<str>;
 
-/// Short for a log key.
+/// The hash of a log key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyId(u64);
 
@@ -27,7 +27,7 @@ impl KeyId {
     }
 }
 
-/// How far a node is with a key.
+/// What a node is doing with a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
     None,
@@ -36,14 +36,14 @@ pub enum Phase {
     Failing,
 }
 
-/// What a node says of itself and one key. Times are relative to the moment of saying, in milliseconds.
+/// A node's state for one key. Times are in milliseconds, relative to when the claim was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub key: KeyId,
     /// Rises with each claim of the node, over restarts as well.
     pub seq: u64,
     pub phase: Phase,
-    /// Of the log entry, when the send began.
+    /// The log entry's count of notifications when sending began.
     pub tells: u64,
     /// Since the attempt began; 0 if it failed.
     pub age: u64,
@@ -55,21 +55,21 @@ pub struct Claim {
     pub incumbent: bool,
 }
 
-/// This node and those in sight, in the order of names, as the rules see them.
+/// This node's view of the cluster. Names are sorted.
 #[derive(Clone, Debug)]
 pub struct Circle {
     pub me: Name,
-    /// This node included.
+    /// The reachable nodes, this one included.
     pub live: Vec<Name>,
-    /// Those of them that have settled, and this node: a node that is starting has no turn, and holds nobody up.
+    /// Those of them that have settled, and this node. A starting node has no position and delays no other.
     pub ready: Vec<Name>,
-    /// Between the turns of nodes.
+    /// The delay for each position.
     pub step: Duration,
-    /// How long a node that is refused goes on alone (`--cluster.peer-timeout`).
+    /// How long a refused node retries before it hands over (`--cluster.peer-timeout`).
     pub patience: Duration,
 }
 
-/// A claim of a third node, with the time since it was heard in milliseconds.
+/// A third node's name and claim, and the milliseconds since the claim was received.
 pub type Rumour = (String, Claim, u64);
 
 /// The answer to a question about one key.
@@ -85,7 +85,7 @@ pub(super) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A time that another node sent; nothing of ours lasts longer than a day.
+/// A duration from a peer, capped at one day: no valid one is longer.
 pub(super) fn span(millis: u64) -> Duration {
     Duration::from_millis(millis.min(86_400_000))
 }

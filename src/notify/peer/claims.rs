@@ -1,8 +1,7 @@
-//! Who is asking or sending what: the claims of this node and of the others, and every rule that follows from them
-//! (docs/notifying.md). Pure: moments, names and messages in, verdicts out.
+//! The claims of this node and its peers, and the rules that follow from them (docs/notifying.md). Pure.
 //!
-//! A key is known here by a hash of its name only. What others said is kept with the *local* moment at which it was
-//! heard; no clock of another node counts.
+//! Keys are identified by their hash. A peer's claim is stored with the *local* time at which it was received, so no
+//! rule depends on another node's clock.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -17,32 +16,32 @@ use super::{
 };
 use crate::nflog::LogKey;
 
-/// After a "no" whose claim does not stand (any more), the next question waits for so long.
+/// The wait before asking again after a "no" that no valid claim backs.
 const REFUSAL: Duration = Duration::from_secs(1);
-/// What is said of one attempt at different times differs in its beginning by less.
+/// Claims whose start times differ by less belong to the same attempt.
 const SAME_ATTEMPT: Duration = Duration::from_secs(1);
-/// Refusals after which another node makes an attempt: its way to the receiver may be a better one.
+/// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
 const REFUSALS_MAX: u32 = 3;
-/// Keys about which something is remembered: about 60 MB. Beyond it claims of others are not taken in.
+/// The most keys that are tracked, about 60 MB. Beyond it, peers' claims for new keys are ignored.
 const KEYS_MAX: usize = 200_000;
 
-/// See the module's head.
+/// All claims that this node knows.
 #[derive(Debug, Default)]
 pub struct Claims {
     keys: HashMap<KeyId, Known>,
     seq: u64,
-    /// Sending at the moment.
+    /// The number of own claims in [`Phase::Sending`].
     sending: usize,
 }
 
 impl Claims {
-    /// `seq_floor` lies above everything this node has ever used.
+    /// `seq_floor` must be above every sequence number that this node has ever used.
     #[must_use]
     pub fn new(seq_floor: u64) -> Self {
         Claims { keys: HashMap::new(), seq: seq_floor, sending: 0 }
     }
 
-    /// What stands between this node and a notification that is due since `base`.
+    /// What delays a notification that has been due since `base`.
     pub fn others(&mut self, key: &LogKey, tells: u64, base: Instant, circle: &Circle, now: Instant) -> Others {
         let id = KeyId::of(key);
         if !self.keys.contains_key(&id) {
@@ -65,7 +64,7 @@ impl Claims {
     /// This node begins to ask. Returns the claim that goes with the question.
     pub fn ask(&mut self, key: KeyId, tells: u64, limit: Duration, now: Instant) -> Claim {
         let known = self.keys.entry(key).or_default();
-        // What was given up before is no part of this attempt.
+        // An earlier cancelled request is not part of this attempt.
         let failing = known.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
         let own = Own { phase: Phase::Asking, started: now, tells, limit, yielded: false, failing };
         known.waiting = None;
@@ -73,10 +72,10 @@ impl Claims {
         self.next_claim(key, &own, now)
     }
 
-    /// All have answered or the limit has passed: whether this node may send. Its claim is a sending one then.
+    /// After the answers: returns whether this node may send, and if so turns its claim into a sending one.
     ///
-    /// Not if the log has moved on since it asked: for whoever has that entry the question is settled, and they may
-    /// have agreed to another one since (it has to ask again).
+    /// It may not if the log has advanced since it asked. Peers with the newer entry consider the question closed, and
+    /// may have agreed to another node since.
     pub fn begin(&mut self, key: KeyId, tells: u64, circle: &Circle, now: Instant) -> bool {
         let Some(known) = self.keys.get_mut(&key) else { return false };
         let stands = known.stands_until(tells, circle, now).is_some();
@@ -89,24 +88,24 @@ impl Claims {
         true
     }
 
-    /// How often other nodes in sight have failed with this key, at least.
+    /// A lower bound of how often reachable peers have failed with this key.
     pub fn failures(&self, key: KeyId, tells: u64, circle: &Circle) -> u32 {
         self.keys.get(&key).map_or(0, |known| known.hand_overs(tells, circle))
     }
 
-    /// How long the attempt may take, as others learned of this receiver.
+    /// The longest time limit that a failing peer has announced.
     pub fn limit(&self, key: KeyId) -> Option<Duration> {
         self.keys.get(&key)?.others.iter().filter(|heard| heard.phase == Phase::Failing).map(|heard| heard.limit).max()
     }
 
-    /// The attempt under way may take so long in all. The others hear of it when the claim is renewed.
+    /// Raises the total time limit of the running attempt. Peers learn it with the next renewal.
     pub fn extend(&mut self, key: KeyId, limit: Duration) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|known| known.own.as_mut()) {
             own.limit = own.limit.max(limit);
         }
     }
 
-    /// What was asked for or sent is over, told or no longer owed. Returns what others should hear.
+    /// Drops the own claim because the key is notified or no longer due. Returns the claim to broadcast, if any.
     pub fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
         if let Some(known) = self.keys.get_mut(&key) {
             known.waiting = None;
@@ -116,7 +115,7 @@ impl Claims {
         (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &told, now))
     }
 
-    /// This node steps back for now; what it knows of its failures stays, and that somebody here waits.
+    /// Withdraws the own claim for now. Keeps the record of failures, and the waiting delivery.
     pub fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
         let was = own.phase;
@@ -127,11 +126,10 @@ impl Claims {
         own_is_announced(was).then(|| self.next_claim(key, &own, now))
     }
 
-    /// The attempt failed, or is given up. Returns what others should hear.
+    /// Records a failed or cancelled attempt. Returns the claim to broadcast.
     ///
-    /// A node that is refused tries again itself, for a while; then the others make an attempt each, one after the other,
-    /// since only this one's way to the receiver may be broken. When all have tried they go on in turns, with one
-    /// back-off for all.
+    /// A refused node retries by itself at first. Then each peer tries once, since only this node's path may be broken.
+    /// When all have failed they take turns, with one shared back-off.
     pub fn fail(&mut self, key: KeyId, failing: Failing, circle: &Circle, now: Instant) -> Claim {
         let own = self.take_own(key);
         let started = own.as_ref().filter(|_| failing.given_up).map_or(now, |own| own.started);
@@ -174,7 +172,7 @@ impl Claims {
     fn next_claim(&mut self, key: KeyId, own: &Own, now: Instant) -> Claim {
         self.seq += 1;
         let failed = own.failing;
-        // A request that has failed is not under way any more, unless it was given up.
+        // A failed request is no longer in flight, but a cancelled one may be.
         let is_over = own.phase == Phase::Failing && failed.is_none_or(|failed| !failed.given_up);
         let began = if is_over { now } else { own.started };
         Claim {
@@ -192,7 +190,7 @@ impl Claims {
         }
     }
 
-    /// What `asker` may do, and what is known here; `tells` is that of the log here.
+    /// Answers the question of `asker`, given the local log entry's count of notifications.
     pub fn answer(&mut self, asker: &Name, claim: &Claim, tells: u64, circle: &Circle, now: Instant) -> Reply {
         let has_rivals = !self.rivals(asker, claim, tells, circle, now).is_empty();
         let Some(known) = self.keys.get_mut(&claim.key) else {
@@ -208,7 +206,7 @@ impl Claims {
             _ => !has_rivals,
         };
         let mut others = Vec::new();
-        // A node that was started lately does not know them, not even its own.
+        // A recently started node does not know the orphaned requests, not even its own.
         others
             .extend(known.orphans.claims(claim.key, now).map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))));
         for heard in &mut known.others {
@@ -226,8 +224,8 @@ impl Claims {
         Reply { yes, own, others }
     }
 
-    /// Whom the question of `asker` has to be passed on to before it can be answered: nodes that come later in the
-    /// order and got a "yes" here. The asker may not see them; they may be sending by now, or must give way.
+    /// The nodes that the question of `asker` has to be forwarded to first: those with a later position that got a
+    /// "yes" from here. The asker may not reach them, and they are either sending by now or have to yield.
     pub fn rivals(&mut self, asker: &Name, claim: &Claim, tells: u64, circle: &Circle, now: Instant) -> Vec<Name> {
         self.hear(asker, claim, Duration::ZERO, now);
         let theirs: Place<'_> = (!claim.incumbent, claim.hand_overs, asker);
@@ -243,7 +241,7 @@ impl Claims {
         known.others.iter().filter(is_rival).map(|heard| heard.holder.clone()).collect()
     }
 
-    /// `holder` has answered a question that was passed on to it, with what it does itself.
+    /// Records the answer of `holder` to a forwarded question.
     pub fn consulted(&mut self, holder: &Name, key: KeyId, own: Option<&Claim>, now: Instant) {
         if let Some(claim) = own.filter(|claim| claim.key == key) {
             self.hear(holder, claim, Duration::ZERO, now);
@@ -254,29 +252,28 @@ impl Claims {
         }
     }
 
-    /// A node said no to this one's question about `key`.
+    /// Records a "no" to this node's question about `key`.
     pub fn refused(&mut self, key: KeyId, now: Instant) {
         if let Some(known) = self.keys.get_mut(&key) {
             known.refused_until = Some(now + REFUSAL);
         }
     }
 
-    /// This node stood still while it asked: the answers are old.
+    /// Invalidates the open question: this process was paused, so the answers are stale.
     pub fn distrust(&mut self, key: KeyId) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|known| known.own.as_mut()) {
             own.yielded = true;
         }
     }
 
-    /// This node stood still: whatever it asked for has to be asked anew.
+    /// Invalidates all open questions after a pause of this process.
     pub fn distrust_all(&mut self) {
         for own in self.keys.values_mut().filter_map(|known| known.own.as_mut()) {
             own.yielded |= own.phase == Phase::Asking;
         }
     }
 
-    /// Takes in what `holder` said `age` ago. Returns the key to look at again if it gave way to somebody waiting
-    /// here.
+    /// Stores a claim that `holder` made `age` ago. Returns the key of a waiting delivery that it unblocks.
     pub fn hear(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
@@ -309,8 +306,8 @@ impl Claims {
                 return None;
             }
             Some(before) => {
-                // A moment that has passed is said as 0: heard again it must not begin anew, or turns that count from
-                // it never come.
+                // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count
+                // from it would never end.
                 let is_same = (before.hand_overs, before.incumbent) == (heard.hand_overs, heard.incumbent);
                 let has_passed = claim.retry_in == 0 && is_same;
                 let retry_at = if has_passed { before.retry_at.min(heard.retry_at) } else { heard.retry_at };
@@ -330,7 +327,7 @@ impl Claims {
         self.keys.len() >= KEYS_MAX && !self.keys.contains_key(&key)
     }
 
-    /// This process of `holder` has ended, or is out of sight: what it sent last may still be on its way.
+    /// `holder` has stopped or is unreachable: its requests in flight become orphans.
     pub fn lose(&mut self, holder: &Name, now: Instant) {
         for known in self.keys.values_mut() {
             let open = known.others.iter().find(|heard| heard.holder == *holder && heard.is_open());
@@ -340,7 +337,7 @@ impl Claims {
         }
     }
 
-    /// Takes in what another node knows of `holder`, which may be this one before it was started anew.
+    /// Stores a claim that a third node relayed. `holder` may be an earlier process of this node.
     pub fn hear_of(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::have(claim) {
             if self.is_full_for(claim.key) {
@@ -353,8 +350,8 @@ impl Claims {
         }
     }
 
-    /// The log entry of the key is news. `wrote` tells whether it has something that this node told in an attempt that
-    /// began then. Who sends something else beside that goes on sending: two nodes that were apart may have begun both.
+    /// Handles a new log entry. `wrote` says whether it has a notification from a node's attempt that began at the
+    /// given instant. Other senders keep their claims: two nodes may both have begun during a partition.
     pub fn note_told(&mut self, key: KeyId, tells: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(known) = self.keys.get_mut(&key) else { return };
         for heard in known.others.iter_mut().filter(|heard| heard.is_open()) {
@@ -369,18 +366,18 @@ impl Claims {
         known.orphans.release(wrote);
     }
 
-    /// Until when an older word may reach the receiver after a newer one; `None`: nothing of that kind is known.
+    /// Until when an orphaned request may still reach the receiver.
     #[must_use]
     pub fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         self.keys.get(&key)?.orphans.until(now)
     }
 
-    /// A node is gone for good or new in sight: whoever waits should look again.
+    /// Takes the keys of all waiting deliveries, to wake them after a change of membership.
     pub fn waiting(&mut self) -> Vec<LogKey> {
         self.keys.values_mut().filter_map(|known| known.waiting.take()).collect()
     }
 
-    /// Holders that may be sending although they are out of sight.
+    /// Unreachable peers that may still be sending.
     pub fn unseen_holders(&self, key: KeyId, tells: u64, circle: &Circle, now: Instant) -> Vec<Name> {
         let Some(known) = self.keys.get(&key) else { return Vec::new() };
         let may_send = |heard: &&Heard| {
@@ -392,7 +389,7 @@ impl Claims {
         known.others.iter().filter(may_send).map(|heard| heard.holder.clone()).collect()
     }
 
-    /// For people: whose claim stands longest, and what it claims.
+    /// For display: the peer whose claim is valid the longest, and its phase.
     #[must_use]
     pub fn holder(&self, key: KeyId, tells: u64, now: Instant) -> Option<(Name, Phase)> {
         let standing =
@@ -402,7 +399,7 @@ impl Claims {
         Some((holder, phase))
     }
 
-    /// For people: the nodes that are ready, in the order of their turns.
+    /// For display: the ready nodes by position.
     #[must_use]
     pub fn order(&self, key: KeyId, tells: u64, circle: &Circle) -> Vec<Name> {
         let mut names = circle.ready.clone();
@@ -429,7 +426,7 @@ impl Claims {
         own.into_iter().map(|(key, own)| self.next_claim(key, &own, now)).collect()
     }
 
-    /// Forgets what nobody needs any more.
+    /// Drops expired claims and idle keys.
     pub fn sweep(&mut self, now: Instant) {
         self.keys.retain(|_, known| {
             known.others.retain(|heard| heard.is_of_use(now));
@@ -454,7 +451,7 @@ impl Claims {
     }
 }
 
-/// Whether others were told of an own claim in this phase.
+/// Whether peers know of an own claim in this phase.
 fn own_is_announced(phase: Phase) -> bool {
     matches!(phase, Phase::Asking | Phase::Sending)
 }

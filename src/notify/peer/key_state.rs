@@ -1,4 +1,4 @@
-//! What is known of one key: what this node does with it, and what others said.
+//! The state of one key: this node's claim and the peers' claims.
 
 use std::time::Duration;
 
@@ -11,28 +11,28 @@ use super::{
 };
 use crate::nflog::LogKey;
 
-/// A claim that was not heard for so long has fallen.
+/// A claim expires this long after it was last received.
 pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
-/// A holder that is out of sight is asked as long as its claim is younger.
+/// An unreachable peer is still asked while its claim is younger than this.
 pub const HOLDER_ASKED: Duration = Duration::from_secs(60);
-/// Beyond the limit of its attempt a claim stands for so long.
+/// How long a claim stays valid beyond the time limit of its attempt.
 pub const OVERDUE: Duration = Duration::from_secs(10);
-/// Failures of others are remembered for so long beyond the moment of the next attempt.
+/// How long a peer's failure is kept beyond its retry time.
 const FAILURE_KEPT: Duration = Duration::from_secs(120);
 
-/// What this node does with a key.
+/// This node's claim.
 #[derive(Clone, Debug)]
 pub struct Own {
     pub phase: Phase,
     pub started: Instant,
     pub tells: u64,
     pub limit: Duration,
-    /// Another one that comes earlier asked meanwhile, or this node stood still.
+    /// The question is void: a peer with an earlier position asked meanwhile, or this process was paused.
     pub yielded: bool,
     pub failing: Option<Failed>,
 }
 
-/// What is left of a failed attempt.
+/// This node's record of failed attempts.
 #[derive(Clone, Copy, Debug)]
 pub struct Failed {
     pub retry_at: Instant,
@@ -46,7 +46,7 @@ pub struct Failed {
     pub since: Instant,
 }
 
-/// What another node said, and when we heard it.
+/// A peer's claim, in local time.
 #[derive(Clone, Debug)]
 pub struct Heard {
     pub holder: Name,
@@ -59,11 +59,11 @@ pub struct Heard {
     pub retry_at: Instant,
     pub hand_overs: u32,
     pub incumbent: bool,
-    /// We said yes to its question, and have not heard what became of it.
+    /// This node said yes to its question, and does not know the result yet.
     pub agreed: bool,
-    /// The log has what this attempt told.
+    /// The log has this attempt's notification.
     pub told: bool,
-    /// So many tells the log had when this attempt's was not among them.
+    /// The log entry's count when it last advanced without this attempt's notification.
     pub beside: u64,
 }
 
@@ -73,11 +73,11 @@ pub struct Known {
     pub others: Vec<Heard>,
     pub orphans: Orphans,
     pub refused_until: Option<Instant>,
-    /// Somebody here waits for others: to be woken when they give way.
+    /// A local delivery waits for the peers, and is woken when they yield.
     pub waiting: Option<LogKey>,
 }
 
-/// Place in the order of turns (docs/notifying.md).
+/// Sort key of a node's position: not the incumbent, hand-overs, name.
 pub type Place<'a> = (bool, u32, &'a str);
 
 impl Heard {
@@ -89,7 +89,7 @@ impl Heard {
         matches!(self.phase, Phase::Asking | Phase::Sending)
     }
 
-    /// The log tells that what was claimed has been told.
+    /// Whether the log has advanced past the claim.
     pub fn is_released(&self, tells: u64) -> bool {
         tells > self.tells.max(self.beside)
     }
@@ -103,14 +103,14 @@ impl Heard {
         self.started + self.limit + OVERDUE
     }
 
-    /// Until when it stands if nothing is heard; `None`: it does not.
+    /// When it expires unless it is renewed; `None` if it is not valid.
     pub fn stands_until(&self, tells: u64, now: Instant) -> Option<Instant> {
         let falls = (self.at + CLAIM_AGE_MAX).min(self.overdue_at());
         (self.is_active() && !self.is_released(tells) && now < falls).then_some(falls)
     }
 
-    /// As it was said when it was heard, but for what the log has been told beside it since: to whoever has that, it would
-    /// seem to be over.
+    /// The claim for relaying. Its count includes concurrent notifications, or a node that has those would consider it
+    /// released.
     pub fn claim(&self, key: KeyId) -> Claim {
         Claim {
             key,
@@ -159,7 +159,7 @@ impl Known {
         claim.max(self.refused_until.filter(|until| *until > now))
     }
 
-    /// Other nodes in sight that have failed with what is due still.
+    /// Reachable peers that have failed to deliver the notification that is still due.
     pub fn failing(&self, tells: u64, circle: &Circle) -> impl Iterator<Item = &Heard> {
         self.others.iter().filter(move |heard| {
             heard.phase == Phase::Failing && !heard.is_released(tells) && circle.live.contains(&heard.holder)
@@ -170,8 +170,7 @@ impl Known {
         self.failing(tells, circle).map(|heard| heard.hand_overs).sum()
     }
 
-    /// Whether some node has not tried its own way yet. What was refused for good is refused until the next flush: by then
-    /// each may try again.
+    /// Whether some ready peer has not tried yet. A permanent refusal counts only until the next flush.
     pub fn has_untried(&self, failing: &Failing, circle: &Circle, now: Instant) -> bool {
         let has_tried = |name: &Name| {
             let mut heard = self.failing(failing.tells, circle).filter(|heard| heard.holder == *name);
@@ -180,7 +179,8 @@ impl Known {
         circle.ready.iter().any(|name| *name != circle.me && !has_tried(name))
     }
 
-    /// Since when turns count: after a failure of this node or one in sight, since its next attempt.
+    /// The instant from which the delays of positions count: after failures, the latest retry time of any reachable
+    /// node.
     pub fn base(&self, tells: u64, base: Instant, circle: &Circle) -> Instant {
         let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
         self.failing(tells, circle).map(|heard| heard.retry_at).chain(own).fold(base, Instant::max)
@@ -195,7 +195,7 @@ impl Known {
     }
 }
 
-/// How long after the base this node's turn is.
+/// The delay that this node's position gives it.
 pub fn turn_of<'a>(circle: &'a Circle, place: impl Fn(&'a str) -> Place<'a>) -> Duration {
     let mine = place(&circle.me);
     let before = circle.ready.iter().filter(|name| ***name != *circle.me && place(name) < mine).count();

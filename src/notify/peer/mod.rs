@@ -1,11 +1,10 @@
-//! The seam to the cluster: the one handle through which the pipeline hears of other nodes.
+//! The pipeline's interface to the cluster.
 //!
-//! The pipeline asks it four things: whether this node may speak yet (settled), whether somebody's claim on a
-//! key stands, when it is this node's turn, and, right before the first byte, what the others know
-//! (docs/notifying.md). It tells how each attempt ended. A node alone is settled, hears no claims, is
-//! first in turn, and an answer from nobody is there at once.
+//! The pipeline asks whether this node has settled, whether a peer has claimed a key, when this node's position allows
+//! it to send, and, right before sending, what the peers know (docs/notifying.md). It reports how each attempt ended.
+//! Without a cluster every call permits sending at once.
 //!
-//! The rules are in [`claims`]; how questions travel is the business of the [`Neighbours`].
+//! The rules are in [`claims`]; the implementation of [`Neighbours`] carries the messages.
 
 mod claim;
 pub mod claims;
@@ -26,58 +25,51 @@ use crate::{
     nflog::{LogEntry, LogKey, Writer},
 };
 
-/// See the module's head.
+/// The handle to the other nodes, if there are any.
 #[derive(Clone, Debug)]
 pub struct Peer(Option<Arc<dyn Neighbours>>);
 
-/// The other nodes, as the pipeline needs them.
+/// The other nodes, as the pipeline needs them. The methods are documented on [`Peer`].
 pub trait Neighbours: fmt::Debug + Send + Sync {
-    /// Resolves when this node may speak; at once with `false` if it may already.
     fn settle(&self) -> BoxFuture<'_, bool>;
     fn is_settled(&self) -> bool;
     fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others;
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
     fn begin(&self, key: &LogKey, tells: u64) -> bool;
     fn limit(&self, key: &LogKey) -> Option<Duration>;
-    /// See [`Peer::extend`].
     fn extend(&self, _key: &LogKey, _limit: Duration) {}
-    /// See [`Peer::failures`].
     fn failures(&self, _key: &LogKey, _tells: u64) -> u32 {
         0
     }
     fn end(&self, key: &LogKey, end: End);
-    /// Whose claim stands, of those that were heard of.
     fn holder(&self, key: &LogKey, tells: u64) -> Option<(claims::Name, claims::Phase)>;
-    /// The nodes in sight in the order of their turns.
     fn order(&self, key: &LogKey, tells: u64) -> Vec<claims::Name>;
     fn name_of(&self, writer: Writer) -> Option<claims::Name>;
 
-    /// See [`Peer::out_of_sight`].
     fn out_of_sight(&self) -> Vec<claims::Name> {
         Vec::new()
     }
 
-    /// See [`Peer::ends_wait_until`].
     fn ends_wait_until(&self, _key: &LogKey) -> Option<Instant> {
         None
     }
 }
 
-/// What the others' claims and the order of nodes say about one key.
+/// What the peers' claims and this node's position allow for one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Others {
-    /// Another node is asking or sending; its claim falls then, if nothing is heard of it until then.
+    /// A peer is asking or sending. Its claim expires at this instant unless it is renewed.
     pub claim_until: Option<Instant>,
-    /// Not before this node's turn.
+    /// The earliest instant that this node's position allows.
     pub turn: Instant,
 }
 
-/// "I am about to tell this; may I, and what do you know that I do not?"
+/// Asks a peer for permission to notify, and for any state of the group that this node lacks.
 #[derive(Clone, Debug)]
 pub struct Question {
     pub key: LogKey,
-    /// The route's place in the tree and the fingerprint of the group's labels: where peers of the same
-    /// configuration find the group.
+    /// The route's index and the fingerprint of the group's labels, by which peers with the same configuration find the
+    /// group.
     pub route: usize,
     pub group: Fingerprint,
     pub seen: Option<Arc<LogEntry>>,
@@ -86,7 +78,7 @@ pub struct Question {
     pub limit: Duration,
 }
 
-/// How one alert stands here, in short.
+/// A summary of one alert's state on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mark {
     pub alert: Fingerprint,
@@ -97,9 +89,9 @@ pub struct Mark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
     Firing,
-    /// It ran out.
+    /// Its `endsAt` passed without a new post.
     Expired,
-    /// A sender said so.
+    /// A sender resolved it.
     Ended,
 }
 
@@ -114,36 +106,35 @@ impl Life {
     }
 }
 
-/// What came back from a question. What peers knew is in the log, the alerts and the silences by then.
+/// The result of asking. What the peers knew has been merged into the log, the alerts and the silences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answers {
-    /// So long after its end an alert that merely ran out still counts as firing, since somebody who may know
-    /// better has not answered (docs/notifying.md).
+    /// How long after its end an expired alert still counts as firing, because a peer that may have a newer post did
+    /// not answer.
     pub hold: Duration,
 }
 
 /// How an attempt ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// It is in the log.
+    /// The notification is in the log.
     Told,
-    /// Nothing is owed any more.
+    /// Nothing is due any more.
     NotOwed,
-    /// Others go first, or it is too early.
+    /// A peer goes first, or it is too early.
     SteppedBack,
     Failed(Failing),
 }
 
-/// What others need to know of a failed attempt.
+/// What the peers need to know of a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Failing {
     pub retry_at: Instant,
-    /// The next node may try at once: the receiver never saw the request, this node's way to it hangs, or the request was
-    /// refused for good.
+    /// The next node may try at once: the request was not sent, was cut off, or was refused permanently.
     pub hand_over: bool,
     /// This node does not try again before the next flush.
     pub for_good: bool,
-    /// The request was given up while it was under way: the receiver may take it yet.
+    /// The request was cancelled in flight, so the receiver may still accept it.
     pub given_up: bool,
     /// How long the next attempt may take.
     pub limit: Duration,
@@ -167,7 +158,7 @@ impl Peer {
         self.0.is_none()
     }
 
-    /// Returns when this node may speak, with whether it had to wait for that.
+    /// Returns when this node has settled, and whether it had to wait for that.
     pub async fn settle(&self) -> bool {
         match &self.0 {
             Some(neighbours) if !neighbours.is_settled() => neighbours.settle().await,
@@ -175,7 +166,7 @@ impl Peer {
         }
     }
 
-    /// What stands between this node and a notification that is due since `base`; `tells` is the log's.
+    /// What delays a notification that has been due since `base`, given the log entry's count of notifications.
     #[must_use]
     pub fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others {
         match &self.0 {
@@ -184,7 +175,7 @@ impl Peer {
         }
     }
 
-    /// Asks every other node before the first byte. Returns when all have answered or the limit has passed.
+    /// Asks all peers before sending. Returns when all have answered or timed out.
     pub async fn ask(&self, question: impl FnOnce() -> Question) -> Answers {
         match &self.0 {
             Some(neighbours) => neighbours.ask(question()).await,
@@ -192,57 +183,57 @@ impl Peer {
         }
     }
 
-    /// Turns the question into the claim of sending, unless somebody else goes first.
+    /// Turns the asking claim into a sending one. Returns `false` if a peer goes first.
     #[must_use]
     pub fn begin(&self, key: &LogKey, tells: u64) -> bool {
         self.0.as_ref().is_none_or(|neighbours| neighbours.begin(key, tells))
     }
 
-    /// A node died while it told something, or gave up, and the receiver may take that yet. An end that came before it would
-    /// be undone for good, so that ends wait until then; what fires does not.
+    /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request
+    /// after them, it would be left with "firing".
     #[must_use]
     pub fn ends_wait_until(&self, key: &LogKey) -> Option<Instant> {
         self.0.as_ref().and_then(|neighbours| neighbours.ends_wait_until(key))
     }
 
-    /// How long an attempt may take, if others found out that the receiver is slow.
+    /// The time limit of an attempt, if a peer has announced one after a failure.
     #[must_use]
     pub fn limit(&self, key: &LogKey) -> Option<Duration> {
         self.0.as_ref().and_then(|neighbours| neighbours.limit(key))
     }
 
-    /// What this node is sending may take so long in all: the others wait for it.
+    /// Raises the total time limit of the request in flight, so that the peers keep waiting.
     pub fn extend(&self, key: &LogKey, limit: Duration) {
         if let Some(neighbours) = &self.0 {
             neighbours.extend(key, limit);
         }
     }
 
-    /// How often other nodes have failed to deliver what is due still, at least.
+    /// A lower bound of how often peers have failed to deliver this notification.
     #[must_use]
     pub fn failures(&self, key: &LogKey, tells: u64) -> u32 {
         self.0.as_ref().map_or(0, |neighbours| neighbours.failures(key, tells))
     }
 
-    /// For people: whose claim stands, and what it claims.
+    /// For display: the peer with a valid claim, and its phase.
     #[must_use]
     pub fn holder(&self, key: &LogKey, tells: u64) -> Option<(claims::Name, claims::Phase)> {
         self.0.as_ref().and_then(|neighbours| neighbours.holder(key, tells))
     }
 
-    /// For people: the nodes in the order of their turns; none for a node alone.
+    /// For display: the nodes by position; empty without a cluster.
     #[must_use]
     pub fn order(&self, key: &LogKey, tells: u64) -> Vec<claims::Name> {
         self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.order(key, tells))
     }
 
-    /// Nodes that are known and cannot be asked: they may hear of alerts that have run out here.
+    /// Known peers that cannot be asked. They may still receive alerts that have expired here.
     #[must_use]
     pub fn out_of_sight(&self) -> Vec<claims::Name> {
         self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.out_of_sight())
     }
 
-    /// For people: which node a writer of the log is.
+    /// For display: the name of the node that wrote to the log.
     #[must_use]
     pub fn name_of(&self, writer: Writer) -> Option<claims::Name> {
         self.0.as_ref().and_then(|neighbours| neighbours.name_of(writer))

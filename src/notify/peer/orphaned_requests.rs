@@ -1,5 +1,5 @@
-//! Requests whose senders have ended, or gave them up. Nobody can call them back, and their receiver may take them yet:
-//! an end that is told meanwhile could be undone by an older word.
+//! Requests that were in flight when their node stopped or cancelled them. The receiver may still accept them, and an
+//! old "firing" would then undo a "resolved" that was sent meanwhile.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use tokio::time::Instant;
 
 use super::claim::{Claim, KeyId, Name, Phase, millis};
 
-/// A request is not taken any more so long after it began, as far as one can tell.
+/// A request is assumed not to be accepted later than this after it began.
 const LIFE_MAX: Duration = Duration::from_secs(60);
-/// Instead of the number of a claim, between nodes. No claim has this number.
+/// The sequence number that marks an orphan between nodes. No real claim has it.
 const ORPHANED: u64 = 0;
 
-/// Those of one key, one for each sender at most.
+/// The orphaned requests of one key, at most one for each node.
 #[derive(Debug, Default)]
 pub(super) struct Orphans(Vec<Orphan>);
 
@@ -32,12 +32,12 @@ impl Orphans {
         }
     }
 
-    /// The log has what these senders told in attempts that began then.
+    /// Drops the requests whose notifications are in the log, by node and start time.
     pub fn release(&mut self, told: impl Fn(&str, Instant) -> bool) {
         self.0.retain(|orphan| !told(&orphan.holder, orphan.started));
     }
 
-    /// When the last of them is not taken any more; `None`: there is none.
+    /// When the last of them expires; `None` if there is none.
     pub fn until(&self, now: Instant) -> Option<Instant> {
         self.0.iter().map(|orphan| orphan.until).max().filter(|until| *until > now)
     }
@@ -50,7 +50,7 @@ impl Orphans {
         self.0.is_empty()
     }
 
-    /// For other nodes: senders with the claims that they had.
+    /// The orphans in the form in which they are relayed to peers.
     pub fn claims(&self, key: KeyId, now: Instant) -> impl Iterator<Item = (String, Claim)> {
         self.0.iter().filter(move |orphan| orphan.until > now).map(move |orphan| {
             let claim = Claim {
@@ -68,7 +68,7 @@ impl Orphans {
         })
     }
 
-    /// Whether another node means one of these by its claim.
+    /// Whether a relayed claim stands for an orphan.
     pub fn have(claim: &Claim) -> bool {
         claim.seq == ORPHANED
     }
