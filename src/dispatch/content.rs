@@ -28,6 +28,8 @@ pub(super) struct Evaluation {
     /// One for each member, in the members' order.
     pub facts: Vec<Fact>,
     pub suppressed: Suppressed,
+    /// Names of the time intervals that mute the route.
+    pub muted_by: Vec<Arc<str>>,
 }
 
 /// The unmuted alerts of a group at one moment, in the order of notifications.
@@ -83,7 +85,7 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -
     let route = state.route.clone();
     let muting = route.intervals.muting(now);
     let interval = muting.as_ref().map(|(stage, _)| *stage);
-    state.muted_by = muting.map(|(_, names)| names).unwrap_or_default();
+    let muted_by = muting.map(|(_, names)| names).unwrap_or_default();
     let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
     let mut facts = Vec::with_capacity(state.members.len());
     // A pass of its own, so that the cache misses overlap.
@@ -99,7 +101,7 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -
         }
         facts.push(fact);
     }
-    Evaluation { now, facts, suppressed }
+    Evaluation { now, facts, suppressed, muted_by }
 }
 
 fn is_unconfirmed(entry: &Entry, now: Time) -> bool {

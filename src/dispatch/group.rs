@@ -50,8 +50,6 @@ pub(super) struct GroupState {
     pub was_reset: bool,
     pub has_flushed: bool,
     pub flushes: u64,
-    /// Names of the intervals that muted the route at the last flush.
-    pub muted_by: Vec<Arc<str>>,
     /// The current runs of equal decisions: one for the whole group, then one for each integration.
     pub runs: Vec<Run>,
     /// As rendered for the last notification.
@@ -96,7 +94,6 @@ impl GroupState {
             was_reset: false,
             has_flushed: false,
             flushes: 0,
-            muted_by: Vec::new(),
             runs: Vec::new(),
             route_labels: Labels::default(),
             removed: false,

@@ -249,7 +249,8 @@ impl Dispatcher {
         select: impl Fn(&Labels, &Receiver) -> Selection<W>,
     ) -> Vec<GroupView> {
         let _no_reload = self.0.epoch.read();
-        GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, &select))
+        let now = self.0.clock.now();
+        GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &select))
     }
 
     /// Ends that are held back at the moment.

@@ -85,7 +85,7 @@ pub struct GroupView {
     pub labels: Labels,
     pub receiver: Arc<Receiver>,
     pub route_labels: Labels,
-    /// Names of the time intervals that muted the group at its last look.
+    /// Names of the time intervals that mute the group at the time of the request.
     pub muted_by: Vec<Arc<str>>,
     /// In the order of notifications: by job, then instance, then all labels. Includes resolved alerts that are still
     /// due.
@@ -110,6 +110,7 @@ impl GroupView {
     /// See [`super::Dispatcher::groups`].
     pub(super) fn of<W: Fn(&Labels) -> bool>(
         group: &Group,
+        now: Time,
         select: impl Fn(&Labels, &Receiver) -> Selection<W>,
     ) -> Option<Self> {
         let mut state = group.lock();
@@ -136,7 +137,7 @@ impl GroupView {
             labels: group.labels.clone(),
             receiver: state.route.receiver.clone(),
             route_labels: state.route_labels.clone(),
-            muted_by: state.muted_by.clone(),
+            muted_by: state.route.intervals.muting(now).map(|(_, names)| names).unwrap_or_default(),
             alerts: Vec::new(),
         };
         drop(state);

@@ -22,8 +22,7 @@ use crate::{
     nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
     notify::{
         Peer, Reason,
-        due::Fact,
-        mute::{Mute, Stages, Suppressed, Suppression},
+        mute::{Mute, Stages, Suppression},
         peer::claims,
     },
     silence::Silences,
@@ -63,7 +62,7 @@ impl DecisionWriter {
         tick: Time,
         not_due: impl Iterator<Item = (&'a Arc<IntegrationInfo>, Option<&'a LogEntry>)>,
     ) {
-        let Evaluation { now, ref facts, ref suppressed } = *found;
+        let Evaluation { now, ref facts, .. } = *found;
         if !self.decisions.is_on() || facts.is_empty() {
             return;
         }
@@ -72,7 +71,7 @@ impl DecisionWriter {
         if !is_muted && not_due.peek().is_none() {
             return;
         }
-        let signature = signature_of(facts, suppressed, state);
+        let signature = signature_of(found);
         let route = state.route.clone();
         if is_muted {
             let mut run = mem::take(state.run(None));
@@ -286,12 +285,12 @@ fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> O
 }
 
 /// A hash of everything that a flush's entry shows. Consecutive flushes with the same one are only counted.
-fn signature_of(facts: &[Fact], suppressed: &Suppressed, state: &GroupState) -> Signature {
-    let mut signature = Signature::new().with(suppressed.marks());
-    for name in &state.muted_by {
+fn signature_of(found: &Evaluation) -> Signature {
+    let mut signature = Signature::new().with(found.suppressed.marks());
+    for name in &found.muted_by {
         signature = signature.with_text(name);
     }
-    facts.iter().fold(signature, |signature, fact| {
+    found.facts.iter().fold(signature, |signature, fact| {
         let flags = fact.period << 2 | u64::from(fact.resolved) << 1 | u64::from(fact.muted);
         signature.with(fact.hash.0.wrapping_add(flags))
     })

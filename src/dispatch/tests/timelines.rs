@@ -4,7 +4,10 @@ use super::{
     outside,
     world::{Answer, Setup, World},
 };
-use crate::{config::model::InhibitRule, timeinterval::TimeInterval};
+use crate::{
+    config::model::InhibitRule,
+    timeinterval::{Spec, TimeInterval, TimeRange},
+};
 
 const MS: f64 = 0.001;
 
@@ -291,7 +294,7 @@ async fn an_alert_that_fired_and_ended_between_two_flushes_is_no_news() {
 
 #[tokio::test(start_paused = true)]
 async fn what_fired_and_ended_inside_a_mute_interval_is_never_told() {
-    let always = TimeInterval { specs: vec![crate::timeinterval::Spec::default()] };
+    let always = TimeInterval { specs: vec![Spec::default()] };
     let setup = Setup { mute: Some(always), ..Setup::new(1.0, 1.0, 3600.0) };
     let mut w = World::new(setup.clone());
     w.fire(&["a", "b"]);
@@ -465,4 +468,17 @@ async fn the_end_of_a_flapping_alert_that_was_silenced_is_notified_when_the_sile
     w.resolve(&["a"]);
     w.at(60.0).await;
     assert_eq!(w.hook(0).taken().last().map(String::as_str), Some("41.4 all alerts resolved:  / a"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn muted_by_follows_the_clock_between_flushes() {
+    // The test starts at 08:00 UTC. The only flush is at 08:01:30, inside the interval.
+    let times = Some(vec![TimeRange { start: 8 * 60 + 1, end: 8 * 60 + 2 }]);
+    let mute = Some(TimeInterval { specs: vec![Spec { times, ..Spec::default() }] });
+    let w = World::new(Setup { mute, ..Setup::new(90.0, 3600.0, 36000.0) });
+    w.fire(&["a"]);
+    for (second, expected) in [(59.0, ""), (60.0, "mute"), (119.0, "mute"), (120.0, "")] {
+        w.at(second).await;
+        assert_eq!(w.shown()[0].muted_by.join(","), expected, "at {second} s");
+    }
 }
