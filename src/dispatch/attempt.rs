@@ -121,7 +121,6 @@ pub(super) enum WaitReason {
 
 pub(super) struct Failure {
     pub error: NotifyError,
-    pub began: Instant,
     pub cut_off: Option<CutOff>,
 }
 

@@ -50,7 +50,7 @@ impl Sender {
             // A response that has arrived wins over the shutdown.
             biased;
             outcome = AssertUnwindSafe(self.notify(attempt)).catch_unwind() => {
-                outcome.unwrap_or_else(|_| panicked(self.clock.monotonic()))
+                outcome.unwrap_or_else(|_| panicked())
             }
             () = self.abandoned() => Outcome::Abandoned,
         }
@@ -122,12 +122,12 @@ impl Sender {
         }
         match in_time.ok().flatten() {
             Some(Ok(receipt)) => Response::Accepted(receipt),
-            Some(Err(error)) => Response::Failed(Failure { error, began, cut_off: None }),
+            Some(Err(error)) => Response::Failed(Failure { error, cut_off: None }),
             None if *self.abandon.borrow() => Response::Abandoned,
             None => {
                 let waited = self.clock.monotonic().saturating_duration_since(began).min(permit.limit());
                 let cut_off = if waited < permit.limit() { CutOff::ForNewAlerts } else { CutOff::AtLimit };
-                Response::Failed(Failure { error: retry::cut_off(waited), began, cut_off: Some(cut_off) })
+                Response::Failed(Failure { error: retry::cut_off(waited), cut_off: Some(cut_off) })
             }
         }
     }
@@ -152,7 +152,7 @@ impl Sender {
     }
 }
 
-fn panicked(began: Instant) -> Outcome {
+fn panicked() -> Outcome {
     let error = NotifyError {
         message: "the integration panicked (this is a bug)".to_owned(),
         retry: false,
@@ -161,5 +161,5 @@ fn panicked(began: Instant) -> Outcome {
         retry_after: None,
         counts_at_once: false,
     };
-    Outcome::Failed(Failure { error, began, cut_off: None })
+    Outcome::Failed(Failure { error, cut_off: None })
 }

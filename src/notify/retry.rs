@@ -60,24 +60,21 @@ impl Default for Failures {
 }
 
 impl Failures {
-    /// Takes in a failed attempt that began at `began` and may be repeated; sets `retry_at`. Attempts of other nodes that
-    /// failed count for the back-off too; none is `longest` or longer.
-    pub fn add(
-        &mut self,
-        error: &NotifyError,
-        (began, now): (Instant, Instant),
-        elsewhere: u32,
-        longest: Duration,
-        random: f64,
-    ) {
+    /// Records an attempt that failed at `now` and may be repeated, and sets `retry_at`. The back-off counts from the
+    /// failure, however long the attempt took. It grows with the failures `elsewhere` too, and is at most `longest`.
+    pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, longest: Duration, random: f64) {
         self.count = self.count.saturating_add(1);
-        // A slow attempt uses up its own back-off, but for the pause.
-        let back_off = began + back_off(self.count.saturating_add(elsewhere), random).min(longest);
-        let asked_for = error.retry_after.map(|after| now + after.min(RETRY_AFTER_MAX));
-        self.retry_at = Some(back_off.max(now + PAUSE).max(asked_for.unwrap_or(now)));
+        let back_off = back_off(self.count.saturating_add(elsewhere), random).min(longest);
+        let asked_for = error.retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
+        self.retry_at = Some(now + back_off.max(asked_for));
         if self.last_text.as_deref() != Some(error.message.as_str()) {
             self.last_text = Some(error.message.clone());
         }
+    }
+
+    /// Replaces the current back-off with the shortest wait, for an attempt that was cut off to send newer content.
+    pub fn skip_back_off(&mut self, now: Instant) {
+        self.retry_at = Some(now + PAUSE);
     }
 
     /// Restarts the back-off from its first step.
@@ -180,39 +177,33 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_attempt_uses_up_its_back_off_but_for_a_pause() {
-        let mut failures = Failures::default();
-        let began = now();
-        let end = began + Duration::from_secs(5);
-        failures.add(&error("x", None), (began, end), 0, LONGEST_WAIT.end, 0.5);
-        assert_eq!(failures.retry_at, Some(end + PAUSE));
+    fn skipping_the_back_off_leaves_a_pause_and_keeps_the_count() {
+        let (mut failures, now) = (Failures::default(), now());
+        failures.add(&error("x", None), now, 0, LONGEST_WAIT.end, 0.5);
+        assert_eq!(failures.retry_at, Some(now + FIRST_BACK_OFF));
+        failures.skip_back_off(now);
+        assert_eq!((failures.retry_at, failures.count()), (Some(now + PAUSE), 1));
     }
 
     #[test]
     fn retry_after_is_honoured_up_to_a_minute() {
         let mut failures = Failures::default();
-        let began = now();
+        let failed_at = now();
         let mut after = |asked| {
-            failures.add(&error("x", Some(asked)), (began, began), 0, LONGEST_WAIT.start, 0.5);
+            failures.add(&error("x", Some(asked)), failed_at, 0, LONGEST_WAIT.start, 0.5);
             failures.retry_at
         };
-        assert_eq!(after(30), Some(began + Duration::from_secs(30)));
-        assert_eq!(after(600), Some(began + Duration::from_secs(60)));
+        assert_eq!(after(30), Some(failed_at + Duration::from_secs(30)));
+        assert_eq!(after(600), Some(failed_at + Duration::from_secs(60)));
     }
 
     #[test]
     fn attempts_of_other_nodes_count_and_no_wait_is_longer_than_a_part_of_the_group_interval() {
-        let began = now();
+        let failed_at = now();
         let wait = |elsewhere, interval| {
             let mut failures = Failures::default();
-            failures.add(
-                &error("x", None),
-                (began, began),
-                elsewhere,
-                longest_wait(Duration::from_secs(interval)),
-                0.5,
-            );
-            failures.retry_at.map(|at| (at - began).as_millis())
+            failures.add(&error("x", None), failed_at, elsewhere, longest_wait(Duration::from_secs(interval)), 0.5);
+            failures.retry_at.map(|at| (at - failed_at).as_millis())
         };
         assert_eq!((wait(0, 10), wait(2, 10)), (Some(500), Some(1125)));
         assert_eq!((wait(50, 1), wait(50, 20), wait(50, 300)), (Some(8_000), Some(16_000), Some(30_000)));

@@ -365,8 +365,11 @@ impl Deliveries {
             return Some(Failing { retry_at, hand_over: true, for_good: true, given_up: false, limit, tells });
         }
         let (elsewhere, longest) = (self.peer.failures(key, tells), retry::longest_wait(interval));
-        failures.add(&failure.error, (failure.began, now), elsewhere, longest, self.random.unit_f64());
+        failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
         let given_up = failure.cut_off == Some(CutOff::ForNewAlerts);
+        if given_up {
+            failures.skip_back_off(now);
+        }
         let retry_at = failures.retry_at.unwrap_or(now);
         table.lanes.failed(lane, key, now, longest);
         self.sleep(table, key, retry_at);

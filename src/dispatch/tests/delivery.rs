@@ -2,6 +2,27 @@
 
 use super::world::{Answer, Setup, World};
 
+/// When the requests began, in seconds. There must be exactly `N`.
+fn starts<const N: usize>(w: &World) -> [f64; N] {
+    w.hook(0).heard().iter().map(|heard| heard.at).collect::<Vec<_>>().try_into().unwrap()
+}
+
+#[track_caller]
+fn assert_back_off(waited: f64, nominal: f64) {
+    assert!((0.5 * nominal..1.5 * nominal + 0.01).contains(&waited), "{waited} s is not {nominal} s ± 50 %");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_whole_back_off_is_waited_after_a_slow_failure() {
+    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+    w.hook(0).script(std::iter::repeat_n(Answer::FailAfter(5.0), 3));
+    w.fire(&["a"]);
+    w.at(30.0).await;
+    for (pair, nominal) in starts::<4>(&w).windows(2).zip([0.5, 0.75, 1.125]) {
+        assert_back_off(pair[1] - pair[0] - 5.0, nominal);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_server_error_is_retried_until_it_succeeds_as_one_notification() {
     let w = World::new(Setup::new(0.0, 5.0, 3600.0));
@@ -73,8 +94,10 @@ async fn an_attempt_that_hangs_is_cut_off_after_a_minute_then_after_two() {
     w.hook(0).script([Answer::Hang, Answer::Hang]);
     w.fire(&["a"]);
     w.at(200.0).await;
-    let starts: Vec<f64> = w.hook(0).heard().iter().map(|heard| heard.at.round()).collect();
-    assert_eq!(starts, [0.0, 60.0, 180.0]);
+    let [first, second, third] = starts(&w);
+    assert!(first < 0.01);
+    assert_back_off(second - first - 60.0, 0.5);
+    assert_back_off(third - second - 120.0, 0.75);
     assert_eq!(w.counts("contextDeadlineExceeded"), [3, 3, 2, 2]);
 }
 
@@ -88,8 +111,9 @@ async fn a_receiver_that_has_the_message_gets_ten_minutes_to_confirm_it() {
     assert_eq!(w.counts("contextDeadlineExceeded"), [1, 1, 0, 0]);
     w.fire(&["b"]);
     w.at(4300.0).await;
-    let starts: Vec<f64> = w.hook(0).heard().iter().map(|heard| heard.at.round()).collect();
-    assert_eq!(starts, [0.0, 3600.0, 4200.0]);
+    let [first, second, third] = starts(&w);
+    assert_eq!([first.round(), second.round()], [0.0, 3600.0]);
+    assert_back_off(third - second - 600.0, 0.5);
 }
 
 #[tokio::test(start_paused = true)]
@@ -264,7 +288,7 @@ async fn a_request_that_is_never_answered_gives_way_to_news() {
     w.fire(&["b"]);
     w.at(15.0).await;
     assert_eq!(w.hook(0).taken().len(), 1, "{:?}", w.hook(0).heard());
-    assert_eq!(w.hook(0).heard()[1].at.round(), 10.0);
+    assert_eq!(w.hook(0).taken(), ["10.1 first notification: a b"], "without a back-off");
 }
 
 #[tokio::test(start_paused = true)]

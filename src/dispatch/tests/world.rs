@@ -38,6 +38,8 @@ pub enum Answer {
     /// Has the message at once, and says so later.
     ConfirmAfter(f64),
     Status(u16),
+    /// Answers 503 after this many seconds.
+    FailAfter(f64),
     RetryAfter(u64),
     Hang,
     Panic,
@@ -154,6 +156,10 @@ impl Hook {
                 Ok(Receipt::default())
             }
             Answer::Status(status) => Err(refused(status, None)),
+            Answer::FailAfter(seconds) => {
+                tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
+                Err(refused(503, None))
+            }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),

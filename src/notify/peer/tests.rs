@@ -236,6 +236,7 @@ fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along
     assert_eq!(three.0[1].1.hear(&"a".into(), &claim, Duration::ZERO, now), Some(key()), "it waited and is woken");
     assert_eq!(three.others(1, now, now), Others { claim_until: None, turn: now });
     assert_eq!(three.0[1].1.limit(id()), Some(2 * MINUTE));
+    assert!(three.others(0, now, now).turn >= failing.retry_at, "the node that failed waits for its back-off");
 }
 
 #[test]
