@@ -46,16 +46,16 @@ impl Identity {
     /// The name of the flag, or else what the data directory has kept, or else a new one, which is kept.
     pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, random: &Random) -> Result<Self, SetupError> {
         let path = || disk.path_of(FILE);
-        let kept = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
-        let kept = match kept {
+        let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
+        let saved = match saved {
             Some(bytes) => Some(Self::parse(&bytes).ok_or_else(|| SetupError::Damaged { path: path() })?),
             None => None,
         };
-        let generation = kept.as_ref().map_or(0, |kept| kept.generation);
-        let name = options.peer_name.clone().or_else(|| kept.as_ref().map(|kept| kept.name.clone()));
+        let generation = saved.as_ref().map_or(0, |saved| saved.generation);
+        let name = options.peer_name.clone().or_else(|| saved.as_ref().map(|saved| saved.name.clone()));
         let identity = Identity { name: name.unwrap_or_else(|| random.uuid_v4()), generation };
-        if kept.as_ref() != Some(&identity) {
-            identity.keep(disk);
+        if saved.as_ref() != Some(&identity) {
+            identity.save(disk);
         }
         Ok(identity)
     }
@@ -66,12 +66,12 @@ impl Identity {
         Some(Identity { name: value("name")?.to_owned(), generation: value("generation")?.parse().ok()? })
     }
 
-    fn keep(&self, disk: &dyn SmallFiles) {
+    fn save(&self, disk: &dyn SmallFiles) {
         let text = format!("name {}\ngeneration {}\n", self.name, self.generation);
         let written = disk.replace(FILE, &mut |out| out.write_all(text.as_bytes()));
         if let Err(error) = written {
             tracing::error!(component = "cluster", err = %error, path = disk.path_of(FILE),
-                "the node's name and generation cannot be kept; after a restart it counts as another node");
+                "the node's name and generation cannot be saved; after a restart it counts as another node");
         }
     }
 }
@@ -99,7 +99,7 @@ pub(super) fn config(
         keys,
         tls: options.tls_config.as_deref().map(ClusterTls::load).transpose()?,
         generation: identity.generation,
-        save_generation: Arc::new(move |generation| Identity { name: name.clone(), generation }.keep(&*disk)),
+        save_generation: Arc::new(move |generation| Identity { name: name.clone(), generation }.save(&*disk)),
         peers_resolve_timeout: options.peers_resolve_timeout,
         gossip_interval: options.gossip_interval,
         push_pull_interval: options.push_pull_interval,
@@ -145,7 +145,7 @@ pub(super) fn status(
                 name: member.name.clone(),
                 address: member.address.to_string(),
                 version: member.version.clone(),
-                state: word(member.state),
+                state: state_name(member.state),
                 is_self: member.is_self,
                 position: place,
                 last_exchange: member.last_exchange,
@@ -190,25 +190,25 @@ pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySour
     Arc::new(move || {
         let coordinator = coordinator.clone();
         Box::pin(async move {
-            let sight = |sight: crate::coordination::Sight| SeenPeer {
-                name: sight.name,
-                state: word(sight.state),
-                udp: sight.udp,
-                tcp: sight.tcp,
-                udp_took: sight.udp_took,
-                tcp_took: sight.tcp_took,
+            let seen = |seen: crate::coordination::SeenMember| SeenPeer {
+                name: seen.name,
+                state: state_name(seen.state),
+                udp: seen.udp,
+                tcp: seen.tcp,
+                udp_took: seen.udp_took,
+                tcp_took: seen.tcp_took,
             };
-            let all = coordinator.outlooks().await.into_iter();
-            all.map(|outlook| ReachabilityReport {
-                node: outlook.node,
-                sees: outlook.sees.map(|sees| sees.into_iter().map(sight).collect()),
+            let all = coordinator.reachability().await.into_iter();
+            all.map(|report| ReachabilityReport {
+                node: report.node,
+                sees: report.sees.map(|sees| sees.into_iter().map(seen).collect()),
             })
             .collect()
         })
     })
 }
 
-fn word(state: MemberState) -> &'static str {
+fn state_name(state: MemberState) -> &'static str {
     match state {
         MemberState::Alive => "alive",
         MemberState::Suspect => "suspect",

@@ -18,7 +18,7 @@ const REMEMBERED_MAX: usize = 8192;
 
 /// What this node asks.
 #[derive(Default)]
-pub(super) struct Asked {
+pub(super) struct Outgoing {
     open: BTreeMap<u64, Question>,
 }
 
@@ -32,7 +32,7 @@ struct Question {
     tcp_at: Option<Instant>,
 }
 
-impl Asked {
+impl Outgoing {
     /// False when too many are open: then nobody will answer.
     pub fn open(
         &mut self,
@@ -88,14 +88,14 @@ impl Asked {
 
 /// What others asked and told: each question is handled once, however often it comes.
 #[derive(Default)]
-pub(super) struct Heard {
+pub(super) struct Incoming {
     known: BTreeMap<(String, u64), Option<Option<Bytes>>>,
     order: std::collections::VecDeque<(Instant, (String, u64))>,
 }
 
 /// What to do with a question.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Hearing {
+pub(super) enum Seen {
     /// Handle it.
     New,
     /// It is being handled; the answer will go out.
@@ -104,12 +104,12 @@ pub(super) enum Hearing {
     Answered(Option<Bytes>),
 }
 
-impl Heard {
-    pub fn hear(&mut self, from: &str, nonce: u64, now: Instant) -> Hearing {
+impl Incoming {
+    pub fn receive(&mut self, from: &str, nonce: u64, now: Instant) -> Seen {
         let id = (from.to_owned(), nonce);
         match self.known.get(&id) {
-            Some(None) => return Hearing::Running,
-            Some(Some(answer)) => return Hearing::Answered(answer.clone()),
+            Some(None) => return Seen::Running,
+            Some(Some(answer)) => return Seen::Answered(answer.clone()),
             None => {}
         }
         while self.order.len() >= REMEMBERED_MAX
@@ -120,7 +120,7 @@ impl Heard {
         }
         self.known.insert(id.clone(), None);
         self.order.push_back((now, id));
-        Hearing::New
+        Seen::New
     }
 
     pub fn answered(&mut self, from: &str, nonce: u64, answer: Option<Bytes>) {
@@ -139,26 +139,26 @@ mod tests {
     fn a_question_without_an_answer_goes_over_tcp_once_and_then_ends() {
         let (now, second) = (Instant::now(), Duration::from_secs(1));
         let (sender, mut receiver) = mpsc::channel(2);
-        let mut asked = Asked::default();
+        let mut outgoing = Outgoing::default();
         let peers = ["a".to_owned(), "b".to_owned()];
-        assert!(asked.open(1, peers, sender, Bytes::new(), (now + second, Some(now + TCP_AFTER))));
-        asked.answered(1, "a", Some(Bytes::from_static(b"yes")));
-        asked.answered(1, "a", Some(Bytes::from_static(b"twice")));
-        asked.answered(2, "b", None);
-        assert_eq!(asked.advance(now + TCP_AFTER), [(vec!["b".to_owned()], Bytes::new())]);
-        assert!(asked.advance(now + TCP_AFTER).is_empty());
-        asked.advance(now + second);
+        assert!(outgoing.open(1, peers, sender, Bytes::new(), (now + second, Some(now + TCP_AFTER))));
+        outgoing.answered(1, "a", Some(Bytes::from_static(b"yes")));
+        outgoing.answered(1, "a", Some(Bytes::from_static(b"twice")));
+        outgoing.answered(2, "b", None);
+        assert_eq!(outgoing.advance(now + TCP_AFTER), [(vec!["b".to_owned()], Bytes::new())]);
+        assert!(outgoing.advance(now + TCP_AFTER).is_empty());
+        outgoing.advance(now + second);
         assert_eq!(receiver.try_recv().unwrap().0, "a");
-        assert!(receiver.try_recv().is_err() && asked.open.is_empty());
+        assert!(receiver.try_recv().is_err() && outgoing.open.is_empty());
     }
 
     #[test]
     fn a_question_that_comes_twice_is_handled_once() {
-        let (now, mut heard) = (Instant::now(), Heard::default());
-        assert_eq!(heard.hear("a", 1, now), Hearing::New);
-        assert_eq!(heard.hear("a", 1, now), Hearing::Running);
-        heard.answered("a", 1, Some(Bytes::from_static(b"yes")));
-        assert_eq!(heard.hear("a", 1, now), Hearing::Answered(Some(Bytes::from_static(b"yes"))));
-        assert_eq!(heard.hear("b", 1, now), Hearing::New);
+        let (now, mut incoming) = (Instant::now(), Incoming::default());
+        assert_eq!(incoming.receive("a", 1, now), Seen::New);
+        assert_eq!(incoming.receive("a", 1, now), Seen::Running);
+        incoming.answered("a", 1, Some(Bytes::from_static(b"yes")));
+        assert_eq!(incoming.receive("a", 1, now), Seen::Answered(Some(Bytes::from_static(b"yes"))));
+        assert_eq!(incoming.receive("b", 1, now), Seen::New);
     }
 }

@@ -18,7 +18,7 @@ use super::{
 /// Unacknowledged for this long, a delta is sent again over TCP.
 pub(super) const RESEND_AFTER: Duration = Duration::from_secs(1);
 /// A batch that was sent over TCP is given this long.
-const BATCH_PATIENCE: Duration = Duration::from_secs(3);
+const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// Records of one batch together.
 pub(super) const BATCH_BYTES_MAX: usize = 256 << 10;
 const LOG_DELTAS_MAX: usize = 20_000;
@@ -81,14 +81,14 @@ impl Log {
     }
 
     /// Number of deltas that the holder of `held` lacks.
-    pub fn lag(&self, held: &Held) -> usize {
-        self.pending.keys().filter(|number| !held.has(**number)).count()
+    pub fn lag(&self, acked: &Acked) -> usize {
+        self.pending.keys().filter(|number| !acked.has(**number)).count()
     }
 
     /// Forgets what all of `members` hold.
-    pub fn prune<'a>(&mut self, members: impl Iterator<Item = &'a Held> + Clone) {
+    pub fn prune<'a>(&mut self, members: impl Iterator<Item = &'a Acked> + Clone) {
         let done: Vec<u64> =
-            self.pending.keys().copied().filter(|number| members.clone().all(|held| held.has(*number))).collect();
+            self.pending.keys().copied().filter(|number| members.clone().all(|acked| acked.has(*number))).collect();
         for number in done {
             self.remove(number);
         }
@@ -96,13 +96,13 @@ impl Log {
 
     /// What to send over TCP to the holder of `held` now: with `all`, everything that is not on its way so;
     /// else what has not been acknowledged for a while. With the number below which all is settled.
-    pub fn batch(&self, held: &mut Held, all: bool, now: Instant) -> Option<(u64, Vec<Delta>)> {
-        if held.sent_at.is_some_and(|at| now.saturating_duration_since(at) > BATCH_PATIENCE) {
-            held.forget_sent();
+    pub fn batch(&self, acked: &mut Acked, all: bool, now: Instant) -> Option<(u64, Vec<Delta>)> {
+        if acked.sent_at.is_some_and(|at| now.saturating_duration_since(at) > BATCH_TIMEOUT) {
+            acked.forget_sent();
         }
-        let sent = held.sent_upto;
+        let sent = acked.sent_upto;
         let due = |at: Instant| all || now.saturating_duration_since(at) >= RESEND_AFTER;
-        let mut lacking = self.pending.iter().filter(|(number, _)| !held.has(**number)).peekable();
+        let mut lacking = self.pending.iter().filter(|(number, _)| !acked.has(**number)).peekable();
         let low = lacking.peek().map(|(number, _)| **number)?;
         let (mut bytes, mut deltas) = (0, Vec::new());
         for (_, (delta, at)) in lacking.filter(|(number, _)| **number > sent) {
@@ -112,15 +112,15 @@ impl Log {
             bytes += delta.record.0.len() + 32;
             deltas.push(delta.clone());
         }
-        held.sent_upto = deltas.last()?.number;
-        held.sent_at = Some(now);
+        acked.sent_upto = deltas.last()?.number;
+        acked.sent_at = Some(now);
         Some((low, deltas))
     }
 }
 
 /// Which of our deltas one member holds.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Held {
+pub(super) struct Acked {
     upto: u64,
     beyond: BTreeSet<u64>,
     /// On their way over TCP, up to this number, since then.
@@ -128,7 +128,7 @@ pub(super) struct Held {
     sent_at: Option<Instant>,
 }
 
-impl Held {
+impl Acked {
     fn has(&self, number: u64) -> bool {
         number <= self.upto || self.beyond.contains(&number)
     }
@@ -263,24 +263,24 @@ mod tests {
     #[test]
     fn what_is_not_acknowledged_is_sent_again_after_a_second_and_once() {
         let now = Instant::now();
-        let (mut log, mut held) = (log_of(3, now), Held::default());
-        assert!(log.batch(&mut held, false, now).is_none());
-        held.acknowledge(&Ack { from: String::new(), origin: 1, upto: 1, bits: vec![0b10] });
-        let (low, deltas) = log.batch(&mut held, false, now + RESEND_AFTER).unwrap();
+        let (mut log, mut acked) = (log_of(3, now), Acked::default());
+        assert!(log.batch(&mut acked, false, now).is_none());
+        acked.acknowledge(&Ack { from: String::new(), origin: 1, upto: 1, bits: vec![0b10] });
+        let (low, deltas) = log.batch(&mut acked, false, now + RESEND_AFTER).unwrap();
         assert_eq!((low, deltas.len(), deltas[0].number), (2, 1, 2));
-        assert!(log.batch(&mut held, false, now + RESEND_AFTER).is_none());
-        assert!(log.batch(&mut held, false, now + Duration::from_secs(9)).is_some());
-        held.raise(3);
-        log.prune([&held].into_iter());
+        assert!(log.batch(&mut acked, false, now + RESEND_AFTER).is_none());
+        assert!(log.batch(&mut acked, false, now + Duration::from_secs(9)).is_some());
+        acked.raise(3);
+        log.prune([&acked].into_iter());
         assert!(log.is_empty());
     }
 
     #[test]
     fn a_newer_version_takes_the_place_of_the_older() {
         let now = Instant::now();
-        let (mut log, mut held) = (log_of(2, now), Held::default());
+        let (mut log, mut acked) = (log_of(2, now), Acked::default());
         log.add(0, 0, 2, Bytes::from_static(b"newer"), now);
-        let (low, deltas) = log.batch(&mut held, true, now).unwrap();
+        let (low, deltas) = log.batch(&mut acked, true, now).unwrap();
         let numbers: Vec<_> = deltas.iter().map(|delta| delta.number).collect();
         assert_eq!((low, numbers), (2, vec![2, 3]));
     }
@@ -305,15 +305,15 @@ mod tests {
     proptest! {
         #[test]
         fn an_acknowledgement_tells_exactly_what_was_received(numbers in prop::collection::vec(1u64..1000, 0..200), low in 0u64..500) {
-            let (mut received, mut held) = (Received::default(), Held::default());
+            let (mut received, mut acked) = (Received::default(), Acked::default());
             let mut seen = BTreeSet::new();
             for number in &numbers {
                 prop_assert_eq!(received.insert(7, *number), seen.insert(*number));
             }
             received.raise(7, low);
-            held.acknowledge(&received.ack(7, "a"));
+            acked.acknowledge(&received.ack(7, "a"));
             for number in 1..1000 {
-                prop_assert_eq!(held.has(number), number <= low || seen.contains(&number));
+                prop_assert_eq!(acked.has(number), number <= low || seen.contains(&number));
             }
         }
     }

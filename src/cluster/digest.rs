@@ -14,7 +14,7 @@ use xxhash_rust::xxh64::xxh64;
 
 const BUCKETS_MAX: usize = 4096;
 /// Moments that count no more are kept up to this many, and as many as there are records.
-const STALE_LOOKS_MAX: usize = 1024;
+const STALE_RECHECKS_MAX: usize = 1024;
 
 /// See the module's head.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +81,7 @@ impl Digest {
     }
 
     /// A digest of a peer that could not have been made here is refused.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_valid(&self) -> bool {
         self.sums.is_empty() || (self.sums.len().is_power_of_two() && self.sums.len() <= BUCKETS_MAX)
     }
 }
@@ -94,24 +94,24 @@ pub struct Tally {
     sums: Vec<u64>,
     counted: usize,
     items: HashMap<u64, Item>,
-    looks: BinaryHeap<Reverse<(i64, u64)>>,
+    rechecks: BinaryHeap<Reverse<(i64, u64)>>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Item {
     /// `None`: known, but not counted.
     record: Option<u64>,
-    look_at: i64,
+    recheck_at: i64,
 }
 
 impl Tally {
     /// A record as it is now; `None`: not to be counted, but to be looked at. `look_at` is in milliseconds of whatever
     /// clock [`Tally::take_due`] is asked with.
-    pub fn put(&mut self, key: u64, record: Option<u64>, look_at: i64) {
-        let before = self.items.insert(key, Item { record, look_at });
+    pub fn put(&mut self, key: u64, record: Option<u64>, recheck_at: i64) {
+        let before = self.items.insert(key, Item { record, recheck_at });
         self.count(key, before.and_then(|item| item.record), record);
-        if before.is_none_or(|item| item.look_at != look_at) && look_at != i64::MAX {
-            self.looks.push(Reverse((look_at, key)));
+        if before.is_none_or(|item| item.recheck_at != recheck_at) && recheck_at != i64::MAX {
+            self.rechecks.push(Reverse((recheck_at, key)));
             self.sweep();
         }
     }
@@ -125,12 +125,12 @@ impl Tally {
     /// Those whose moment has come. Each is told once: put it anew, or remove it.
     pub fn take_due(&mut self, now: i64) -> Vec<u64> {
         let mut due = Vec::new();
-        while let Some(Reverse((at, key))) = self.looks.peek().copied()
+        while let Some(Reverse((at, key))) = self.rechecks.peek().copied()
             && at <= now
         {
-            self.looks.pop();
-            if let Some(item) = self.items.get_mut(&key).filter(|item| item.look_at == at) {
-                item.look_at = i64::MAX;
+            self.rechecks.pop();
+            if let Some(item) = self.items.get_mut(&key).filter(|item| item.recheck_at == at) {
+                item.recheck_at = i64::MAX;
                 due.push(key);
             }
         }
@@ -176,9 +176,9 @@ impl Tally {
 
     /// A record that changes often leaves a moment each time.
     fn sweep(&mut self) {
-        if self.looks.len() > 2 * self.items.len() + STALE_LOOKS_MAX {
-            let timed = self.items.iter().filter(|(_, item)| item.look_at != i64::MAX);
-            self.looks = timed.map(|(key, item)| Reverse((item.look_at, *key))).collect();
+        if self.rechecks.len() > 2 * self.items.len() + STALE_RECHECKS_MAX {
+            let timed = self.items.iter().filter(|(_, item)| item.recheck_at != i64::MAX);
+            self.rechecks = timed.map(|(key, item)| Reverse((item.recheck_at, *key))).collect();
         }
     }
 }
@@ -228,13 +228,13 @@ mod tests {
         #[test]
         fn a_tally_is_the_digest_of_what_it_was_told(changes in changes()) {
             let (mut tally, mut truth) = (Tally::default(), HashMap::new());
-            for (key, record, look_at) in changes {
+            for (key, record, recheck_at) in changes {
                 if record == 0 {
                     tally.remove(key);
                     truth.remove(&key);
                 } else {
-                    tally.put(key, (record > 1).then_some(record), look_at);
-                    truth.insert(key, (record, look_at));
+                    tally.put(key, (record > 1).then_some(record), recheck_at);
+                    truth.insert(key, (record, recheck_at));
                 }
             }
             let counted = || truth.iter().filter(|(_, (record, _))| *record > 1).map(|(key, (record, _))| (*key, *record));
@@ -254,7 +254,7 @@ mod tests {
         for moment in 0..100_000 {
             tally.put(7, Some(moment), i64::try_from(moment).unwrap());
         }
-        assert!(tally.looks.len() <= STALE_LOOKS_MAX + 2);
+        assert!(tally.rechecks.len() <= STALE_RECHECKS_MAX + 2);
         assert_eq!(tally.take_due(i64::MAX - 1), [7]);
     }
 

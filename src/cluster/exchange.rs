@@ -15,7 +15,9 @@ use super::{
     Kind, Merge,
     codec::Blob,
     digest::Digest,
-    greet::{Env, Event, Frames, GreetError},
+    env::{Env, Event},
+    frames::{Frames, StreamError},
+    handshake,
     metrics::FULL_STATE,
     wire::{Digests, Hello, Message, Purpose, Records},
 };
@@ -23,7 +25,7 @@ use super::{
 /// Of the records in one frame.
 const FRAME_BYTES: usize = 256 << 10;
 /// The whole exchange; one that takes longer has stalled.
-const PATIENCE: Duration = Duration::from_secs(120);
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Records merged before others have their turn.
 const MERGE_STEP: usize = 64;
 
@@ -32,22 +34,22 @@ pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
         let started = env.clock.monotonic();
-        match timeout(PATIENCE, call(&env, to)).await.unwrap_or(Err(GreetError::Timeout)) {
+        match timeout(EXCHANGE_TIMEOUT, call(&env, to)).await.unwrap_or(Err(StreamError::Timeout)) {
             Ok((peer, newest, changed)) => {
                 env.metrics.exchanges_total.inc();
                 let took = env.clock.monotonic().saturating_duration_since(started);
                 env.metrics.exchange_seconds.observe(took.as_secs_f64());
                 let peer = Box::new(peer);
-                env.tell(Event::Exchanged { to: Some(to), peer, newest, changed, started }).await;
+                env.report(Event::Exchanged { to: Some(to), peer, newest, changed, started }).await;
             }
-            Err(error) => env.tell(Event::ExchangeFailed { to, error }).await,
+            Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
         }
     });
     task.abort_handle()
 }
 
-async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), GreetError> {
-    let (mut frames, peer) = env.call(to, Purpose::Exchange).await?;
+async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), StreamError> {
+    let (mut frames, peer) = handshake::dial(env, to, Purpose::Exchange).await?;
     // Taken before the digests: what is newer than this may be missing in them.
     let newest = env.shared().newest;
     let digests = own_digests(env, &peer.kinds);
@@ -57,7 +59,7 @@ async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), Gre
     send(env, &mut frames, &theirs).await?;
     match frames.reader.read().await? {
         Message::Done => Ok((peer, newest, changed)),
-        _ => Err(GreetError::Malformed),
+        _ => Err(StreamError::Malformed),
     }
 }
 
@@ -72,11 +74,11 @@ pub(super) async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
         send(env, &mut frames, &theirs).await?;
         let changed = receive(env, &mut frames, &peer).await?;
         frames.writer.write(&Message::Done).await?;
-        Ok::<_, GreetError>((newest, changed))
+        Ok::<_, StreamError>((newest, changed))
     };
     // One that broke off is the caller's to repeat.
-    if let Ok(Ok((newest, changed))) = timeout(PATIENCE, exchange).await {
-        env.tell(Event::Exchanged { to: None, peer: Box::new(peer), newest, changed, started }).await;
+    if let Ok(Ok((newest, changed))) = timeout(EXCHANGE_TIMEOUT, exchange).await {
+        env.report(Event::Exchanged { to: None, peer: Box::new(peer), newest, changed, started }).await;
     }
 }
 
@@ -85,15 +87,15 @@ fn own_digests(env: &Env, theirs: &[Kind]) -> Vec<(Kind, Digest)> {
     common.map(|kind| (kind, env.state.digest(kind))).collect()
 }
 
-async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, GreetError> {
+async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, StreamError> {
     match frames.reader.read().await? {
-        Message::Digests(digests) if digests.digests.iter().all(|(_, digest)| digest.is_sound()) => Ok(digests.digests),
-        _ => Err(GreetError::Malformed),
+        Message::Digests(digests) if digests.digests.iter().all(|(_, digest)| digest.is_valid()) => Ok(digests.digests),
+        _ => Err(StreamError::Malformed),
     }
 }
 
 /// Everything that the holder of `theirs` lacks, then Done.
-async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Result<(), GreetError> {
+async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
     let kinds = env.state.kinds();
     for (kind, digest) in theirs.iter().filter(|(kind, _)| kinds.contains(kind)) {
         let mut records = Vec::new();
@@ -119,20 +121,20 @@ async fn send_records(
     kind: Kind,
     records: Vec<Blob>,
     bytes: usize,
-) -> Result<(), GreetError> {
+) -> Result<(), StreamError> {
     env.metrics.messages_sent_total.with_label_values(&[FULL_STATE]).inc();
     env.metrics.messages_sent_size_total.with_label_values(&[FULL_STATE]).inc_by(bytes as u64);
     frames.writer.write(&Message::Records(Records { kind, records })).await
 }
 
 /// Merges until Done; how many records were news.
-async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, GreetError> {
+async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, StreamError> {
     let mut changed = 0;
     loop {
         let records = match frames.reader.read().await? {
             Message::Records(records) => records,
             Message::Done => return Ok(changed),
-            _ => return Err(GreetError::Malformed),
+            _ => return Err(StreamError::Malformed),
         };
         env.metrics.messages_received_total.with_label_values(&[FULL_STATE]).inc();
         for (count, Blob(record)) in records.records.iter().enumerate() {
@@ -147,7 +149,7 @@ async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, 
 fn merge(env: &Env, kind: Kind, record: &Bytes, from: &str) -> bool {
     env.metrics.messages_received_size_total.with_label_values(&[FULL_STATE]).inc_by(record.len() as u64);
     match env.state.merge(kind, record, from) {
-        Merge::News => {
+        Merge::Changed => {
             env.metrics.exchanged_records_total.inc();
             true
         }

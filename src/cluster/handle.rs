@@ -12,17 +12,17 @@ use tokio::{
 };
 
 use super::{
-    ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Handler, Kind, Member, NAME_LENGTH_MAX, Network, State,
-    Urgency, Via, View, address,
+    ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Handler, Kind, Member, NAME_LENGTH_MAX, Network, Notice,
+    State, Urgency, View, address,
     digest::Digest,
+    discovery::Discovery,
+    env::Env,
+    identity::Identity,
     link,
     metrics::STRANGER_REASONS,
     network::Datagrams,
-    node::{Command, Node},
+    node::{Change, Command, Node, Question},
 };
-
-/// Deltas and questions that the one task has not taken yet.
-const COMMANDS_MAX: usize = 65_536;
 
 /// A node of a cluster. Clones are the same node; it runs until [`Cluster::leave`], or until all are dropped.
 #[derive(Clone)]
@@ -34,7 +34,7 @@ struct Inner {
     commands: mpsc::Sender<Command>,
     view: Arc<ArcSwap<View>>,
     changed: watch::Receiver<u64>,
-    beat: Arc<Notify>,
+    tick: Arc<Notify>,
     metrics: ClusterMetrics,
     tasks: Vec<JoinHandle<()>>,
 }
@@ -71,27 +71,35 @@ impl Cluster {
         if config.name.is_empty() || config.name.len() > NAME_LENGTH_MAX {
             return Err(ClusterError::Name(config.name));
         }
-        let ClusterParts { network, clock, random, metrics } = parts;
-        let (listener, udp, advertised) = listen(&config, &*network).await?;
-        let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
-        let (node, running) =
-            Node::new(config, network, clock, random, metrics, state, handler, advertised, udp, receiver)?;
-        let (name, env) = (node.name().to_owned(), node.env());
-        let metrics = env.metrics.clone();
-        metrics.peer_info.with_label_values(&[&name]).set(1);
+        let (listener, udp, advertised) = listen(&config, &*parts.network).await?;
+        let discovery = Discovery::new(&config.peers)?;
+        if address::peers_cannot_reach(advertised, &Vec::from_iter(discovery.addresses())) {
+            tracing::warn!(
+                address = %advertised,
+                "this node advertises itself on an unroutable address; set --cluster.advertise-address"
+            );
+        }
+        // Based on the clock, so that it also rises when the data directory was lost.
+        let millis = u64::try_from(parts.clock.now().timestamp_millis()).unwrap_or(0);
+        let identity = Identity::new(&config.name, advertised, millis.max(config.generation.saturating_add(1)));
+        (config.save_generation)(identity.generation);
+        let (name, metrics) = (config.name.clone(), parts.metrics.clone());
+        metrics.create_series(&name, &*state);
+        let (env, events) = Env::new(config, parts, identity, state, handler);
+        let (node, running) = Node::new(&env, events, discovery, udp);
         let tasks = vec![tokio::spawn(link::serve(env, listener)), tokio::spawn(node.run())];
         let inner = Inner {
             name,
             address: advertised,
-            commands,
+            commands: running.commands,
             view: running.view,
             changed: running.changed,
-            beat: running.beat,
+            tick: running.tick,
             metrics,
             tasks,
         };
         let cluster = Cluster(Arc::new(inner));
-        match running.first_round.await {
+        match running.started.await {
             Ok(Err(error)) => Err(error),
             // Or the task has ended, which only a leaving node's does.
             Ok(Ok(())) | Err(_) => Ok(cluster),
@@ -170,15 +178,15 @@ impl Cluster {
 
     /// Ends about twice a second, with whatever else this node has to do, so that regular work of others wakes the
     /// process no more often. For one task.
-    pub async fn beat(&self) {
-        self.0.beat.notified().await;
+    pub async fn tick(&self) {
+        self.0.tick.notified().await;
     }
 
     /// Sends a changed record to all members. Call it *after* the change is in the [`State`].
     /// Of two of one key, the higher version takes the place of the lower one.
     pub fn broadcast(&self, kind: Kind, key: &[u8], version: u64, record: Bytes, urgency: Urgency) {
         let key = Digest::hash(key);
-        self.command(Command::Broadcast { kind, key, version, record, urgency });
+        self.command(Command::Broadcast(Change { kind, key, version, record, urgency }));
     }
 
     /// Asks these members, and takes answers for so long. Members that are out of sight are asked as well.
@@ -188,14 +196,14 @@ impl Cluster {
         peers.remove(&self.0.name);
         let (answers, receiver) = mpsc::channel(peers.len().max(1));
         if !peers.is_empty() {
-            self.command(Command::Call { peers, payload, limit, answers });
+            self.command(Command::Call(Question { peers, payload, limit, answers }));
         }
         Answers(receiver)
     }
 
     /// Tells all live members.
-    pub fn tell(&self, payload: Bytes, via: Via) {
-        self.command(Command::Tell { payload, via });
+    pub fn announce(&self, payload: Bytes, notice: Notice) {
+        self.command(Command::Announce(payload, notice));
     }
 
     /// Leaves in good order: the others know at once. The node is no member afterwards.

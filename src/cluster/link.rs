@@ -10,8 +10,10 @@ use tokio::{
 };
 
 use super::{
+    env::{Env, Event, Process},
     exchange,
-    greet::{Env, Event, Frames, From, GreetError},
+    frames::{Frames, StreamError},
+    handshake,
     network::Listener,
     wire::{Hello, Message, Purpose},
 };
@@ -30,26 +32,26 @@ pub(super) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
     let (env, own_sender) = (Arc::clone(env), sender.clone());
     tokio::spawn(async move {
-        let error = match env.call(to, Purpose::Talk).await {
-            Ok((frames, hello)) => talk(&env, frames, &hello, receiver, own_sender).await.err(),
+        let error = match handshake::dial(&env, to, Purpose::Messages).await {
+            Ok((frames, hello)) => run_outgoing(&env, frames, &hello, receiver, own_sender).await.err(),
             Err(error) => Some(error),
         };
-        env.tell(Event::LinkClosed { to, error }).await;
+        env.report(Event::LinkClosed { to, error }).await;
     });
     sender
 }
 
 /// Says what comes out of the queue, and hands on what is heard, until one of them ends.
-async fn talk(
+async fn run_outgoing(
     env: &Arc<Env>,
     frames: Frames,
     hello: &Hello,
     mut queue: mpsc::Receiver<Bytes>,
     reply: mpsc::Sender<Bytes>,
-) -> Result<(), GreetError> {
-    let Frames { mut reader, mut writer } = frames.for_talk();
-    let from = From { name: Arc::clone(&hello.identity.name), instance: hello.instance };
-    let say = async {
+) -> Result<(), StreamError> {
+    let Frames { mut reader, mut writer } = frames.for_link();
+    let from = Process::of(hello);
+    let write = async {
         // Queue closed, or idle.
         while let Ok(Some(message)) = timeout(IDLE, queue.recv()).await {
             writer.write_encoded(message.to_vec()).await?;
@@ -57,18 +59,18 @@ async fn talk(
         // In good order: else the other side would think that this process has died.
         writer.write(&Message::Done).await
     };
-    let hear = async {
+    let read = async {
         loop {
             let message = reader.read().await?;
-            env.tell(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
+            env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
         }
     };
-    tokio::select! { biased; result = say => result, result = hear => result }
+    tokio::select! { biased; result = write => result, result = read => result }
 }
 
 /// Takes in streams until the task is ended.
 pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
-    let room = Arc::new(Semaphore::new(INCOMING_MAX));
+    let permits = Arc::new(Semaphore::new(INCOMING_MAX));
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(incoming) => incoming,
@@ -77,25 +79,25 @@ pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
                 continue;
             }
         };
-        let Ok(permit) = Arc::clone(&room).try_acquire_owned() else {
-            env.metrics.limit_reached_total.with_label_values(&["streams"]).inc();
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
+            env.limit_reached("streams");
             continue;
         };
         let env = Arc::clone(&env);
         tokio::spawn(async move {
             let _permit = permit;
-            let (frames, hello) = match env.welcome(stream).await {
-                Ok(welcomed) => welcomed,
-                Err(GreetError::Stranger(reason)) => return env.strangers.tell(reason, from, env.clock.monotonic()),
+            let (frames, hello) = match handshake::accept(&env, stream).await {
+                Ok(accepted) => accepted,
+                Err(StreamError::Stranger(reason)) => return env.strangers.log(reason, from, env.clock.monotonic()),
                 // Broken streams are the caller's to report.
                 Err(_) => return,
             };
             match hello.purpose {
-                Purpose::Talk => {
+                Purpose::Messages => {
                     let (reply, queue) = mpsc::channel(QUEUE_MAX);
-                    if let Err(GreetError::Io(_)) = talk_back(&env, frames, &hello, queue, reply).await {
-                        let from = From { name: Arc::clone(&hello.identity.name), instance: hello.instance };
-                        env.tell(Event::HungUp(from)).await;
+                    if let Err(StreamError::Io(_)) = run_incoming(&env, frames, &hello, queue, reply).await {
+                        let from = Process::of(&hello);
+                        env.report(Event::IncomingBroken(from)).await;
                     }
                 }
                 Purpose::Exchange => exchange::answer(&env, frames, hello).await,
@@ -106,31 +108,31 @@ pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
 }
 
 /// As [`talk`], but it is the caller that closes an idle stream.
-async fn talk_back(
+async fn run_incoming(
     env: &Arc<Env>,
     frames: Frames,
     hello: &Hello,
     mut queue: mpsc::Receiver<Bytes>,
     reply: mpsc::Sender<Bytes>,
-) -> Result<(), GreetError> {
-    let Frames { mut reader, mut writer } = frames.for_talk();
-    let from = From { name: Arc::clone(&hello.identity.name), instance: hello.instance };
-    let say = async {
+) -> Result<(), StreamError> {
+    let Frames { mut reader, mut writer } = frames.for_link();
+    let from = Process::of(hello);
+    let write = async {
         while let Some(message) = queue.recv().await {
             writer.write_encoded(message.to_vec()).await?;
         }
         Ok(())
     };
-    let hear = async {
+    let read = async {
         // Longer than the caller's patience, in case it went without a word.
         while let Ok(message) = timeout(2 * IDLE, reader.read()).await {
             let message = message?;
             if matches!(message, Message::Done) {
                 return Ok(());
             }
-            env.tell(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
+            env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
         }
-        Err(GreetError::Timeout)
+        Err(StreamError::Timeout)
     };
-    tokio::select! { biased; result = say => result, result = hear => result }
+    tokio::select! { biased; result = write => result, result = read => result }
 }

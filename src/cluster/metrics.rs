@@ -134,6 +134,17 @@ impl Maker<'_> {
 }
 
 impl ClusterMetrics {
+    /// Creates the labelled series that dashboards expect from the start.
+    pub(super) fn create_series(&self, name: &str, state: &dyn super::State) {
+        self.peer_info.with_label_values(&[name]).set(1);
+        self.alive_messages_total.with_label_values(&[name]);
+        for kind in state.kinds() {
+            for counters in [&self.oversized_sent_total, &self.oversized_failure_total, &self.oversized_dropped_total] {
+                counters.with_label_values(&[state.name(kind)]);
+            }
+        }
+    }
+
     /// Registers those that only a cluster over TLS has.
     pub fn show_tls(&self, registry: &Registry) {
         let TlsMetrics {

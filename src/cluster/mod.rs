@@ -26,13 +26,14 @@
 mod address;
 mod calls;
 pub(crate) mod codec;
-mod core;
 mod delivery;
 mod digest;
 mod discovery;
+mod env;
 mod exchange;
-mod greet;
+mod frames;
 mod handle;
+mod handshake;
 mod identity;
 mod link;
 pub mod metrics;
@@ -43,6 +44,7 @@ mod seal;
 mod settle;
 pub mod sim;
 mod strangers;
+mod swim;
 pub mod tls;
 mod wire;
 
@@ -89,7 +91,7 @@ pub trait State: Send + Sync + 'static {
 /// What a record did to the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Merge {
-    News,
+    Changed,
     Known,
     /// Not a record of this kind, or of no kind that is known.
     Unreadable,
@@ -100,7 +102,7 @@ pub trait Handler: Send + Sync + 'static {
     /// A question of the node named `from`; `None`: no answer at all.
     fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>>;
     /// News of the node named `from`. Told once, in whatever order. Must not block.
-    fn tell(&self, from: &str, payload: Bytes);
+    fn notice(&self, from: &str, payload: Bytes);
 }
 
 /// How a delta leaves.
@@ -112,13 +114,13 @@ pub enum Urgency {
     AtOnce,
 }
 
-/// How news leave.
+/// Whether the loss of a notice matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Via {
-    /// One packet to each live member, unless it does not fit in one.
-    Udp,
-    /// A packet if it fits in one, and TCP in any case.
-    UdpAndTcp,
+pub enum Notice {
+    /// The sender repeats it, so one may be lost.
+    Periodic,
+    /// Sent only once, so it must arrive.
+    Once,
 }
 
 /// Where to save a generation that must never be used again.

@@ -1,171 +1,402 @@
-//! What is known of each node that is or was a member.
+//! The table of peers: what is known about each node that is or was a member, beyond what foca keeps.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
 
-use super::{delivery::Held, identity::Identity, wire::Phase};
+use super::{
+    ClusterMetrics, Member, MemberState,
+    delivery::Acked,
+    discovery::Discovery,
+    env::{Handshake, Process},
+    identity::Identity,
+    wire::{FEATURE_HEARTBEATS, Phase, WireMember, WireState},
+};
 
-/// Names that are remembered; far beyond any cluster.
+/// Bounds memory; far above the size of any real cluster.
 const PEERS_MAX: usize = 2048;
-/// A member that fell silent on UDP gets its packets over TCP as well, for so long.
-pub(super) const ALSO_TCP: Duration = Duration::from_secs(30);
-/// UDP heard within this time works.
-pub(super) const UDP_FRESH: Duration = Duration::from_secs(3);
+/// How long datagrams are duplicated over TCP, or probes left uncompressed, after a probe failed.
+const FALLBACK: Duration = Duration::from_secs(30);
+/// UDP from a peer counts as working for this long after a datagram.
+const UDP_FRESH: Duration = Duration::from_secs(3);
+/// How long members that are down or have left stay in the table sent to peers.
+const DOWN_ADVERTISED: Duration = Duration::from_secs(15 * 60);
+/// A peer that is down and no longer in DNS is removed after this time.
+const UNLISTED_KEPT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum Status {
     Live,
     Down(Instant),
-    /// In good order.
+    /// Sent `Leaving`.
     Left(Instant),
 }
 
 #[derive(Debug)]
 pub(super) struct Peer {
     pub identity: Identity,
-    /// Which process, once greeted.
-    pub instance: Option<u64>,
-    pub standing: Standing,
-    /// Since then it is in sight.
-    pub live_since: Option<Instant>,
-    pub version: String,
-    /// Whether it has settled; `None`: it has not said so yet.
-    pub phase: Option<Phase>,
-    /// As it said in its greeting.
-    pub features: u64,
-    /// Until then its probes are written out in full: something is wrong.
-    pub full_until: Option<Instant>,
-    /// It is being called, since a stream broke.
-    pub is_tried: bool,
-    pub exchanged_at: Option<Instant>,
-    pub needs_exchange: bool,
-    pub offset: Option<TimeDelta>,
-    pub round_trip: Option<Duration>,
-    /// The last probe that was answered by UDP, and the last greeting, which goes by TCP.
-    pub udp_took: Option<Duration>,
-    pub tcp_took: Option<Duration>,
-    pub udp_heard: Option<Instant>,
-    pub tcp_works: Option<bool>,
-    pub also_tcp_until: Option<Instant>,
-    pub held: Held,
-    /// The last attempt to reach it, while it was down, has failed.
-    pub unreachable: bool,
+    /// Which of this node's deltas it has acknowledged.
+    pub acked: Acked,
+    status: Status,
+    live_since: Option<Instant>,
+    // From its `Hello`; unknown before the first handshake.
+    instance: Option<u64>,
+    version: String,
+    phase: Option<Phase>,
+    features: u64,
+    clock_offset: Option<TimeDelta>,
+    exchanged_at: Option<Instant>,
+    needs_exchange: bool,
+    path: Path,
+}
+
+/// Observations of the network between this node and a peer.
+#[derive(Debug, Default)]
+struct Path {
+    round_trip: Option<Duration>,
+    udp_took: Option<Duration>,
+    tcp_took: Option<Duration>,
+    udp_received_at: Option<Instant>,
+    tcp_works: Option<bool>,
+    tcp_fallback_until: Option<Instant>,
+    full_probes_until: Option<Instant>,
+    /// A TCP probe is running because a stream broke.
+    is_probed: bool,
+    /// The last attempt to exchange state failed.
+    unreachable: bool,
+}
+
+pub(super) struct Peers {
+    by_name: BTreeMap<Arc<str>, Peer>,
+    metrics: ClusterMetrics,
 }
 
 impl Peer {
-    fn new(identity: Identity, standing: Standing) -> Self {
+    fn new(identity: Identity, status: Status) -> Self {
         Peer {
             identity,
-            instance: None,
-            standing,
+            acked: Acked::default(),
+            status,
             live_since: None,
+            instance: None,
             version: String::new(),
             phase: None,
             features: 0,
-            full_until: None,
-            is_tried: false,
+            clock_offset: None,
             exchanged_at: None,
             needs_exchange: true,
-            offset: None,
-            round_trip: None,
-            udp_took: None,
-            tcp_took: None,
-            udp_heard: None,
-            tcp_works: None,
-            also_tcp_until: None,
-            held: Held::default(),
-            unreachable: false,
+            path: Path::default(),
         }
+    }
+
+    pub fn status(&self) -> Status {
+        self.status
     }
 
     pub fn is_live(&self) -> bool {
-        self.standing == Standing::Live
+        self.status == Status::Live
     }
 
-    /// Which process this is. Another one than before holds nothing, and knows nothing.
-    pub fn is_process(&mut self, instance: u64) {
-        if self.instance != Some(instance) {
-            self.instance = Some(instance);
-            self.held = Held::default();
-            self.needs_exchange = true;
-            self.phase = None;
-            self.features = 0;
+    pub fn needs_exchange(&self) -> bool {
+        self.needs_exchange
+    }
+
+    pub fn needs_tcp_fallback(&self, now: Instant) -> bool {
+        self.path.tcp_fallback_until.is_some_and(|until| until > now)
+    }
+
+    pub fn has_sent_udp(&self) -> bool {
+        self.path.udp_received_at.is_some()
+    }
+
+    pub fn accepts_heartbeats(&self, now: Instant) -> bool {
+        self.features & FEATURE_HEARTBEATS != 0 && self.path.full_probes_until.is_none_or(|until| until <= now)
+    }
+
+    fn is_settled(&self) -> bool {
+        self.phase.is_some_and(Phase::is_settled)
+    }
+
+    /// Keeps the highest phase, since messages can be reordered. Returns whether "settled" changed.
+    pub fn on_phase(&mut self, phase: Phase) -> bool {
+        let was_settled = self.is_settled();
+        self.phase = self.phase.max(Some(phase));
+        self.is_settled() != was_settled
+    }
+
+    /// After an exchange the peer has this node's deltas up to `newest`.
+    pub fn on_exchanged(&mut self, newest: u64, now: Instant) {
+        self.needs_exchange = false;
+        self.exchanged_at = Some(now);
+        self.acked.raise(newest);
+    }
+
+    pub fn on_exchange_failed(&mut self) {
+        self.path.tcp_works = Some(false);
+        self.path.unreachable = true;
+    }
+
+    pub fn on_compared(&mut self, same: bool, clock_offset: TimeDelta, now: Instant) {
+        self.clock_offset = Some(clock_offset);
+        self.exchanged_at = Some(now);
+        self.needs_exchange |= !same;
+    }
+
+    /// Requests an exchange unless there was one within `recent`.
+    pub fn request_exchange(&mut self, recent: Duration, now: Instant) {
+        self.needs_exchange |= self.exchanged_at.is_none_or(|at| now.saturating_duration_since(at) > recent);
+    }
+
+    pub fn on_round_trip(&mut self, took: Duration, by_udp: bool) {
+        self.path.round_trip = Some(took);
+        if by_udp {
+            self.path.udp_took = Some(took);
         }
     }
 
-    /// What it said of its settling; words may overtake each other. True: that is news.
-    pub fn hear_phase(&mut self, phase: Phase) -> bool {
-        let before = self.phase;
-        self.phase = before.max(Some(phase));
-        self.is_settled() != before.is_some_and(Phase::is_settled)
+    pub fn on_swim_datagram(&mut self, now: Instant) {
+        self.path.udp_received_at = Some(now);
     }
 
-    pub fn is_settled(&self) -> bool {
-        self.phase.is_some_and(Phase::is_settled)
+    /// A peer whose membership packets arrive only over TCP is answered over TCP.
+    pub fn on_swim_frame(&mut self, now: Instant) {
+        if self.path.udp_received_at.is_none_or(|at| now.saturating_duration_since(at) > UDP_FRESH) {
+            self.path.tcp_fallback_until = Some(now + FALLBACK);
+        }
+    }
+
+    pub fn set_tcp_works(&mut self, works: bool) {
+        self.path.tcp_works = Some(works);
+    }
+
+    pub fn on_suspected(&mut self, now: Instant) {
+        self.path.full_probes_until = Some(now + FALLBACK);
+    }
+
+    /// Returns whether to start a TCP probe; only one runs at a time.
+    pub fn on_stream_broken(&mut self) -> bool {
+        self.is_live() && !std::mem::replace(&mut self.path.is_probed, true)
+    }
+
+    pub fn on_probed(&mut self, alive: bool, was_suspect: bool, now: Instant) {
+        self.path.tcp_works = Some(alive);
+        self.path.is_probed &= was_suspect;
+        if alive && was_suspect {
+            self.path.tcp_fallback_until = Some(now + FALLBACK);
+        }
+    }
+
+    /// The peer's entry in the view. UDP counts as broken after `udp_timeout` without a datagram; `None` if this node
+    /// has no UDP socket.
+    pub fn member(&self, state: MemberState, lag: usize, udp_timeout: Option<Duration>, now: Instant) -> Member {
+        let age = |at: Instant| now.saturating_duration_since(at);
+        let is_recent = |at: Option<Instant>| at.zip(udp_timeout).is_some_and(|(at, timeout)| age(at) <= timeout);
+        let udp = if is_recent(self.path.udp_received_at) {
+            Some(true)
+        } else {
+            (!is_recent(self.live_since)).then_some(false)
+        };
+        Member {
+            name: self.identity.name.to_string(),
+            address: self.identity.address,
+            generation: self.identity.generation,
+            state,
+            settled: self.is_settled(),
+            is_self: false,
+            last_exchange: self.exchanged_at.map(age),
+            clock_offset: self.clock_offset,
+            round_trip: self.path.round_trip,
+            udp,
+            tcp: self.path.tcp_works,
+            udp_took: self.path.udp_took,
+            tcp_took: self.path.tcp_took,
+            lag,
+            version: self.version.clone(),
+        }
     }
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Peers(BTreeMap<Arc<str>, Peer>);
-
 impl Peers {
+    pub fn new(metrics: ClusterMetrics) -> Self {
+        Peers { by_name: BTreeMap::new(), metrics }
+    }
+
     pub fn get(&self, name: &str) -> Option<&Peer> {
-        self.0.get(name)
+        self.by_name.get(name)
     }
 
     pub fn get_mut(&mut self, name: &str) -> Option<&mut Peer> {
-        self.0.get_mut(name)
+        self.by_name.get_mut(name)
     }
 
-    /// The peer of this identity's name, made if there is room; a newer identity takes the older one's place.
-    pub fn with(&mut self, identity: &Identity, standing: Standing) -> Option<&mut Peer> {
-        if !self.0.contains_key(&identity.name) {
-            if self.0.len() >= PEERS_MAX {
-                return None;
-            }
-            self.0.insert(Arc::clone(&identity.name), Peer::new(identity.clone(), standing));
+    /// The peer of that name, unless it has been replaced by another process.
+    pub fn process_mut(&mut self, process: &Process) -> Option<&mut Peer> {
+        self.get_mut(&process.name).filter(|peer| peer.instance == Some(process.instance))
+    }
+
+    pub fn by_instance(&self, instance: u64) -> Option<&Peer> {
+        self.iter().find(|peer| peer.instance == Some(instance))
+    }
+
+    /// Prefers the live peer if two have had the address.
+    pub fn at(&self, address: SocketAddr) -> Option<&Peer> {
+        let mut found = self.by_name.values().filter(|peer| peer.identity.address == address);
+        found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
+    }
+
+    pub fn at_mut(&mut self, address: SocketAddr) -> Option<&mut Peer> {
+        let name = self.at(address).map(|peer| Arc::clone(&peer.identity.name))?;
+        self.get_mut(&name)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Peer> {
+        self.by_name.values()
+    }
+
+    pub fn live(&self) -> impl Iterator<Item = &Peer> + Clone {
+        self.by_name.values().filter(|peer| peer.is_live())
+    }
+
+    pub fn live_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
+        self.by_name.values_mut().filter(|peer| peer.is_live())
+    }
+
+    /// Address and instance of each live peer, for detecting name conflicts.
+    pub fn names(&self) -> BTreeMap<Arc<str>, (SocketAddr, Option<u64>)> {
+        self.live().map(|peer| (Arc::clone(&peer.identity.name), (peer.identity.address, peer.instance))).collect()
+    }
+
+    pub fn request_exchange_with_all(&mut self) {
+        self.live_mut().for_each(|peer| peer.needs_exchange = true);
+    }
+
+    /// Finds the peer, or adds it with `status` if there is room. A higher generation replaces a lower one.
+    fn entry(&mut self, identity: &Identity, status: Status) -> Option<&mut Peer> {
+        if self.by_name.len() >= PEERS_MAX && !self.by_name.contains_key(&identity.name) {
+            return None;
         }
-        let peer = self.0.get_mut(&identity.name)?;
+        let peer =
+            self.by_name.entry(Arc::clone(&identity.name)).or_insert_with(|| Peer::new(identity.clone(), status));
         if identity.generation > peer.identity.generation {
             peer.identity = identity.clone();
         }
         Some(peer)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Peer> {
-        self.0.values()
+    pub fn on_up(&mut self, identity: &Identity, now: Instant) {
+        let Some(peer) = self.entry(identity, Status::Live) else { return };
+        let before = std::mem::replace(&mut peer.status, Status::Live);
+        peer.live_since = Some(now);
+        peer.needs_exchange = true;
+        peer.path.unreachable = false;
+        if matches!(before, Status::Down(_)) {
+            self.metrics.reconnections_total.inc();
+        }
+        self.metrics.peers_joined_total.inc();
+        tracing::info!(peer = &*identity.name, address = %identity.address, "peer joined");
     }
 
-    pub fn live(&self) -> impl Iterator<Item = &Peer> + Clone {
-        self.0.values().filter(|peer| peer.is_live())
+    pub fn on_down(&mut self, identity: &Identity, now: Instant) {
+        self.metrics.peers_left_total.inc();
+        if let Some(peer) = self.get_mut(&identity.name).filter(|peer| peer.is_live()) {
+            peer.status = Status::Down(now);
+            tracing::warn!(peer = &*identity.name, address = %identity.address, "peer is down");
+        }
     }
 
-    pub fn live_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
-        self.0.values_mut().filter(|peer| peer.is_live())
+    /// The peer has a new generation or address.
+    pub fn on_renamed(&mut self, identity: &Identity) {
+        self.metrics.peers_update_total.inc();
+        if let Some(peer) = self.entry(identity, Status::Live) {
+            peer.needs_exchange = true;
+            peer.phase = None;
+        }
     }
 
-    pub fn at(&self, address: SocketAddr) -> Option<&Peer> {
-        // Of two names at one address the live one counts.
-        let mut found = self.0.values().filter(|peer| peer.identity.address == address);
-        found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
+    /// Returns false for an unknown peer or an outdated generation.
+    pub fn on_leaving(&mut self, identity: &Identity, now: Instant) -> bool {
+        let known = self.get_mut(&identity.name);
+        let Some(peer) = known.filter(|peer| peer.identity.generation <= identity.generation) else { return false };
+        if peer.is_live() {
+            tracing::info!(peer = &*identity.name, "peer left");
+        }
+        peer.status = Status::Left(now);
+        true
     }
 
-    pub fn at_mut(&mut self, address: SocketAddr) -> Option<&mut Peer> {
-        let name = self.at(address).map(|peer| Arc::clone(&peer.identity.name))?;
-        self.0.get_mut(&name)
+    /// `status` applies only if the peer is new.
+    pub fn on_handshake(&mut self, handshake: Handshake, status: Status) {
+        let Handshake { hello, measured, .. } = handshake;
+        let Some(peer) = self.entry(&hello.identity, status) else { return };
+        if peer.instance.replace(hello.instance) != Some(hello.instance) {
+            peer.acked = Acked::default();
+            peer.needs_exchange = true;
+            peer.phase = None;
+        }
+        peer.version = hello.version;
+        peer.on_phase(hello.phase);
+        peer.features = hello.features;
+        peer.path.tcp_works = Some(true);
+        peer.path.unreachable = false;
+        if let Some((took, offset)) = measured {
+            peer.path.round_trip = Some(took);
+            peer.path.tcp_took = Some(took);
+            peer.clock_offset = Some(offset);
+        }
     }
 
-    pub fn by_instance(&self, instance: u64) -> Option<&Peer> {
-        self.0.values().find(|peer| peer.instance == Some(instance))
+    /// Learns from a peer's table which members are down or have left. foca reports no event for members that this
+    /// node never saw alive.
+    pub fn import_table(&mut self, members: &[WireMember], own_name: &str, now: Instant) {
+        for member in members.iter().filter(|member| &*member.identity.name != own_name) {
+            let status = match member.state {
+                WireState::Down => Status::Down(now),
+                WireState::Left => Status::Left(now),
+                WireState::Alive | WireState::Suspect => continue,
+            };
+            if let Some(peer) = self.entry(&member.identity, status)
+                && member.state == WireState::Left
+                && peer.identity == member.identity
+            {
+                peer.status = status;
+            }
+        }
     }
 
-    pub fn retain(&mut self, keep: impl FnMut(&Arc<str>, &mut Peer) -> bool) {
-        self.0.retain(keep);
+    /// Turns foca's table into the one sent to peers: marks members that left and omits those that are long gone.
+    pub fn export_table(&self, mut members: Vec<WireMember>, now: Instant) -> Vec<WireMember> {
+        let is_recent = |since| now.saturating_duration_since(since) < DOWN_ADVERTISED;
+        members.retain_mut(|member| match self.get(&member.identity.name).map(Peer::status) {
+            Some(Status::Left(since)) if member.state == WireState::Down => {
+                member.state = WireState::Left;
+                is_recent(since)
+            }
+            Some(Status::Down(since)) => is_recent(since),
+            Some(Status::Live | Status::Left(_)) => true,
+            None => member.state != WireState::Down,
+        });
+        members
+    }
+
+    /// Removes peers that have been gone for `timeout`, or sooner if DNS no longer lists them. Returns whether any were.
+    pub fn expire(&mut self, discovery: &Discovery, timeout: Duration, now: Instant) -> bool {
+        let before = self.by_name.len();
+        self.by_name.retain(|name, peer| {
+            let (Status::Down(since) | Status::Left(since)) = peer.status else { return true };
+            let gone = now.saturating_duration_since(since);
+            let unlisted =
+                discovery.has_vanished(peer.identity.address) && peer.path.unreachable && gone >= UNLISTED_KEPT;
+            let keep = gone < timeout && !unlisted;
+            if !keep {
+                tracing::info!(peer = &**name, address = %peer.identity.address, "failed peer has timed out");
+            }
+            keep
+        });
+        before != self.by_name.len()
     }
 
     pub fn clear(&mut self) {
-        self.0.clear();
+        self.by_name.clear();
     }
 }

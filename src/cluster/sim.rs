@@ -27,9 +27,12 @@ const DATAGRAMS_QUEUED_MAX: usize = 4096;
 /// How often what is held back looks whether it may go on.
 const RETRY: Duration = Duration::from_millis(50);
 /// How often an idle stream looks whether both ends live.
-const LOOK: Duration = Duration::from_secs(1);
-/// What a lost segment costs.
+const LIVENESS_CHECK: Duration = Duration::from_secs(1);
+/// Linux's retransmission timeouts: the first for data, the first for a SYN, and the longest.
 const RETRANSMIT: Duration = Duration::from_millis(200);
+const RETRANSMIT_SYN: Duration = Duration::from_secs(1);
+const RETRANSMIT_MAX: Duration = Duration::from_secs(120);
+const SEGMENT_BYTES: usize = 1448;
 
 /// The whole network. Clones are the same network.
 #[derive(Clone)]
@@ -43,15 +46,16 @@ struct World {
     latency_min: Duration,
     latency_max: Duration,
     loss: f64,
+    backs_off: bool,
     udp_blocked: bool,
     /// Directed pairs that nothing passes.
     cut: BTreeSet<(IpAddr, IpAddr)>,
     /// Directed pairs that no UDP passes.
     udp_cut: BTreeSet<(IpAddr, IpAddr)>,
     /// Hosts that answer nothing, not even with a refusal.
-    dark: BTreeSet<IpAddr>,
+    unplugged: BTreeSet<IpAddr>,
     /// Lives of the process on a host: streams of an earlier life are broken.
-    lives: BTreeMap<IpAddr, u64>,
+    epochs: BTreeMap<IpAddr, u64>,
     names: BTreeMap<String, Vec<IpAddr>>,
     udp: BTreeMap<SocketAddr, mpsc::Sender<(SocketAddr, Vec<u8>)>>,
     tcp: BTreeMap<SocketAddr, mpsc::Sender<Accepted>>,
@@ -77,11 +81,12 @@ impl SimNet {
             latency_min: Duration::from_millis(1),
             latency_max: Duration::from_millis(3),
             loss: 0.0,
+            backs_off: false,
             udp_blocked: false,
             cut: BTreeSet::new(),
             udp_cut: BTreeSet::new(),
-            dark: BTreeSet::new(),
-            lives: BTreeMap::new(),
+            unplugged: BTreeSet::new(),
+            epochs: BTreeMap::new(),
             names: BTreeMap::new(),
             udp: BTreeMap::new(),
             tcp: BTreeMap::new(),
@@ -101,9 +106,9 @@ impl SimNet {
     pub fn host(&self, ip: IpAddr) -> Arc<dyn Network> {
         self.kill(ip);
         let mut world = self.world();
-        world.dark.remove(&ip);
-        let life = world.lives.get(&ip).copied().unwrap_or(0);
-        Arc::new(Host { net: self.clone(), ip, life })
+        world.unplugged.remove(&ip);
+        let epoch = world.epochs.get(&ip).copied().unwrap_or(0);
+        Arc::new(Host { net: self.clone(), ip, epoch })
     }
 
     pub fn set_latency(&self, min: Duration, max: Duration) {
@@ -114,6 +119,27 @@ impl SimNet {
     /// Of each datagram, and of each segment of a stream, in each direction.
     pub fn set_loss(&self, loss: f64) {
         self.world().loss = loss;
+    }
+
+    /// Makes streams stall as TCP does: each segment and each SYN can be lost, and the retransmission timeout doubles
+    /// with every loss, also during a cut. Fast retransmit and congestion control are not modelled.
+    pub fn set_back_off(&self, on: bool) {
+        self.world().backs_off = on;
+    }
+
+    /// Waits until all `segments` have got through. Bytes behind them wait too.
+    async fn retransmit(&self, from: IpAddr, to: IpAddr, mut segments: usize, mut timeout: Duration) {
+        loop {
+            {
+                let world = self.world();
+                segments = (0..segments).filter(|_| !world.passes(from, to) || world.lost()).count();
+            }
+            if segments == 0 {
+                return;
+            }
+            sleep(timeout).await;
+            timeout = (2 * timeout).min(RETRANSMIT_MAX);
+        }
     }
 
     pub fn block_udp(&self, blocked: bool) {
@@ -156,19 +182,19 @@ impl SimNet {
     /// The process dies: its ports refuse, its streams break.
     pub fn kill(&self, ip: IpAddr) {
         let mut world = self.world();
-        *world.lives.entry(ip).or_default() += 1;
+        *world.epochs.entry(ip).or_default() += 1;
         world.udp.retain(|address, _| address.ip() != ip);
         world.tcp.retain(|address, _| address.ip() != ip);
     }
 
     /// The machine dies or hangs: nothing comes from it any more, and nothing is refused.
-    pub fn darken(&self, ip: IpAddr) {
-        self.world().dark.insert(ip);
+    pub fn unplug(&self, ip: IpAddr) {
+        self.world().unplugged.insert(ip);
     }
 
     /// It is back, as if nothing had been.
-    pub fn lighten(&self, ip: IpAddr) {
-        self.world().dark.remove(&ip);
+    pub fn plug_in(&self, ip: IpAddr) {
+        self.world().unplugged.remove(&ip);
     }
 
     pub fn set_name(&self, name: &str, addresses: &[IpAddr]) {
@@ -188,27 +214,27 @@ impl World {
     }
 
     fn passes(&self, from: IpAddr, to: IpAddr) -> bool {
-        !self.cut.contains(&(from, to)) && !self.dark.contains(&from) && !self.dark.contains(&to)
+        !self.cut.contains(&(from, to)) && !self.unplugged.contains(&from) && !self.unplugged.contains(&to)
     }
 
     fn lost(&self) -> bool {
         self.loss > 0.0 && self.random.unit_f64() < self.loss
     }
 
-    fn life(&self, ip: IpAddr) -> u64 {
-        self.lives.get(&ip).copied().unwrap_or(0)
+    fn epoch(&self, ip: IpAddr) -> u64 {
+        self.epochs.get(&ip).copied().unwrap_or(0)
     }
 }
 
 struct Host {
     net: SimNet,
     ip: IpAddr,
-    life: u64,
+    epoch: u64,
 }
 
 impl Host {
     fn is_gone(&self) -> bool {
-        self.net.world().life(self.ip) != self.life
+        self.net.world().epoch(self.ip) != self.epoch
     }
 
     fn at(&self, wanted: SocketAddr) -> SocketAddr {
@@ -223,7 +249,8 @@ impl Network for Host {
         let at = self.at(at);
         let (sender, receiver) = mpsc::channel(DATAGRAMS_QUEUED_MAX);
         self.net.world().udp.insert(at, sender);
-        let socket = SimUdp { net: self.net.clone(), at, life: self.life, receiver: tokio::sync::Mutex::new(receiver) };
+        let socket =
+            SimUdp { net: self.net.clone(), at, epoch: self.epoch, receiver: tokio::sync::Mutex::new(receiver) };
         Box::pin(async move { Ok(Box::new(socket) as Box<dyn Datagrams>) })
     }
 
@@ -242,6 +269,10 @@ impl Network for Host {
                 world.latency() + world.latency()
             };
             sleep(trip).await;
+            if self.net.world().backs_off {
+                self.net.retransmit(from.ip(), to.ip(), 1, RETRANSMIT_SYN).await;
+                self.net.retransmit(to.ip(), from.ip(), 1, RETRANSMIT_SYN).await;
+            }
             // Like a SYN that nobody answers: until the caller has had enough.
             while !{
                 let world = self.net.world();
@@ -252,14 +283,14 @@ impl Network for Host {
             if self.is_gone() {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
-            let (listener, lives) = {
+            let (listener, epochs) = {
                 let world = self.net.world();
-                (world.tcp.get(&to).cloned(), [(from.ip(), self.life), (to.ip(), world.life(to.ip()))])
+                (world.tcp.get(&to).cloned(), [(from.ip(), self.epoch), (to.ip(), world.epoch(to.ip()))])
             };
             let Some(listener) = listener else { return Err(io::ErrorKind::ConnectionRefused.into()) };
             let (near, near_wire) = duplex(STREAM_BUFFER_BYTES);
             let (far, far_wire) = duplex(STREAM_BUFFER_BYTES);
-            pump(self.net.clone(), near_wire, far_wire, lives);
+            pump(self.net.clone(), near_wire, far_wire, epochs);
             listener.try_send((Box::new(far), from)).map_err(|_| io::ErrorKind::ConnectionRefused)?;
             Ok(Box::new(near) as Box<dyn Stream>)
         })
@@ -283,15 +314,15 @@ impl Network for Host {
 }
 
 /// Carries bytes both ways between the two ends of a stream.
-fn pump(net: SimNet, near: DuplexStream, far: DuplexStream, lives: [(IpAddr, u64); 2]) {
-    let [(near_ip, _), (far_ip, _)] = lives;
+fn pump(net: SimNet, near: DuplexStream, far: DuplexStream, epochs: [(IpAddr, u64); 2]) {
+    let [(near_ip, _), (far_ip, _)] = epochs;
     let (mut near_read, mut near_write) = split(near);
     let (mut far_read, mut far_write) = split(far);
     let forth = {
         let net = net.clone();
-        async move { one_way(&net, (near_ip, far_ip), lives, &mut near_read, &mut far_write).await }
+        async move { one_way(&net, (near_ip, far_ip), epochs, &mut near_read, &mut far_write).await }
     };
-    let back = async move { one_way(&net, (far_ip, near_ip), lives, &mut far_read, &mut near_write).await };
+    let back = async move { one_way(&net, (far_ip, near_ip), epochs, &mut far_read, &mut near_write).await };
     // Whichever direction ends first, the other is of no use to us: dropping both ends the stream.
     tokio::spawn(async move {
         tokio::select! { biased; () = forth => {}, () = back => {} }
@@ -301,15 +332,15 @@ fn pump(net: SimNet, near: DuplexStream, far: DuplexStream, lives: [(IpAddr, u64
 async fn one_way(
     net: &SimNet,
     (from, to): (IpAddr, IpAddr),
-    lives: [(IpAddr, u64); 2],
+    epochs: [(IpAddr, u64); 2],
     read: &mut (impl AsyncReadExt + Unpin),
     write: &mut (impl AsyncWriteExt + Unpin),
 ) {
     let mut buffer = vec![0; 16 << 10];
-    let dead = || lives.iter().any(|(ip, life)| net.world().life(*ip) != *life);
+    let dead = || epochs.iter().any(|(ip, epoch)| net.world().epoch(*ip) != *epoch);
     loop {
         // An idle stream of a dead process is found broken a moment after.
-        let read = tokio::time::timeout(LOOK, read.read(&mut buffer)).await;
+        let read = tokio::time::timeout(LIVENESS_CHECK, read.read(&mut buffer)).await;
         if dead() && net.world().passes(from, to) {
             return;
         }
@@ -319,8 +350,12 @@ async fn one_way(
             Ok(_) => return,
         };
         let mut delay = net.world().latency();
-        while net.world().lost() {
-            delay += RETRANSMIT;
+        if net.world().backs_off {
+            net.retransmit(from, to, length.div_ceil(SEGMENT_BYTES), RETRANSMIT).await;
+        } else {
+            while net.world().lost() {
+                delay += RETRANSMIT;
+            }
         }
         sleep(delay).await;
         while !net.world().passes(from, to) {
@@ -357,14 +392,14 @@ impl Listener for SimListener {
 struct SimUdp {
     net: SimNet,
     at: SocketAddr,
-    life: u64,
+    epoch: u64,
     receiver: tokio::sync::Mutex<mpsc::Receiver<(SocketAddr, Vec<u8>)>>,
 }
 
 impl Datagrams for SimUdp {
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
         let mut world = self.net.world();
-        if world.life(self.at.ip()) != self.life {
+        if world.epoch(self.at.ip()) != self.epoch {
             return Ok(());
         }
         world.datagrams += 1;

@@ -14,12 +14,12 @@ pub(super) struct Strangers(Mutex<BTreeMap<&'static str, Instant>>);
 
 impl Strangers {
     /// `from` was refused, `reason` being the label of the metric: a line, unless there was one of that kind lately.
-    pub fn tell(&self, reason: &'static str, from: SocketAddr, now: Instant) {
-        let mut told = self.0.lock();
-        if told.get(reason).is_some_and(|last| now.saturating_duration_since(*last) < AGAIN_AFTER) {
+    pub fn log(&self, reason: &'static str, from: SocketAddr, now: Instant) {
+        let mut logged = self.0.lock();
+        if logged.get(reason).is_some_and(|last| now.saturating_duration_since(*last) < AGAIN_AFTER) {
             return;
         }
-        told.insert(reason, now);
+        logged.insert(reason, now);
         tracing::warn!(component = "cluster", from = %from.ip(), reason, "refused: {}", explained(reason));
     }
 }

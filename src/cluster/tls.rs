@@ -172,8 +172,8 @@ fn versions(min: Option<&str>, max: Option<&str>) -> Result<Vec<&'static Support
     };
     let (min, max) = (version(min, TlsVersion::Tls12)?, version(max, TlsVersion::Tls13)?);
     if max < TlsVersion::Tls12 {
-        let words = "tls_client_config: max_version below TLS12 is not supported: TLS 1.0 and 1.1 are insecure";
-        return Err(TlsFileError(words.to_owned()));
+        let message = "tls_client_config: max_version below TLS12 is not supported: TLS 1.0 and 1.1 are insecure";
+        return Err(TlsFileError(message.to_owned()));
     }
     if max < min {
         return Err(TlsFileError("tls_client_config: max_version is below min_version".to_owned()));

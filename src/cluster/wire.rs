@@ -15,9 +15,10 @@
 //! common one; packets are of the lowest, since nobody knows who reads them. What foca writes, and what stands in lists
 //! (identities, members, deltas), cannot grow.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
+use chrono::TimeDelta;
 use foca::{Incarnation, Member, State};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -61,6 +62,12 @@ pub(super) fn cluster_id(label: &str) -> ClusterId {
 /// Unix time in nanoseconds.
 pub(super) type Wall = i64;
 
+/// The peer's clock minus ours, assuming that it read its clock halfway through the round trip.
+pub(super) fn clock_offset(sent: Wall, theirs: Wall, round_trip: Duration) -> TimeDelta {
+    let half = i64::try_from(round_trip.as_nanos() / 2).unwrap_or(0);
+    TimeDelta::nanoseconds(theirs.saturating_sub(sent).saturating_sub(half))
+}
+
 /// One message; unknown kinds are [`Message::Unknown`].
 #[derive(Clone, Debug)]
 pub(super) enum Message {
@@ -68,7 +75,7 @@ pub(super) enum Message {
     Swim(Bytes),
     Call(Call),
     Answer(Answer),
-    Tell(Tell),
+    Notice(Notice),
     Ack(Ack),
     Deltas(Deltas),
     Compare(Compare),
@@ -79,8 +86,8 @@ pub(super) enum Message {
     Digests(Digests),
     Records(Records),
     Settling(Settling),
-    Knock(Knock),
-    Beat(Beat),
+    Reconnect(Reconnect),
+    Heartbeat(Heartbeat),
     Done,
     Unknown(u8),
 }
@@ -101,7 +108,7 @@ pub(super) struct Answer {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Tell {
+pub(super) struct Notice {
     pub from: String,
     pub nonce: u64,
     pub payload: Blob,
@@ -164,6 +171,8 @@ pub(super) struct Compared {
 pub(super) struct Phase(pub u64);
 
 impl Phase {
+    pub const FIRST: Phase = Phase(1);
+
     pub fn is_settled(self) -> bool {
         self.0.is_multiple_of(2)
     }
@@ -190,7 +199,7 @@ pub(super) struct Leaving {
 /// "I miss you": a datagram to a node that is out of sight. When a split heals it is the first thing to get through,
 /// and who hears it calls at once.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Knock {
+pub(super) struct Reconnect {
     pub identity: Identity,
 }
 
@@ -199,7 +208,7 @@ pub(super) struct Knock {
 #[serde(from = "u32", into = "u32")]
 pub(super) enum Purpose {
     /// Messages, back and forth, for as long as there are any.
-    Talk,
+    Messages,
     /// One exchange of members and state.
     Exchange,
     /// Only this greeting.
@@ -210,7 +219,7 @@ pub(super) enum Purpose {
 
 impl From<u32> for Purpose {
     fn from(number: u32) -> Self {
-        [Purpose::Talk, Purpose::Exchange, Purpose::Probe]
+        [Purpose::Messages, Purpose::Exchange, Purpose::Probe]
             .into_iter()
             .find(|purpose| u32::from(*purpose) == number)
             .unwrap_or(Purpose::Unknown)
@@ -220,7 +229,7 @@ impl From<u32> for Purpose {
 impl From<Purpose> for u32 {
     fn from(purpose: Purpose) -> Self {
         match purpose {
-            Purpose::Talk => 0,
+            Purpose::Messages => 0,
             Purpose::Exchange => 1,
             Purpose::Probe => 2,
             Purpose::Unknown => u32::MAX,
@@ -249,13 +258,13 @@ pub(super) struct Hello {
     pub features: u64,
 }
 
-/// It understands [`Beat`]s.
-pub(super) const FEATURE_BEATS: u64 = 1;
+/// It understands [`Heartbeat`]s.
+pub(super) const FEATURE_HEARTBEATS: u64 = 1;
 
 /// A probe, or its answer, with no news in it: two processes that have greeted know all the rest. It is what goes to and
 /// fro while nothing happens.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Beat {
+pub(super) struct Heartbeat {
     /// [`short`] of the sender's identity and of the receiver's.
     pub from: u32,
     pub to: u32,
@@ -266,7 +275,7 @@ pub(super) struct Beat {
 
 /// An identity in one number.
 #[allow(clippy::cast_possible_truncation, reason = "half of a hash is one as well")]
-pub(super) fn short(identity: &Identity) -> u32 {
+pub(super) fn identity_hash(identity: &Identity) -> u32 {
     Digest::hash(&encode(identity)) as u32
 }
 
@@ -379,8 +388,8 @@ macro_rules! kinds {
 }
 
 kinds! {
-    3 Call, 4 Answer, 5 Tell, 6 Ack, 7 Deltas, 8 Compare, 9 Compared, 10 Leaving, 11 Hello, 12 Refused, 13 Digests,
-    14 Records, 15 Settling, 16 Knock, 17 Beat,
+    3 Call, 4 Answer, 5 Notice, 6 Ack, 7 Deltas, 8 Compare, 9 Compared, 10 Leaving, 11 Hello, 12 Refused, 13 Digests,
+    14 Records, 15 Settling, 16 Reconnect, 17 Heartbeat,
 }
 
 #[cfg(test)]
@@ -417,14 +426,14 @@ mod tests {
     fn what_a_stream_is_for_and_how_a_member_is_may_be_unknown() {
         assert_eq!(
             [0, 1, 2, 3].map(Purpose::from),
-            [Purpose::Talk, Purpose::Exchange, Purpose::Probe, Purpose::Unknown]
+            [Purpose::Messages, Purpose::Exchange, Purpose::Probe, Purpose::Unknown]
         );
         assert_eq!([0, 1, 2, 3, 4].map(|n| u32::from(WireState::from(n))), [0, 1, 2, 3, 0]);
     }
 
     #[test]
     fn a_length_that_is_a_lie_costs_no_memory() {
-        // Tell { from: "", nonce: 0, payload: 4 GiB }
+        // Notice { from: "", nonce: 0, payload: 4 GiB }
         let mut bytes = vec![5, 0, 0, 252];
         bytes.extend_from_slice(&u32::MAX.to_le_bytes());
         assert!(Message::decode(&bytes.into()).is_err());

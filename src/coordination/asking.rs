@@ -12,10 +12,13 @@ use tokio::{
 };
 
 use super::{
-    Inner,
+    claims::SharedClaims,
+    membership::Membership,
     message::{self, Alerts, Answer, Ask, Asks, Request, Response},
+    records::Records,
 };
 use crate::{
+    clock::Clock,
     cluster::View,
     notify::peer::{
         Answers, Question,
@@ -35,11 +38,13 @@ const HOLD_SHORT: Duration = Duration::from_secs(30);
 /// A known node is out of sight: it may hear of alerts that this side does not.
 const HOLD_LONG: Duration = Duration::from_secs(15 * 60);
 
-/// Questions that wait for the next message.
-#[derive(Debug, Default)]
-pub(super) struct Asking {
+pub(super) struct Asker {
+    clock: Clock,
+    membership: Arc<Membership>,
+    claims: Arc<SharedClaims>,
+    records: Arc<Records>,
     waiting: Mutex<Vec<Waiting>>,
-    came: Notify,
+    queued: Notify,
 }
 
 #[derive(Debug)]
@@ -55,36 +60,51 @@ struct Asked {
     answers: oneshot::Sender<Answers>,
 }
 
-impl Inner {
-    pub(super) fn enqueue(&self, question: Question) -> BoxFuture<'_, Answers> {
+impl Asker {
+    pub fn new(clock: Clock, membership: Arc<Membership>, claims: Arc<SharedClaims>, records: Arc<Records>) -> Self {
+        Asker { clock, membership, claims, records, waiting: Mutex::default(), queued: Notify::new() }
+    }
+
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            self.queued.notified().await;
+            tokio::time::sleep(WINDOW).await;
+            let mut waiting = std::mem::take(&mut *self.waiting.lock());
+            while !waiting.is_empty() {
+                let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
+                tokio::spawn(self.clone().ask_batch(std::mem::replace(&mut waiting, rest)));
+            }
+        }
+    }
+
+    pub fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
         let (answers, answered) = oneshot::channel();
-        self.asking.waiting.lock().push(Waiting { question, answers });
-        self.asking.came.notify_one();
+        self.waiting.lock().push(Waiting { question, answers });
+        self.queued.notify_one();
         // The end of this node's coordinator: nobody answers.
         Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD_LONG }) })
     }
 
     /// Asks with one message, and takes the answers in.
     async fn ask_batch(self: Arc<Self>, batch: Vec<Waiting>) {
-        let circle = self.circle.load_full();
+        let circle = self.membership.circle();
         let began = self.clock.monotonic();
         let (asked, payload, peers) = self.prepare(batch, &circle, began);
-        let Some(cluster) = self.cluster.load_full() else { return };
+        let Some(cluster) = self.membership.cluster() else { return };
         let mut answered: BTreeSet<String> = BTreeSet::new();
         let mut answers = cluster.call(peers, payload, ASK_LIMIT);
         while let Some((from, bytes)) = answers.next().await {
             if let Some(Response::Answers(answers)) = message::decode::<Response>(&bytes) {
-                self.take_answers(&from, answers, &asked, &circle);
+                self.apply_answers(&from, answers, &asked, &circle);
                 answered.insert(from);
             }
         }
         let now = self.clock.monotonic();
         if now.saturating_duration_since(began) > ASK_LIMIT + ASK_LIMIT {
             // This node stood still meanwhile: the answers are old.
-            asked.iter().for_each(|one| self.claims().distrust(one.key));
+            asked.iter().for_each(|one| self.claims.lock().distrust(one.key));
         }
-        let is_alone_of_many = self.acquaintances.lock().as_ref().is_some_and(|known| known.are_missed(now));
-        let hold = if is_alone_of_many { HOLD_LONG } else { hold(&cluster.view(), &answered) };
+        let hold = if self.membership.is_isolated(now) { HOLD_LONG } else { hold(&cluster.view(), &answered) };
         for one in asked {
             // The attempt may be gone.
             let _ = one.answers.send(Answers { hold });
@@ -92,17 +112,16 @@ impl Inner {
     }
 
     fn prepare(&self, batch: Vec<Waiting>, circle: &Circle, now: Instant) -> (Vec<Asked>, Bytes, BTreeSet<String>) {
-        let mut peers: BTreeSet<String> =
-            circle.live.iter().filter(|name| **name != circle.me).map(|name| name.to_string()).collect();
-        peers.extend(self.just_missed(now));
+        let mut peers = BTreeSet::from_iter(self.membership.live_peers());
+        peers.extend(self.membership.recently_lost(now));
         let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
-        let mut claims = self.claims();
+        let mut claims = self.claims.lock();
         for Waiting { question, answers } in batch {
             let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
             let tells = seen.map_or(0, |entry| entry.tells);
             peers.extend(claims.unseen_holders(key, tells, circle, now).iter().map(|name| name.to_string()));
             let claim = claims.ask(key, tells, question.limit, now);
-            tracing::trace!(component = "cluster", me = %circle.me, at = %self.clock.now(), ?claim, ?peers, "asks");
+            tracing::trace!(component = "cluster", me = %circle.me, at = %self.clock.now(), ?claim, ?peers, "asking");
             asks.push(Ask {
                 claim,
                 group_key: question.key.group_key.to_string(),
@@ -117,28 +136,28 @@ impl Inner {
             asked.push(Asked { key, tells, answers });
         }
         drop(claims);
-        let payload = message::encode(&Request::Asks(Asks { silences: self.silences_sum(), asks }));
+        let payload = message::encode(&Request::Asks(Asks { silences: self.records.silences_sum(), asks }));
         (asked, payload, peers)
     }
 
-    fn take_answers(&self, from: &str, answers: message::Answers, asked: &[Asked], circle: &Circle) {
+    fn apply_answers(&self, from: &str, answers: message::Answers, asked: &[Asked], circle: &Circle) {
         for silence in &answers.silences {
-            let _ = self.take_in(Kind::Silence, &silence.0);
+            self.records.apply(Kind::Silence, &silence.0);
         }
         let from = Name::from(from);
         for (one, answer) in asked.iter().zip(answers.answers) {
-            self.take_answer(&from, answer, one, circle);
+            self.apply_answer(&from, answer, one, circle);
         }
     }
 
-    fn take_answer(&self, from: &Name, answer: Answer, one: &Asked, circle: &Circle) {
-        self.take_records(&answer);
+    fn apply_answer(&self, from: &Name, answer: Answer, one: &Asked, circle: &Circle) {
+        self.records.apply_answer(&answer);
         let now = self.clock.monotonic();
         tracing::trace!(
             component = "cluster", me = %circle.me, at = %self.clock.now(), key = ?one.key, %from, yes = answer.yes,
-            own = ?answer.own, others = ?answer.others, "was answered"
+            own = ?answer.own, others = ?answer.others, "got answer"
         );
-        let mut claims = self.claims();
+        let mut claims = self.claims.lock();
         if let Some(claim) = answer.own.filter(|claim| claim.key == one.key) {
             claims.hear(from, &claim, Duration::ZERO, now);
         }
@@ -153,18 +172,6 @@ impl Inner {
     }
 }
 
-impl Inner {
-    /// What a node knew that had been asked.
-    pub(super) fn take_records(&self, answer: &Answer) {
-        if let Some(entry) = &answer.log {
-            let _ = self.take_in(Kind::Log, &entry.0);
-        }
-        for alert in &answer.alerts {
-            let _ = self.take_in(Kind::Alert, &alert.0);
-        }
-    }
-}
-
 /// How long the end of what merely ran out is doubted.
 fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
     let others = || view.members.iter().filter(|member| !member.is_self);
@@ -174,17 +181,5 @@ fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
         HOLD_SHORT
     } else {
         Duration::ZERO
-    }
-}
-
-pub(super) async fn run(inner: Arc<Inner>) {
-    loop {
-        inner.asking.came.notified().await;
-        tokio::time::sleep(WINDOW).await;
-        let mut waiting = std::mem::take(&mut *inner.asking.waiting.lock());
-        while !waiting.is_empty() {
-            let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
-            tokio::spawn(inner.clone().ask_batch(std::mem::replace(&mut waiting, rest)));
-        }
     }
 }

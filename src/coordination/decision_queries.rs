@@ -6,52 +6,43 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::{
-    Coordinator, Inner,
-    ask_all::ask_all,
+    membership::Membership,
     message::{self, Request, Response},
 };
 use crate::{
     cluster::codec::Blob,
-    decision_log::{AskPeers, Subject},
+    decision_log::{AskPeers, Reader, Subject},
 };
 
-impl Coordinator {
-    /// The way to the records of the other nodes.
-    #[must_use]
-    pub fn ask_peers(&self) -> AskPeers {
-        let inner = Arc::clone(&self.0);
-        Arc::new(move |subject, question, limit| {
-            let inner = Arc::clone(&inner);
-            Box::pin(async move {
-                let request = |name: &str| match subject {
-                    Subject::Decisions => Request::Decisions(Blob(question(name))),
-                    Subject::SilenceActivity => Request::Quieted(Blob(question(name))),
-                };
-                let answers = ask_all(&inner, request, limit).await.into_iter();
-                answers.map(|(node, response)| (node, response.and_then(|response| about(subject, response)))).collect()
-            })
+pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
+    Arc::new(move |subject, question, limit| {
+        let membership = Arc::clone(&membership);
+        Box::pin(async move {
+            let request = |name: &str| match subject {
+                Subject::Decisions => Request::Decisions(Blob(question(name))),
+                Subject::SilenceActivity => Request::SilenceActivity(Blob(question(name))),
+            };
+            let answers = membership.ask_all(request, limit).await.into_iter();
+            answers.map(|(node, response)| (node, response.and_then(|response| about(subject, response)))).collect()
         })
-    }
+    })
 }
 
 /// The answer, if it is one to such a question.
 fn about(subject: Subject, response: Response) -> Option<Bytes> {
     match (subject, response) {
         (Subject::Decisions, Response::Decisions(Blob(answer)))
-        | (Subject::SilenceActivity, Response::Quieted(Blob(answer))) => Some(answer),
+        | (Subject::SilenceActivity, Response::SilenceActivity(Blob(answer))) => Some(answer),
         _ => None,
     }
 }
 
-impl Inner {
-    pub(super) fn answer_on_decisions(&self, subject: Subject, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
-        let reader = self.decisions.clone();
-        Box::pin(async move {
-            let answer = Blob(reader.answer(subject, question).await?);
-            Some(message::encode(&match subject {
-                Subject::Decisions => Response::Decisions(answer),
-                Subject::SilenceActivity => Response::Quieted(answer),
-            }))
-        })
-    }
+pub(super) fn answer(reader: Reader, subject: Subject, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+    Box::pin(async move {
+        let answer = Blob(reader.answer(subject, question).await?);
+        Some(message::encode(&match subject {
+            Subject::Decisions => Response::Decisions(answer),
+            Subject::SilenceActivity => Response::SilenceActivity(answer),
+        }))
+    })
 }

@@ -4,13 +4,13 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{
-    Inner,
+    membership::Membership,
     message::{self, Request, Response},
-    records::mark_of,
+    records::{Records, mark_of},
 };
 use crate::{
     alert::Fingerprint,
-    clock::{Time, delta},
+    clock::{Clock, Time, delta},
     cluster::codec::Blob,
     notify::peer::Life,
     outbox::Kind,
@@ -20,74 +20,68 @@ use crate::{
 /// How long before its end an alert is asked for.
 const MARGIN: Duration = Duration::from_secs(5);
 /// Between two looks over all alerts.
-const LOOK_MIN: Duration = Duration::from_secs(1);
-const LOOK_MAX: Duration = Duration::from_secs(10);
+const SCAN_MIN: Duration = Duration::from_secs(1);
+const SCAN_MAX: Duration = Duration::from_secs(10);
 const ASK_LIMIT: Duration = Duration::from_secs(1);
 /// Alerts in one question; the rest has its turn with the next look.
 const ASKED_MAX: usize = 4096;
 /// A peer's end that is later by less is no news.
 const LATER_BY: Duration = Duration::from_millis(500);
 
-pub(super) async fn run(inner: Arc<Inner>) {
-    let mut wait = LOOK_MIN;
+pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<Records>) {
+    let mut wait = SCAN_MIN;
     loop {
         tokio::time::sleep(wait).await;
-        let (ending, next) = inner.ending(inner.clock.now());
+        let (ending, next) = ending(&records, clock.now());
         if !ending.is_empty() {
-            inner.ask_for_fresher(ending).await;
+            ask(&membership, &records, ending).await;
         }
-        wait = next.clamp(LOOK_MIN, LOOK_MAX);
+        wait = next.clamp(SCAN_MIN, SCAN_MAX);
     }
 }
 
-impl Inner {
-    /// Firing alerts that are about to run out, and how long until the next one is.
-    fn ending(&self, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
-        let margin = now + delta(MARGIN);
-        let mut next = LOOK_MAX;
-        let mut ending = Vec::new();
-        for entry in self.replica.alerts.snapshot() {
-            let alert = entry.lock();
-            let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
-            if end > margin {
-                next = next.min((end - margin).to_std().unwrap_or_default());
-            } else if ending.len() < ASKED_MAX {
-                ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
-            }
+/// Firing alerts that are about to run out, and how long until the next one is.
+fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
+    let margin = now + delta(MARGIN);
+    let mut next = SCAN_MAX;
+    let mut ending = Vec::new();
+    for entry in records.alerts().snapshot() {
+        let alert = entry.lock();
+        let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
+        if end > margin {
+            next = next.min((end - margin).to_std().unwrap_or_default());
+        } else if ending.len() < ASKED_MAX {
+            ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
         }
-        (ending, next)
     }
+    (ending, next)
+}
 
-    async fn ask_for_fresher(&self, ending: Vec<(u64, u64, i64)>) {
-        let Some(cluster) = self.cluster.load_full() else { return };
-        let circle = self.circle.load_full();
-        let peers: Vec<String> =
-            circle.live.iter().filter(|name| **name != circle.me).map(|name| name.to_string()).collect();
-        if peers.is_empty() {
-            return;
-        }
-        let payload = message::encode(&Request::Fresher(ending));
-        let mut answers = cluster.call(peers, payload, ASK_LIMIT);
-        while let Some((_, bytes)) = answers.next().await {
-            if let Some(Response::Fresher(alerts)) = message::decode(&bytes) {
-                for alert in alerts {
-                    let _ = self.take_in(Kind::Alert, &alert.0);
-                }
+async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, i64)>) {
+    let Some(cluster) = membership.cluster() else { return };
+    let peers = membership.live_peers();
+    if peers.is_empty() {
+        return;
+    }
+    let payload = message::encode(&Request::Expiring(ending));
+    let mut answers = cluster.call(peers, payload, ASK_LIMIT);
+    while let Some((_, bytes)) = answers.next().await {
+        if let Some(Response::Expiring(alerts)) = message::decode(&bytes) {
+            for alert in alerts {
+                records.apply(Kind::Alert, &alert.0);
             }
         }
     }
 }
 
 /// The records of those of which more is known here.
-pub(super) fn answer(inner: &Inner, list: &[(u64, u64, i64)]) -> Vec<Blob> {
-    let now = inner.clock.now();
+pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
     let later_by = i64::try_from(LATER_BY.as_millis()).unwrap_or(0);
-    let grace_periods = inner.grace_periods();
     let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {
-        let entry = inner.replica.alerts.get(Fingerprint(*alert))?;
+        let entry = records.alerts().get(Fingerprint(*alert))?;
         let mark = mark_of(&entry, now);
         let ends_at = entry.lock().ends_at;
-        if grace_periods.holds(mark.alert, ends_at) {
+        if records.is_in_grace_period(&entry) {
             return None;
         }
         let is_later = ends_at.is_none_or(|mine| mine.timestamp_millis() > end.saturating_add(later_by));

@@ -62,7 +62,7 @@ impl GracePeriods {
 
     /// A peer knows this firing of the alert, or a later one: its word takes the place of the guess. To be called
     /// before the two are merged, since the guess would win by its late end.
-    pub fn give_way(&mut self, record: &Alert, alerts: &Alerts) {
+    pub fn end_for_record(&mut self, record: &Alert, alerts: &Alerts) {
         let fingerprint = record.fingerprint();
         let Some(grace) = self.0.get(&fingerprint) else { return };
         if let Some(entry) = alerts.get(fingerprint) {
@@ -76,9 +76,9 @@ impl GracePeriods {
     }
 
     /// A receiver was told of ends: those alerts are over, also here.
-    pub fn take_back(&mut self, told: &LogEntry, alerts: &Alerts) {
+    pub fn end_for_resolved(&mut self, logged: &LogEntry, alerts: &Alerts) {
         self.0.retain(|fingerprint, grace| {
-            let Word::Resolved(end) = told.word(grace.hash) else { return true };
+            let Word::Resolved(end) = logged.word(grace.hash) else { return true };
             let Some(entry) = alerts.get(*fingerprint) else { return false };
             let mut alert = entry.lock();
             if end.is_end_of(&alert) {

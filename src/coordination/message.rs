@@ -5,13 +5,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster::{
-        Digest,
+        self, Digest,
         codec::{self, Blob},
     },
     notify::peer::{
         Life, Mark,
         claims::{Claim, Rumour},
     },
+    outbox::Kind,
 };
 
 /// Raised when an old node could misunderstand a new one.
@@ -24,16 +25,16 @@ const LISTED_MAX: usize = 16;
 pub(super) enum Request {
     Asks(Asks),
     /// Alerts that are about to run out here: fingerprint, period, end in milliseconds.
-    Fresher(Vec<(u64, u64, i64)>),
+    Expiring(Vec<(u64, u64, i64)>),
     /// Questions of a third node, passed on because the receiver got a "yes" that stands against them.
-    Passed(String, Asks),
+    Forwarded(String, Asks),
     /// For the decision log.
     Decisions(Blob),
     // A release that does not know one of these says that it has no answer.
     /// Whom it reaches.
-    Outlook,
+    Reachability,
     /// For the decision log: what silences have kept quiet.
-    Quieted(Blob),
+    SilenceActivity(Blob),
 }
 
 /// "I am about to tell these; may I, and what do you know that I do not?"
@@ -71,10 +72,10 @@ pub(super) enum Alerts {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Response {
     Answers(Answers),
-    Fresher(Vec<Blob>),
+    Expiring(Vec<Blob>),
     Decisions(Blob),
-    Outlook(Blob),
-    Quieted(Blob),
+    Reachability(Blob),
+    SilenceActivity(Blob),
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -96,10 +97,22 @@ pub(super) struct Answer {
     pub alerts: Vec<Blob>,
 }
 
-/// News: claims of the node that tells, or of the one that is named.
+/// ClaimUpdates: claims of the node that tells, or of the one that is named.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct News {
+pub(super) struct ClaimUpdates {
     pub claims: Vec<(Option<String>, Claim)>,
+}
+
+pub(super) fn kind_number(kind: Kind) -> cluster::Kind {
+    match kind {
+        Kind::Silence => 1,
+        Kind::Log => 2,
+        Kind::Alert => 3,
+    }
+}
+
+pub(super) fn kind(number: cluster::Kind) -> Option<Kind> {
+    [Kind::Silence, Kind::Log, Kind::Alert].into_iter().find(|kind| kind_number(*kind) == number)
 }
 
 pub(super) fn encode<T: Serialize>(message: &T) -> bytes::Bytes {
@@ -193,10 +206,10 @@ mod tests {
 
     #[test]
     fn messages_of_another_version_are_none() {
-        let news = News { claims: Vec::new() };
-        let mut bytes = encode(&news).to_vec();
-        assert!(decode::<News>(&bytes).is_some());
+        let updates = ClaimUpdates { claims: Vec::new() };
+        let mut bytes = encode(&updates).to_vec();
+        assert!(decode::<ClaimUpdates>(&bytes).is_some());
         bytes[0] += 1;
-        assert!(decode::<News>(&bytes).is_none() && decode::<News>(b"").is_none());
+        assert!(decode::<ClaimUpdates>(&bytes).is_none() && decode::<ClaimUpdates>(b"").is_none());
     }
 }

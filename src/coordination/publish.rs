@@ -11,12 +11,14 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{Inner, records};
+use super::{membership::Membership, message::kind_number};
 use crate::{
     alert::{Entry, Fingerprint},
+    clock::Clock,
     cluster::Urgency,
+    metrics::Metrics,
     nflog::AlertHash,
-    outbox::{Delta, Kind},
+    outbox::{Delta, Kind, Outbox},
     replication::encode_alert,
 };
 
@@ -26,9 +28,11 @@ const DRAIN_MAX: usize = 1024;
 const WAIT_STEP: Duration = Duration::from_millis(40);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
-/// Alerts whose change has not left yet.
-#[derive(Debug, Default)]
-pub(super) struct Spread {
+pub(super) struct Publisher {
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    outbox: Outbox,
+    membership: Arc<Membership>,
     waiting: Mutex<Waiting>,
 }
 
@@ -36,22 +40,22 @@ pub(super) struct Spread {
 struct Waiting {
     order: VecDeque<(Instant, Arc<Entry>)>,
     /// What each is about to say.
-    alerts: HashMap<Fingerprint, Picture>,
+    alerts: HashMap<Fingerprint, Summary>,
 }
 
 /// What peers are told of an alert, in short. Ends of firing alerts and times of acceptance may differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Picture {
+struct Summary {
     period: u64,
     explicit: bool,
     ended_at: Option<i64>,
     text: u64,
 }
 
-impl Picture {
+impl Summary {
     fn of(entry: &Entry) -> Self {
         let alert = entry.lock();
-        Picture {
+        Summary {
             period: alert.period,
             explicit: alert.explicit,
             ended_at: alert.ends_at.filter(|_| alert.explicit).map(|end| end.timestamp_micros()),
@@ -60,11 +64,37 @@ impl Picture {
     }
 }
 
-impl Spread {
+impl Publisher {
+    pub fn new(clock: Clock, metrics: Arc<Metrics>, outbox: Outbox, membership: Arc<Membership>) -> Self {
+        Publisher { clock, metrics, outbox, membership, waiting: Mutex::default() }
+    }
+
+    pub async fn run(self: Arc<Self>) {
+        let mut next = None;
+        loop {
+            let due = async {
+                match next {
+                    Some(at) => tokio::time::sleep_until(at).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                () = self.outbox.filled() => {}
+                () = due => {}
+            }
+            next = self.publish(false);
+        }
+    }
+
+    /// Sends everything, including delayed alerts.
+    pub fn flush(&self) {
+        self.publish(true);
+    }
+
     /// A peer has shown this alert, and we have taken in what it said.
-    pub fn heard(&self, entry: &Entry) {
+    pub fn on_received(&self, entry: &Entry) {
         let mut waiting = self.waiting.lock();
-        let is_same = |known: &Picture| *known == Picture::of(entry);
+        let is_same = |known: &Summary| *known == Summary::of(entry);
         if waiting.alerts.get(&entry.fingerprint()).is_some_and(is_same) {
             waiting.alerts.remove(&entry.fingerprint());
         }
@@ -72,7 +102,7 @@ impl Spread {
 
     fn wait(&self, entry: Arc<Entry>, until: Instant) {
         let mut waiting = self.waiting.lock();
-        let is_new = waiting.alerts.insert(entry.fingerprint(), Picture::of(&entry)).is_none();
+        let is_new = waiting.alerts.insert(entry.fingerprint(), Summary::of(&entry)).is_none();
         if is_new {
             waiting.order.push_back((until, entry));
         }
@@ -89,11 +119,9 @@ impl Spread {
         }
         (due, waiting.order.front().map(|(at, _)| *at))
     }
-}
 
-impl Inner {
     /// Sends what has to leave now, or everything. Returns when there is more to do.
-    pub(super) fn spread_now(&self, all: bool) -> Option<Instant> {
+    fn publish(&self, all: bool) -> Option<Instant> {
         let now = self.clock.monotonic();
         loop {
             let (deltas, dropped) = self.outbox.drain(DRAIN_MAX);
@@ -109,47 +137,30 @@ impl Inner {
                 match delta {
                     Delta::Record { kind, key, bytes } => self.broadcast(kind, &key, bytes),
                     Delta::Alert(entry) if wait.is_zero() => self.broadcast_alert(&entry),
-                    Delta::Alert(entry) => self.spread.wait(entry, now + wait),
+                    Delta::Alert(entry) => self.wait(entry, now + wait),
                 }
             }
         }
-        let (due, next) = self.spread.take_due(now, all);
+        let (due, next) = self.take_due(now, all);
         due.iter().for_each(|entry| self.broadcast_alert(entry));
         next
     }
 
     fn alert_wait(&self) -> Duration {
-        let circle = self.circle.load();
+        let circle = self.membership.circle();
         let position = circle.live.iter().position(|name| *name == circle.me).unwrap_or(0);
         (WAIT_STEP * u32::try_from(position).unwrap_or(u32::MAX)).min(WAIT_MAX)
     }
 
     fn broadcast_alert(&self, entry: &Entry) {
-        self.broadcast(Kind::Alert, &records::alert_key(entry), encode_alert(&entry.alert()));
+        self.broadcast(Kind::Alert, &entry.fingerprint().0.to_be_bytes(), encode_alert(&entry.alert()));
     }
 
     fn broadcast(&self, kind: Kind, key: &[u8], record: Vec<u8>) {
-        let Some(cluster) = &*self.cluster.load() else { return };
+        let Some(cluster) = self.membership.cluster() else { return };
         // The log entry is what releases a claim: the sooner it is everywhere, the better.
         let urgency = if kind == Kind::Log { Urgency::AtOnce } else { Urgency::Normal };
         let version = self.clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
-        cluster.broadcast(records::number(kind), key, version, record.into(), urgency);
-    }
-}
-
-pub(super) async fn run(inner: Arc<Inner>) {
-    let mut next = None;
-    loop {
-        let due = async {
-            match next {
-                Some(at) => tokio::time::sleep_until(at).await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            () = inner.outbox.filled() => {}
-            () = due => {}
-        }
-        next = inner.spread_now(false);
+        cluster.broadcast(kind_number(kind), key, version, record.into(), urgency);
     }
 }

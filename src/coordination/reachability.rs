@@ -6,8 +6,7 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::{
-    Coordinator, Inner,
-    ask_all::ask_all,
+    membership::Membership,
     message::{Request, Response},
 };
 use crate::cluster::{Member, MemberState, View, codec::Blob};
@@ -19,15 +18,15 @@ const MEMBERS_MAX: usize = 1_024;
 
 /// What one node says of the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outlook {
+pub struct Reachability {
     pub node: String,
     /// Itself left out. `None`: it is out of sight, did not answer in time, or is of a release that cannot be asked.
-    pub sees: Option<Vec<Sight>>,
+    pub sees: Option<Vec<SeenMember>>,
 }
 
 /// How a member is seen by another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sight {
+pub struct SeenMember {
     pub name: String,
     pub state: MemberState,
     /// As in [`Member`].
@@ -38,13 +37,13 @@ pub struct Sight {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct OutlookMessage {
+struct ReachabilityMessage {
     #[prost(message, repeated, tag = "1")]
-    sees: Vec<SightMessage>,
+    sees: Vec<SeenMessage>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct SightMessage {
+struct SeenMessage {
     #[prost(string, tag = "1")]
     name: String,
     /// 1: alive, 2: suspect, 3: down.
@@ -62,36 +61,32 @@ struct SightMessage {
     tcp_microseconds: Option<u64>,
 }
 
-impl Coordinator {
-    /// The views of all known nodes, in order of names; this one's is among them.
-    pub async fn outlooks(&self) -> Vec<Outlook> {
-        let (Some(view), Some((me, _))) = (self.view(), self.own()) else { return Vec::new() };
-        let others = ask_all(&self.0, |_| Request::Outlook, ANSWER_LIMIT).await;
-        let mut all: Vec<Outlook> = others
-            .into_iter()
-            .map(|(node, response)| {
-                let sees = match response {
-                    Some(Response::Outlook(Blob(bytes))) => read(&bytes, &node),
-                    _ => None,
-                };
-                Outlook { node: (*node).to_owned(), sees }
-            })
-            .collect();
-        all.push(Outlook { node: me, sees: Some(sights(&view)) });
-        all.sort_by(|a, b| a.node.cmp(&b.node));
-        all
-    }
+pub(super) async fn collect(membership: &Membership) -> Vec<Reachability> {
+    let Some((view, me)) = membership.cluster().map(|cluster| (cluster.view(), cluster.name().to_owned())) else {
+        return Vec::new();
+    };
+    let others = membership.ask_all(|_| Request::Reachability, ANSWER_LIMIT).await;
+    let mut all: Vec<Reachability> = others
+        .into_iter()
+        .map(|(node, response)| {
+            let sees = match response {
+                Some(Response::Reachability(Blob(bytes))) => read(&bytes, &node),
+                _ => None,
+            };
+            Reachability { node: (*node).to_owned(), sees }
+        })
+        .collect();
+    all.push(Reachability { node: me, sees: Some(seen_members(&view)) });
+    all.sort_by(|a, b| a.node.cmp(&b.node));
+    all
 }
 
-impl Inner {
-    pub(super) fn answer_on_reach(&self) -> Option<Response> {
-        let view = self.cluster.load().as_ref().map(|cluster| cluster.view())?;
-        Some(Response::Outlook(Blob(write(&sights(&view)))))
-    }
+pub(super) fn answer(view: &View) -> Response {
+    Response::Reachability(Blob(write(&seen_members(view))))
 }
 
-fn sights(view: &View) -> Vec<Sight> {
-    let sight = |member: &Member| Sight {
+fn seen_members(view: &View) -> Vec<SeenMember> {
+    let seen = |member: &Member| SeenMember {
         name: member.name.clone(),
         state: member.state,
         udp: member.udp,
@@ -99,44 +94,44 @@ fn sights(view: &View) -> Vec<Sight> {
         udp_took: member.udp_took,
         tcp_took: member.tcp_took,
     };
-    view.members.iter().filter(|member| !member.is_self).map(sight).collect()
+    view.members.iter().filter(|member| !member.is_self).map(seen).collect()
 }
 
-fn write(sights: &[Sight]) -> Bytes {
+fn write(seen_members: &[SeenMember]) -> Bytes {
     let microseconds = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-    let message = |sight: &Sight| SightMessage {
-        name: sight.name.clone(),
-        state: match sight.state {
+    let message = |seen: &SeenMember| SeenMessage {
+        name: seen.name.clone(),
+        state: match seen.state {
             MemberState::Alive => 1,
             MemberState::Suspect => 2,
             MemberState::Down => 3,
         },
-        udp: sight.udp,
-        tcp: sight.tcp,
-        udp_microseconds: sight.udp_took.map(microseconds),
-        tcp_microseconds: sight.tcp_took.map(microseconds),
+        udp: seen.udp,
+        tcp: seen.tcp,
+        udp_microseconds: seen.udp_took.map(microseconds),
+        tcp_microseconds: seen.tcp_took.map(microseconds),
     };
-    OutlookMessage { sees: sights.iter().map(message).collect() }.encode_to_vec().into()
+    ReachabilityMessage { sees: seen_members.iter().map(message).collect() }.encode_to_vec().into()
 }
 
 /// `None`: it cannot be understood.
-fn read(bytes: &[u8], node: &str) -> Option<Vec<Sight>> {
-    let message = OutlookMessage::decode(bytes).ok()?;
-    let sights = message.sees.into_iter().take(MEMBERS_MAX).filter(|sight| sight.name != node);
+fn read(bytes: &[u8], node: &str) -> Option<Vec<SeenMember>> {
+    let message = ReachabilityMessage::decode(bytes).ok()?;
+    let seen_members = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node);
     Some(
-        sights
-            .map(|sight| Sight {
-                state: match sight.state {
+        seen_members
+            .map(|seen| SeenMember {
+                state: match seen.state {
                     1 => MemberState::Alive,
                     3 => MemberState::Down,
                     // Or of a later release's kind: neither well nor gone.
                     _ => MemberState::Suspect,
                 },
-                name: sight.name,
-                udp: sight.udp,
-                tcp: sight.tcp,
-                udp_took: sight.udp_microseconds.map(Duration::from_micros),
-                tcp_took: sight.tcp_microseconds.map(Duration::from_micros),
+                name: seen.name,
+                udp: seen.udp,
+                tcp: seen.tcp,
+                udp_took: seen.udp_microseconds.map(Duration::from_micros),
+                tcp_took: seen.tcp_microseconds.map(Duration::from_micros),
             })
             .collect(),
     )
@@ -148,7 +143,7 @@ mod tests {
 
     #[test]
     fn a_view_comes_back_from_the_wire_and_other_bytes_are_none() {
-        let sight = |name: &str, state, udp: Option<bool>, tcp| Sight {
+        let seen = |name: &str, state, udp: Option<bool>, tcp| SeenMember {
             name: name.to_owned(),
             state,
             udp,
@@ -156,14 +151,14 @@ mod tests {
             udp_took: udp.map(|_| Duration::from_micros(417)),
             tcp_took: None,
         };
-        let sights = vec![
-            sight("b", MemberState::Alive, Some(true), None),
-            sight("c ü", MemberState::Suspect, None, Some(false)),
-            sight("d", MemberState::Down, Some(false), Some(false)),
+        let seen_members = vec![
+            seen("b", MemberState::Alive, Some(true), None),
+            seen("c ü", MemberState::Suspect, None, Some(false)),
+            seen("d", MemberState::Down, Some(false), Some(false)),
         ];
-        let bytes = write(&sights);
-        assert_eq!(read(&bytes, "a"), Some(sights.clone()));
-        assert_eq!(read(&bytes, "b"), Some(sights[1..].to_vec()), "a node does not see itself");
+        let bytes = write(&seen_members);
+        assert_eq!(read(&bytes, "a"), Some(seen_members.clone()));
+        assert_eq!(read(&bytes, "b"), Some(seen_members[1..].to_vec()), "a node does not see itself");
         assert_eq!((read(b"", "a"), read(b"\xff\xff", "a")), (Some(vec![]), None));
     }
 }

@@ -28,73 +28,73 @@ const MAX: TimeDelta = TimeDelta::days(366);
 /// Corrects the clock as before the restart, and keeps what becomes of the correction. What cannot be read counts as
 /// none.
 pub fn recall_correction(correction: &Correction, disk: Arc<dyn SmallFiles>) {
-    let kept = disk.read(FILE).ok().flatten().and_then(|bytes| parse(&bytes)).unwrap_or_default();
-    if !kept.is_zero() {
-        let correction_ms = kept.num_milliseconds();
+    let saved = disk.read(FILE).ok().flatten().and_then(|bytes| parse(&bytes)).unwrap_or_default();
+    if !saved.is_zero() {
+        let correction_ms = saved.num_milliseconds();
         tracing::info!(component = "cluster", correction_ms, "deadlines are judged as before the restart");
-        correction.set(kept);
+        correction.set(saved);
     }
-    correction.keep_with(move |wanted| keep(&*disk, wanted.min(TimeDelta::zero())));
+    correction.keep_with(move |wanted| save(&*disk, wanted.min(TimeDelta::zero())));
 }
 
 fn parse(bytes: &[u8]) -> Option<TimeDelta> {
     let millis: i64 = std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()?;
-    let kept = TimeDelta::try_milliseconds(millis)?;
-    (kept <= TimeDelta::zero() && kept >= -MAX).then_some(kept)
+    let saved = TimeDelta::try_milliseconds(millis)?;
+    (saved <= TimeDelta::zero() && saved >= -MAX).then_some(saved)
 }
 
-fn keep(disk: &dyn SmallFiles, correction: TimeDelta) {
+fn save(disk: &dyn SmallFiles, correction: TimeDelta) {
     write(disk, FILE, &format!("{}\n", correction.num_milliseconds()));
 }
 
 fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
     if let Err(error) = disk.replace(file, &mut |out| out.write_all(text.as_bytes())) {
         tracing::warn!(component = "cluster", err = %error, path = disk.path_of(file),
-            "what is known of the cluster cannot be kept for the next start");
+            "what is known of the cluster cannot be saved for the next start");
     }
 }
 
 /// The names of the peers that are known, on disk, and those of before the start as long as nobody was met.
-pub(super) struct Acquaintances {
+pub(super) struct SavedPeers {
     disk: Arc<dyn SmallFiles>,
-    kept: BTreeSet<String>,
-    missed: BTreeSet<String>,
+    saved: BTreeSet<String>,
+    missing: BTreeSet<String>,
     since: Instant,
 }
 
-impl Acquaintances {
-    pub fn recall(disk: Arc<dyn SmallFiles>, now: Instant) -> Self {
+impl SavedPeers {
+    pub fn load(disk: Arc<dyn SmallFiles>, now: Instant) -> Self {
         let bytes = disk.read(PEERS_FILE).ok().flatten().unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
-        let kept: BTreeSet<String> =
+        let saved: BTreeSet<String> =
             text.lines().filter(|name| !name.is_empty()).take(PEERS_MAX).map(str::to_owned).collect();
-        Acquaintances { disk, missed: kept.clone(), kept, since: now }
+        SavedPeers { disk, missing: saved.clone(), saved, since: now }
     }
 
     /// Whoever is alive knows the members, also those that are out of sight: from then on the view says it all.
     pub fn on_view(&mut self, view: &View) {
         if view.live().any(|member| !member.is_self) {
-            self.missed.clear();
-        } else if !self.missed.is_empty() {
+            self.missing.clear();
+        } else if !self.missing.is_empty() {
             return;
         }
         let others = view.members.iter().filter(|member| !member.is_self && !member.name.contains('\n'));
         let wanted: BTreeSet<String> = others.map(|member| member.name.clone()).collect();
-        if wanted != self.kept {
+        if wanted != self.saved {
             let text: String = wanted.iter().flat_map(|name| [name, "\n"]).collect();
             write(&*self.disk, PEERS_FILE, &text);
-            self.kept = wanted;
+            self.saved = wanted;
         }
     }
 
     /// Peers of before the start, as long as none of them was met.
-    pub fn missed(&self, now: Instant) -> Vec<Arc<str>> {
-        if self.are_missed(now) { self.missed.iter().map(|name| name.as_str().into()).collect() } else { Vec::new() }
+    pub fn missing(&self, now: Instant) -> Vec<Arc<str>> {
+        if self.are_missing(now) { self.missing.iter().map(|name| name.as_str().into()).collect() } else { Vec::new() }
     }
 
     /// This node has met nobody since its start, and knew others before.
-    pub fn are_missed(&self, now: Instant) -> bool {
-        !self.missed.is_empty() && now.saturating_duration_since(self.since) < GONE_AFTER
+    pub fn are_missing(&self, now: Instant) -> bool {
+        !self.missing.is_empty() && now.saturating_duration_since(self.since) < GONE_AFTER
     }
 }
 
@@ -134,29 +134,29 @@ mod tests {
     async fn a_node_that_meets_nobody_after_its_start_misses_those_it_knew() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
-        let recall = || Acquaintances::recall(Arc::clone(&disk), now);
-        let mut first = recall();
-        assert!(!first.are_missed(now), "a new node knows nobody");
+        let load = || SavedPeers::load(Arc::clone(&disk), now);
+        let mut first = load();
+        assert!(!first.are_missing(now), "a new node knows nobody");
         first.on_view(&view(&[("a", MemberState::Alive), ("b", MemberState::Down)]));
-        assert!(!first.are_missed(now));
+        assert!(!first.are_missing(now));
 
-        let mut again = recall();
+        let mut again = load();
         again.on_view(&view(&[]));
-        assert!(again.are_missed(now));
-        assert!(recall().are_missed(now), "a second start forgets nothing");
+        assert!(again.are_missing(now));
+        assert!(load().are_missing(now), "a second start forgets nothing");
         again.on_view(&view(&[("a", MemberState::Alive)]));
-        assert!(!again.are_missed(now), "from now on the view tells");
+        assert!(!again.are_missing(now), "from now on the view tells");
         again.on_view(&view(&[]));
-        assert!(!recall().are_missed(now), "all have left in good order");
+        assert!(!load().are_missing(now), "all have left in good order");
     }
 
     #[tokio::test(start_paused = true)]
     async fn peers_that_are_not_met_for_hours_are_gone() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
-        Acquaintances::recall(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
-        let again = Acquaintances::recall(disk, now);
-        assert!(again.are_missed(now) && !again.are_missed(now + GONE_AFTER));
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
+        let again = SavedPeers::load(disk, now);
+        assert!(again.are_missing(now) && !again.are_missing(now + GONE_AFTER));
     }
 
     #[test]

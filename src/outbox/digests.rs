@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The end of an alert that its sender gave none may come nearer unnoticed: it is looked at again after this time.
-const LOOK_AGAIN: TimeDelta = TimeDelta::seconds(30);
+const RECHECK: TimeDelta = TimeDelta::seconds(30);
 /// Changed alerts that wait for the next look, beyond as many as there are: then all are looked at.
 const NOTED_MAX: usize = 4096;
 
@@ -99,14 +99,14 @@ impl Tallies {
             self.noted.clear();
             let mut tally = Tally::default();
             for entry in alerts.snapshot() {
-                look(&mut tally, &entry, now, is_guess);
+                recount(&mut tally, &entry, now, is_guess);
             }
             tally
         });
         let due = tally.take_due(now.timestamp_millis());
         for key in self.noted.drain(..).chain(due) {
             match alerts.get(Fingerprint(key)) {
-                Some(entry) => look(&mut tally, &entry, now, is_guess),
+                Some(entry) => recount(&mut tally, &entry, now, is_guess),
                 None => tally.remove(key),
             }
         }
@@ -115,7 +115,7 @@ impl Tallies {
     }
 }
 
-fn look(tally: &mut Tally, entry: &Entry, now: Time, is_guess: IsGuess<'_>) {
+fn recount(tally: &mut Tally, entry: &Entry, now: Time, is_guess: IsGuess<'_>) {
     let key = entry.fingerprint().0;
     let (ends_at, period, explicit, timeout) = {
         let alert = entry.lock();
@@ -126,14 +126,14 @@ fn look(tally: &mut Tally, entry: &Entry, now: Time, is_guess: IsGuess<'_>) {
         // Until then it is known what it is.
         return tally.put(key, None, millis(now).saturating_add(1));
     }
-    let (state, look_at) = match ends_at {
+    let (state, recheck_at) = match ends_at {
         None => (1, i64::MAX),
-        Some(end) if end > now && timeout => (1, millis(end).min(millis(now + LOOK_AGAIN))),
+        Some(end) if end > now && timeout => (1, millis(end).min(millis(now + RECHECK))),
         Some(end) if end > now => (1, millis(end)),
         Some(end) if end < now - delta(OVER_SHARED) => return tally.remove(key),
         Some(end) => (if explicit { 2 } else { 0 }, millis(end + delta(OVER_SHARED)).saturating_add(1)),
     };
-    tally.put(key, Some(period.saturating_mul(4).saturating_add(state)), look_at);
+    tally.put(key, Some(period.saturating_mul(4).saturating_add(state)), recheck_at);
 }
 
 #[cfg(test)]

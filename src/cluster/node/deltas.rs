@@ -1,152 +1,205 @@
-//! How changes travel: numbered, gossiped or sent in batches, acknowledged, sent again.
+//! Reliable delivery of deltas: [`DeltaSender`] numbers, sends and resends them, [`DeltaReceiver`] merges and
+//! acknowledges them.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::{
-    super::{
-        Kind, Merge, Urgency,
-        codec::Blob,
-        core::GOSSIP_BACKLOG_MAX,
-        greet::{From, Route},
-        metrics::UPDATE,
-        wire::{Ack, Delta, Deltas, Message},
-    },
-    Node,
+use super::transport::{Traffic, Transport};
+use crate::cluster::{
+    Kind, Merge, Urgency,
+    codec::Blob,
+    delivery::Log,
+    env::{Env, Process},
+    metrics::UPDATE,
+    peers::{Peer, Peers},
+    swim::{GOSSIP_BACKLOG_MAX, Swim},
+    wire::{Ack, Delta, Deltas, Message},
 };
 
-/// More new deltas at once than this are not gossiped: a packet holds about four.
+/// Larger bursts go over TCP: a packet holds only about four deltas.
 const GOSSIPED_AT_ONCE: usize = 8;
-/// A batch waits so long for others to come along.
+/// How long a batch waits for more deltas.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
-/// Acknowledgements wait so long for more to acknowledge.
+/// How long an acknowledgement waits for more deltas.
 const ACK_WAIT: Duration = Duration::from_millis(200);
-const RESEND_LOOK: Duration = Duration::from_millis(250);
+const RESEND_CHECK: Duration = Duration::from_millis(250);
 const ACKS_DUE_MAX: usize = 4096;
 
-impl Node {
-    /// Gives a change its number; none is needed while there is nobody to send it to.
-    pub(super) fn number(&mut self, kind: Kind, key: u64, version: u64, record: Bytes, now: Instant) -> Option<Delta> {
-        let (delta, dropped) = self.log.add(kind, key, version, record, now);
-        if dropped {
-            self.env.metrics.messages_pruned_total.inc();
-            for peer in self.peers.live_mut() {
-                peer.needs_exchange = true;
-            }
-        }
-        self.be_watchful(now);
-        // Tasks at the streams must see the number before they look at the state.
-        self.env.shared().newest = self.log.newest();
-        if self.peers.live().next().is_none() {
-            self.log.prune(std::iter::empty());
-            return None;
-        }
-        Some(delta)
+/// A changed record that has no sequence number yet.
+#[derive(Debug)]
+pub(in crate::cluster) struct Change {
+    pub kind: Kind,
+    pub key: u64,
+    pub version: u64,
+    pub record: Bytes,
+    pub urgency: Urgency,
+}
+
+pub(super) struct DeltaSender {
+    env: Arc<Env>,
+    log: Log,
+    /// When to send live peers everything they lack.
+    batch_at: Option<Instant>,
+    resend_at: Instant,
+}
+
+pub(super) struct DeltaReceiver {
+    env: Arc<Env>,
+    /// By origin.
+    acks_due: BTreeMap<u64, Instant>,
+}
+
+impl DeltaSender {
+    pub fn new(env: Arc<Env>, now: Instant) -> Self {
+        DeltaSender { log: Log::new(env.instance), env, batch_at: None, resend_at: now }
     }
 
-    /// New deltas go out: few and small ones by gossip, at once; else in batches over TCP.
-    pub(super) fn spread(&mut self, deltas: Vec<(Delta, Urgency)>, now: Instant) {
-        if deltas.is_empty() {
-            return;
-        }
-        let many = deltas.len() > GOSSIPED_AT_ONCE || self.core.gossip_backlog() > GOSSIP_BACKLOG_MAX;
-        let mut gossiped = false;
-        for (delta, urgency) in &deltas {
-            let taken = !many && self.core.broadcast(delta);
-            gossiped |= taken;
-            if !taken {
+    /// The number of deltas that the peer has not acknowledged.
+    pub fn lag(&self, peer: &Peer) -> usize {
+        self.log.lag(&peer.acked)
+    }
+
+    /// Gossips a few small changes immediately, and schedules a batch for the others.
+    pub fn send(&mut self, changes: Vec<Change>, peers: &mut Peers, swim: &mut Swim, now: Instant) {
+        let is_burst = changes.len() > GOSSIPED_AT_ONCE || swim.gossip_backlog() > GOSSIP_BACKLOG_MAX;
+        let is_alone = peers.live().next().is_none();
+        for Change { kind, key, version, record, urgency } in changes {
+            let (delta, dropped) = self.log.add(kind, key, version, record, now);
+            if dropped {
+                self.env.metrics.messages_pruned_total.inc();
+                peers.request_exchange_with_all();
+            }
+            if is_alone {
+                self.prune(peers);
+                continue;
+            }
+            if is_burst || !swim.broadcast(&delta) {
                 self.batch_at.get_or_insert(now + BATCH_WAIT);
             }
-            if *urgency == Urgency::AtOnce {
-                self.batch_at = Some(now);
+            if urgency == Urgency::AtOnce {
+                self.flush(now);
             }
             self.env.metrics.messages_sent_total.with_label_values(&[UPDATE]).inc();
-            let size = delta.record.0.len() as u64;
-            self.env.metrics.messages_sent_size_total.with_label_values(&[UPDATE]).inc_by(size);
+            self.env.metrics.messages_sent_size_total.with_label_values(&[UPDATE]).inc_by(delta.record.0.len() as u64);
         }
-        if gossiped || self.core.gossip_backlog() > 0 {
-            self.core.gossip(now);
+        self.env.shared().newest = self.log.newest();
+        if !is_alone && swim.gossip_backlog() > 0 {
+            swim.gossip(now);
         }
     }
 
-    /// What is due over TCP: everything that is lacking when there is much, what nobody acknowledged in any case.
-    pub(super) fn send_batches(&mut self, now: Instant) {
-        let all = self.batch_at.is_some_and(|at| at <= now);
+    /// Makes the next [`DeltaSender::advance`] send everything that is unacknowledged.
+    pub fn flush(&mut self, now: Instant) {
+        self.batch_at = Some(now);
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.batch_at.into_iter().chain((!self.log.is_empty()).then_some(self.resend_at)).min()
+    }
+
+    /// Sends the scheduled batch, or resends deltas whose acknowledgement is overdue.
+    pub fn advance(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
+        let all = self.batch_at.take_if(|at| *at <= now).is_some();
         if !all && (self.log.is_empty() || self.resend_at > now) {
             return;
         }
-        self.resend_at = now + RESEND_LOOK;
-        if all {
-            self.batch_at = None;
-        }
-        let mut batches = Vec::new();
-        for peer in self.peers.live_mut() {
-            while let Some((low, deltas)) = self.log.batch(&mut peer.held, all, now) {
-                batches.push((peer.identity.address, low, deltas));
-            }
-        }
-        // Most members lack the same; it is written once.
+        self.resend_at = now + RESEND_CHECK;
+        // Most peers lack the same deltas, so the last encoding is reused.
         let mut last: Option<(Vec<Delta>, u64, Bytes)> = None;
-        for (address, low, deltas) in batches {
-            if !all {
-                self.env.metrics.deltas_resent_total.inc_by(deltas.len() as u64);
-            }
-            self.count_batch(&deltas);
-            let message = match last.take() {
-                Some((same, same_low, message)) if same_low == low && same == deltas => message,
-                _ => {
-                    let batch = Deltas { origin: self.env.instance, low, deltas: deltas.clone() };
-                    Bytes::from(Message::Deltas(batch).encode())
+        for peer in peers.live_mut() {
+            let batches: Vec<_> = std::iter::from_fn(|| self.log.batch(&mut peer.acked, all, now)).collect();
+            for (low, deltas) in batches {
+                self.count_batch(&deltas, !all);
+                let message = match last.take() {
+                    Some((same, same_low, message)) if same_low == low && same == deltas => message,
+                    _ => Message::Deltas(Deltas { origin: self.env.instance, low, deltas: deltas.clone() })
+                        .encode()
+                        .into(),
+                };
+                if !transport.send_to(peer.identity.address, Traffic::Batch, &message) {
+                    self.env.metrics.oversized_dropped_total.with_label_values(&["stream"]).inc();
+                    peer.acked.forget_sent();
                 }
-            };
-            if !self.say(address, message.clone()) {
-                self.env.metrics.oversized_dropped_total.with_label_values(&["stream"]).inc();
-                if let Some(peer) = self.peers.at_mut(address) {
-                    peer.held.forget_sent();
-                }
+                last = Some((deltas, low, message));
             }
-            last = Some((deltas, low, message));
         }
     }
 
-    fn count_batch(&self, deltas: &[Delta]) {
+    fn count_batch(&self, deltas: &[Delta], is_resent: bool) {
+        if is_resent {
+            self.env.metrics.deltas_resent_total.inc_by(deltas.len() as u64);
+        }
         for delta in deltas {
-            let name = self.env.state.name(delta.kind);
-            self.env.metrics.oversized_sent_total.with_label_values(&[name]).inc();
+            self.env.metrics.oversized_sent_total.with_label_values(&[self.env.state.name(delta.kind)]).inc();
         }
     }
 
-    /// Deltas that came by gossip.
-    pub(super) fn take_deltas(&mut self, deltas: Vec<Delta>, now: Instant) {
-        self.be_watchful(now);
+    pub fn on_ack(&mut self, ack: &Ack, peers: &mut Peers) {
+        if ack.origin != self.env.instance {
+            return;
+        }
+        if let Some(peer) = peers.get_mut(&ack.from) {
+            peer.acked.acknowledge(ack);
+        }
+        self.prune(peers);
+    }
+
+    /// Drops the deltas that all live peers have.
+    pub fn prune(&mut self, peers: &Peers) {
+        self.log.prune(peers.live().map(|peer| &peer.acked));
+    }
+}
+
+impl DeltaReceiver {
+    pub fn new(env: Arc<Env>) -> Self {
+        DeltaReceiver { env, acks_due: BTreeMap::new() }
+    }
+
+    pub fn on_gossip(&mut self, deltas: &[Delta], peers: &Peers, now: Instant) {
         for delta in deltas {
             if self.acks_due.len() < ACKS_DUE_MAX {
                 self.acks_due.entry(delta.origin).or_insert(now + ACK_WAIT);
             }
-            let from = self.peers.by_instance(delta.origin).map(|peer| Arc::clone(&peer.identity.name));
-            self.merge(&delta, from.as_deref().unwrap_or_default());
+            self.merge(delta, peers.by_instance(delta.origin).map_or("", |peer| &peer.identity.name));
         }
     }
 
-    /// Deltas that came over TCP, from their origin itself.
-    pub(super) fn on_batch(&mut self, batch: Deltas, from: Option<&From>, route: &Route, now: Instant) {
-        let (Some(from), Route::Stream(reply)) = (from, route) else { return };
-        self.be_watchful(now);
+    /// Returns the encoded acknowledgement; `None` if the batch did not come from its origin.
+    pub fn on_batch(&mut self, batch: &Deltas, from: &Process, swim: &Swim) -> Option<Bytes> {
         if batch.origin != from.instance {
             self.env.metrics.malformed_total.inc();
-            return;
+            return None;
         }
-        self.core.received(|received| received.raise(batch.origin, batch.low.saturating_sub(1)));
+        swim.received(|received| received.raise(batch.origin, batch.low.saturating_sub(1)));
         for delta in batch.deltas.iter().filter(|delta| delta.origin == batch.origin) {
-            if self.core.received(|received| received.insert(delta.origin, delta.number)) {
+            if swim.received(|received| received.insert(delta.origin, delta.number)) {
                 self.merge(delta, &from.name);
             }
         }
         self.acks_due.remove(&batch.origin);
-        let ack = self.core.received(|received| received.ack(batch.origin, &self.config.name));
-        self.reply(reply, Message::Ack(ack).encode().into());
+        Some(self.ack(batch.origin, swim))
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.acks_due.values().min().copied()
+    }
+
+    /// Sends the acknowledgements that are due.
+    pub fn advance(&mut self, peers: &Peers, swim: &Swim, transport: &mut Transport, now: Instant) {
+        let due: Vec<u64> = self.acks_due.iter().filter(|(_, at)| **at <= now).map(|(origin, _)| *origin).collect();
+        for origin in due {
+            self.acks_due.remove(&origin);
+            // Before the first handshake the origin's address is unknown. It will resend.
+            if let Some(peer) = peers.by_instance(origin) {
+                transport.send([peer], Traffic::Ack, &self.ack(origin, swim), now);
+            }
+        }
+    }
+
+    fn ack(&self, origin: u64, swim: &Swim) -> Bytes {
+        Message::Ack(swim.received(|received| received.ack(origin, &self.env.config.name))).encode().into()
     }
 
     fn merge(&self, delta: &Delta, from: &str) {
@@ -157,31 +210,5 @@ impl Node {
         if known && self.env.state.merge(delta.kind, record, from) == Merge::Unreadable {
             self.env.metrics.malformed_total.inc();
         }
-    }
-
-    pub(super) fn send_acks(&mut self, now: Instant) {
-        let due: Vec<u64> = self.acks_due.iter().filter(|(_, at)| **at <= now).map(|(origin, _)| *origin).collect();
-        for origin in due {
-            self.acks_due.remove(&origin);
-            // Of a process that has not greeted yet nobody knows where it is; it will send again.
-            let Some(peer) = self.peers.by_instance(origin) else { continue };
-            let (address, also_tcp) = (peer.identity.address, peer.also_tcp_until.is_some_and(|until| until > now));
-            let ack = self.core.received(|received| received.ack(origin, &self.config.name));
-            let message = Bytes::from(Message::Ack(ack).encode());
-            self.send_packet(address, &message);
-            if also_tcp || self.udp.is_none() {
-                self.say(address, message);
-            }
-        }
-    }
-
-    pub(super) fn on_ack(&mut self, ack: &Ack) {
-        if ack.origin != self.env.instance {
-            return;
-        }
-        if let Some(peer) = self.peers.get_mut(&ack.from) {
-            peer.held.acknowledge(ack);
-        }
-        self.log.prune(self.peers.live().map(|peer| &peer.held));
     }
 }

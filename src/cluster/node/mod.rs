@@ -1,165 +1,104 @@
-//! The one task of a node: packets, messages of streams, commands and times come in; it decides, and packets,
-//! messages and streams go out. Nothing here waits but for input.
-//!
-//! `membership` is who is there, `contacts` who is called, `messages` what is said, `deltas` how changes travel, `view` what
-//! the outside sees.
+//! The node's task: an event loop that routes packets, stream events, commands and timers to its parts. Each part
+//! keeps its state private and is lent the others that it needs. Anything slow runs in a task of its own and reports
+//! back as an [`Event`].
 
-mod contacts;
+mod addresses;
+mod comparisons;
 mod deltas;
-mod membership;
-mod messages;
+mod dialer;
+mod heartbeat;
+mod probe;
+mod questions;
+mod readiness;
+mod timers;
+mod transport;
 mod view;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io,
-    net::SocketAddr,
-    sync::Arc,
-    time::Duration,
-};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use parking_lot::Mutex;
 use tokio::{
-    sync::{Notify, Semaphore, mpsc, oneshot, watch},
-    time::{Instant, sleep, sleep_until},
+    sync::{Notify, mpsc, oneshot, watch},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 
-use self::{contacts::Contact, messages::Comparison};
+use self::{
+    addresses::AddressBook,
+    comparisons::Comparisons,
+    deltas::{DeltaReceiver, DeltaSender},
+    dialer::Dialer,
+    questions::Questions,
+    readiness::Readiness,
+    timers::{Activity, Timers},
+    transport::{Traffic, Transport},
+    view::ViewPublisher,
+};
+pub(super) use self::{deltas::Change, questions::Question};
 use super::{
-    ClusterConfig, ClusterError, ClusterMetrics, Handler, Kind, Network, State, Urgency, Via, View,
-    address::peers_cannot_reach,
-    calls::{Asked, Heard},
-    core::{Core, CoreConfig},
-    delivery::Log,
+    ClusterError, Notice, View,
     discovery::Discovery,
-    greet::{Env, Event, Shared},
-    identity::Identity,
+    env::{Env, Event, Handshake, Process, ReplyTo},
+    frames::StreamError,
     network::Datagrams,
-    peers::Peers,
-    seal::{Replays, Seal},
-    settle::Settle,
-    strangers::Strangers,
-    wire::{Phase, cluster_id},
+    peers::{Peer, Peers, Status},
+    swim::{Output, Swim, SwimConfig, Verdict},
+    wire::{Hello, Leaving, Message, Phase, Purpose, Reconnect, Refused, WireMember, WireState},
 };
-use crate::{clock::Clock, random::Random};
 
-const EVENTS_MAX: usize = 1024;
-/// Commands and events taken in one round, so that packets and timers have their turn.
+const COMMANDS_MAX: usize = 65_536;
+/// Work per turn of the loop, so that packets and timers are not starved.
 const COMMANDS_STEP: usize = 512;
 const EVENTS_STEP: usize = 64;
-const HANDLERS_MAX: usize = 256;
-/// Time between looks at everything that needs no better timing: not before, if there is something else to do, and
-/// not after.
-const HOUSE: Duration = Duration::from_millis(1000);
-const HOUSE_CALM: Duration = Duration::from_millis(2500);
-/// The same while somebody is out of sight.
-const HOUSE_CALLING: Duration = Duration::from_millis(500);
-/// The same while state has to be exchanged with peers.
-const HOUSE_UNSETTLED: Duration = Duration::from_millis(100);
-/// Time between look-ups of configured names, once settled.
-const REFRESH: Duration = Duration::from_secs(15);
-/// The same before.
-const REFRESH_UNSETTLED: Duration = Duration::from_secs(1);
-/// Time between comparisons of state with a random member. It doubles as long as nothing happens.
-const COMPARE: Duration = Duration::from_secs(5);
-const COMPARE_CALM: Duration = Duration::from_secs(20);
-/// Own timers later than this are moved.
-const LATE: Duration = Duration::from_millis(200);
-/// This late, and the world may have changed meanwhile.
-const GAP: Duration = Duration::from_secs(1);
-/// A node that leaves waits so long at most until the others hold its last changes.
-const LAST_CHANGES: Duration = Duration::from_secs(2);
-/// `start` returns after this time at the latest.
-const FIRST_ROUND: Duration = Duration::from_secs(2);
+const SWIM_STEP: usize = 64;
+/// After a pause this long the node may have missed changes, and settles again.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long a leaving node waits for acknowledgements of its last deltas, and then for `Leaving` to be written.
+const LEAVE_ACK_TIMEOUT: Duration = Duration::from_secs(2);
+const LEAVE_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What the handle asks for.
+/// A request from the handle.
 #[derive(Debug)]
 pub(super) enum Command {
-    Broadcast { kind: Kind, key: u64, version: u64, record: Bytes, urgency: Urgency },
-    Call { peers: BTreeSet<String>, payload: Bytes, limit: Duration, answers: mpsc::Sender<(String, Bytes)> },
-    Tell { payload: Bytes, via: Via },
+    Broadcast(Change),
+    Call(Question),
+    Announce(Bytes, Notice),
     Leave { done: oneshot::Sender<()> },
     Stall(Duration),
 }
 
-/// What the handle holds of the task.
+/// The handle's ends of the channels to the task.
 pub(super) struct Running {
+    pub commands: mpsc::Sender<Command>,
     pub view: Arc<ArcSwap<View>>,
-    pub beat: Arc<Notify>,
     pub changed: watch::Receiver<u64>,
-    pub first_round: oneshot::Receiver<Result<(), ClusterError>>,
+    pub tick: Arc<Notify>,
+    pub started: oneshot::Receiver<Result<(), ClusterError>>,
 }
 
 pub(super) struct Node {
     env: Arc<Env>,
-    config: ClusterConfig,
-    core_config: CoreConfig,
-    core: Core,
-    udp: Option<Box<dyn Datagrams>>,
     commands: mpsc::Receiver<Command>,
     events: mpsc::Receiver<Event>,
-    advertised: SocketAddr,
-
+    transport: Transport,
+    swim: Swim,
     peers: Peers,
-    discovery: Discovery,
-    /// Look-ups under way.
-    looking_up: BTreeSet<usize>,
-    contacts: BTreeMap<SocketAddr, Contact>,
-    /// Where others of this node's name were seen, and how often they were called in vain.
-    rivals: BTreeMap<SocketAddr, u32>,
-    /// Others of this name with a higher generation than this cannot be its own former lives.
-    first_generation: u64,
-    /// Addresses that turned out to be this node's, or a member's whose own address is another one.
-    own_aliases: BTreeSet<SocketAddr>,
-    aliases: BTreeMap<SocketAddr, Arc<str>>,
-    links: BTreeMap<SocketAddr, mpsc::Sender<Bytes>>,
-    settle: Settle,
-    /// As told to the others.
-    phase: Phase,
-    /// After a gap it is the live members that have to be heard.
-    settle_after_gap: bool,
-
-    log: Log,
-    /// Live members shall get over TCP what they lack, at this time.
-    batch_at: Option<Instant>,
-    resend_at: Instant,
-    /// Acknowledgements that are due, by origin.
-    acks_due: BTreeMap<u64, Instant>,
-    asked: Asked,
-    heard: Heard,
-    handlers: Arc<Semaphore>,
-    /// By number.
-    comparing: BTreeMap<u64, Comparison>,
-
-    replays: Replays,
-    packets: u64,
-
-    view: Arc<ArcSwap<View>>,
-    changed: watch::Sender<u64>,
-    /// Membership has changed since the view was made.
+    addresses: AddressBook,
+    dialer: Dialer,
+    readiness: Readiness,
+    deltas_out: DeltaSender,
+    deltas_in: DeltaReceiver,
+    comparisons: Comparisons,
+    questions: Questions,
+    timers: Timers,
+    view: ViewPublisher,
+    /// Membership has changed since the view was published.
     dirty: bool,
-    gaps: u64,
-    lateness: i64,
-    refused: Option<String>,
-    first_round: Option<oneshot::Sender<Result<(), ClusterError>>>,
-    first_round_until: Instant,
-    /// This task runs: told at `beat_at`, and no more often.
-    beat: Arc<Notify>,
-    beat_at: Instant,
-    house_at: Instant,
-    refresh_at: Instant,
-    compare_at: Instant,
-    compare_every: Duration,
-    leaving: Option<Farewell>,
+    leaving: Option<Leave>,
 }
 
-/// This node leaves as soon as the others hold all that it has said.
-struct Farewell {
-    /// At the latest.
-    at: Instant,
-    /// To be told when it has left.
+struct Leave {
+    deadline: Instant,
     done: oneshot::Sender<()>,
 }
 
@@ -171,146 +110,66 @@ enum Input {
 }
 
 impl Node {
-    #[allow(clippy::too_many_arguments, reason = "each is a seam of its own")]
     pub fn new(
-        config: ClusterConfig,
-        network: Arc<dyn Network>,
-        clock: Clock,
-        random: Random,
-        metrics: ClusterMetrics,
-        state: Arc<dyn State>,
-        handler: Arc<dyn Handler>,
-        advertised: SocketAddr,
+        env: &Arc<Env>,
+        events: mpsc::Receiver<Event>,
+        discovery: Discovery,
         udp: Option<Box<dyn Datagrams>>,
-        commands: mpsc::Receiver<Command>,
-    ) -> Result<(Node, Running), ClusterError> {
-        let discovery = Discovery::new(&config.peers)?;
-        let now = clock.monotonic();
-        let wall = u64::try_from(clock.now().timestamp_millis()).unwrap_or(0);
-        let generation = wall.max(config.generation.saturating_add(1));
-        (config.save_generation)(generation);
-        let identity = Identity::new(&config.name, advertised, generation);
-        let (instance, core_config) = (random.next_u64(), core_config(&config));
-        let core = Core::new(identity.clone(), instance, &core_config, random.next_u64(), now);
-        let (event_sender, events) = mpsc::channel(EVENTS_MAX);
-        let shared =
-            Shared { identity, members: Vec::new(), newest: 0, phase: Phase(1), names: BTreeMap::new(), open: true };
-        let env = Env {
-            network,
-            tls: config.tls.clone(),
-            seal: Seal::new(config.keys.clone(), random.clone()),
-            cluster: cluster_id(&config.label),
-            clock,
-            random,
-            metrics,
-            state,
-            handler,
-            events: event_sender,
-            instance,
-            version: config.version.clone(),
-            started: now,
-            tcp_timeout: config.tcp_timeout,
-            shared: Mutex::new(shared),
-            strangers: Strangers::default(),
-        };
-        let (first_round, first_round_ended) = oneshot::channel();
-        let (changed, watcher) = watch::channel(0);
-        let beat = Arc::new(Notify::new());
-        let view = Arc::new(ArcSwap::from_pointee(View::default()));
-        let fixed: Vec<_> = discovery.addresses().into_iter().collect();
-        if peers_cannot_reach(advertised, &fixed) {
-            tracing::warn!(
-                address = %advertised,
-                "this node advertises an address at which its peers cannot reach it; set --cluster.advertise-address"
-            );
-        }
+    ) -> (Node, Running) {
+        let (now, identity) = (env.started, env.shared().identity.clone());
+        let (commands, command_receiver) = mpsc::channel(COMMANDS_MAX);
+        let (start_sender, started) = oneshot::channel();
+        let tick = Arc::new(Notify::new());
         let mut node = Node {
-            settle: Settle::new(now, config.settle_timeout, config.peers_resolve_timeout),
-            env: Arc::new(env),
-            core_config,
-            core,
-            udp,
-            commands,
+            env: env.clone(),
+            commands: command_receiver,
             events,
-            advertised,
-            peers: Peers::default(),
-            discovery,
-            looking_up: BTreeSet::new(),
-            contacts: BTreeMap::new(),
-            rivals: BTreeMap::new(),
-            first_generation: generation,
-            own_aliases: BTreeSet::new(),
-            aliases: BTreeMap::new(),
-            links: BTreeMap::new(),
-            phase: Phase(1),
-            settle_after_gap: false,
-            log: Log::new(instance),
-            batch_at: None,
-            resend_at: now,
-            acks_due: BTreeMap::new(),
-            asked: Asked::default(),
-            heard: Heard::default(),
-            handlers: Arc::new(Semaphore::new(HANDLERS_MAX)),
-            comparing: BTreeMap::new(),
-            replays: Replays::default(),
-            packets: 0,
-            view: Arc::clone(&view),
-            changed,
+            view: ViewPublisher::new(env.clone(), udp.is_some()),
+            transport: Transport::new(env.clone(), udp),
+            peers: Peers::new(env.metrics.clone()),
+            addresses: AddressBook::new(env.clone(), discovery, identity.address, now),
+            dialer: Dialer::new(env.clone(), identity.generation),
+            swim: Swim::new(identity, env.instance, &SwimConfig::of(&env.config), env.random.next_u64(), now),
+            readiness: Readiness::new(env.clone(), start_sender),
+            deltas_out: DeltaSender::new(env.clone(), now),
+            deltas_in: DeltaReceiver::new(env.clone()),
+            comparisons: Comparisons::new(env.clone(), now),
+            questions: Questions::new(env.clone()),
+            timers: Timers::new(env.clock.clone(), tick.clone(), now),
             dirty: true,
-            gaps: 0,
-            lateness: 0,
-            refused: None,
-            first_round: Some(first_round),
-            first_round_until: now + FIRST_ROUND,
-            house_at: now,
-            beat: Arc::clone(&beat),
-            beat_at: now,
-            refresh_at: now,
-            compare_at: now + COMPARE,
-            compare_every: COMPARE,
             leaving: None,
-            config,
         };
-        node.env.metrics.peers_joined_total.inc();
+        env.metrics.peers_joined_total.inc();
+        let (view, changed) = node.view.subscribe();
         node.publish(now);
-        Ok((node, Running { view, beat, changed: watcher, first_round: first_round_ended }))
-    }
-
-    pub fn name(&self) -> &str {
-        &self.config.name
-    }
-
-    pub fn env(&self) -> Arc<Env> {
-        Arc::clone(&self.env)
+        (node, Running { commands, view, changed, tick, started })
     }
 
     /// Runs until the node leaves.
     pub async fn run(mut self) {
         let mut buffer = vec![0; 65_536];
-        // What is due at once, before the first input.
         self.advance(self.env.clock.monotonic());
         loop {
             let deadline = self.deadline();
             let input = tokio::select! {
                 biased;
-                packet = receive(self.udp.as_deref(), &mut buffer) => Input::Packet(packet),
+                packet = self.transport.receive(&mut buffer) => Input::Packet(packet),
                 event = self.events.recv() => Input::Event(event),
                 command = self.commands.recv() => Input::Command(command),
                 () = sleep_until(deadline) => Input::Time,
             };
             let now = self.env.clock.monotonic();
-            self.notice_lateness(now.saturating_duration_since(deadline), now);
+            self.on_wake_up(now.saturating_duration_since(deadline), now);
             match input {
                 Input::Packet(Ok((length, from))) => {
-                    let packet = buffer.get(..length).unwrap_or_default();
-                    self.on_packet(packet, from, now);
+                    self.on_packet(buffer.get(..length).unwrap_or_default(), from, now)
                 }
-                // An error of an earlier datagram (nobody listens there); the next one may be well.
+                // An ICMP error for an earlier datagram; the socket is still usable.
                 Input::Packet(Err(_)) => sleep(Duration::from_millis(1)).await,
                 Input::Event(Some(event)) => self.on_event(event, now),
                 Input::Command(Some(Command::Stall(time))) => sleep(time).await,
                 Input::Command(Some(command)) => self.on_commands(command, now),
-                // All handles are gone: so is the node, without a word, as if it had been killed.
+                // All handles were dropped: stop without sending `Leaving`.
                 Input::Command(None) | Input::Event(None) => return,
                 Input::Time => {}
             }
@@ -319,184 +178,408 @@ impl Node {
                 self.on_event(event, now);
             }
             self.advance(now);
-            if self.may_leave(now)
-                && let Some(Farewell { done, .. }) = self.leaving.take()
-            {
-                // What others still send would make it join anew.
-                return self.leave(done).await;
+            let all_acked = || self.peers.live().all(|peer| self.deltas_out.lag(peer) == 0);
+            if let Some(leave) = self.leaving.take_if(|leave| leave.deadline <= now || all_acked()) {
+                return self.leave(leave.done).await;
             }
         }
     }
 
-    /// Takes what waits with the first command, so that a burst is seen as one.
+    /// Reads no more input, which could make the node rejoin.
+    async fn leave(mut self, done: oneshot::Sender<()>) {
+        let now = self.env.clock.monotonic();
+        self.env.shared().open = false;
+        self.announce(&Message::Leaving(Leaving { identity: self.swim.identity().clone() }), now);
+        self.drain_swim(now);
+        // Peers that miss the message find out by probing.
+        let _ = timeout(LEAVE_FLUSH_TIMEOUT, self.transport.flush()).await;
+        let _ = done.send(());
+    }
+
+    fn announce(&mut self, message: &Message, now: Instant) {
+        self.transport.send(self.peers.live(), Traffic::Lifecycle, &message.encode().into(), now);
+    }
+
+    // Timers.
+
+    fn activity(&self) -> Activity {
+        match (self.readiness.is_settled(), self.dialer.is_idle()) {
+            (false, _) => Activity::Settling,
+            (true, false) => Activity::Dialing,
+            (true, true) => Activity::Stable,
+        }
+    }
+
+    fn deadline(&self) -> Instant {
+        let (swim_exact, swim_coarse) = self.swim.next_timers();
+        let coarse =
+            swim_coarse.into_iter().fold(self.addresses.deadline().min(self.comparisons.deadline()), Instant::min);
+        let leave = self.leaving.as_ref().map(|leave| leave.deadline);
+        let exact =
+            [swim_exact, self.questions.deadline(), self.deltas_out.deadline(), self.deltas_in.deadline(), leave];
+        exact.into_iter().flatten().fold(self.timers.deadline(coarse, self.activity()), Instant::min)
+    }
+
+    /// A late wake-up is this node's fault, so it must not make peers' answers look overdue.
+    fn on_wake_up(&mut self, delay: Duration, now: Instant) {
+        if self.timers.on_wake_up(delay) {
+            self.swim.postpone(delay);
+        }
+        if delay >= PAUSE {
+            self.comparisons.on_activity(now);
+            self.questions.cancel_all();
+            self.peers.request_exchange_with_all();
+            self.readiness.on_pause(delay, now);
+            self.dirty = true;
+        }
+    }
+
+    /// Does everything that is due. Runs after every input.
+    fn advance(&mut self, now: Instant) {
+        self.timers.tick(now);
+        self.swim.advance(now);
+        self.drain_swim(now);
+        self.questions.advance(&self.peers, &mut self.transport, now);
+        self.deltas_in.advance(&self.peers, &self.swim, &mut self.transport, now);
+        self.deltas_out.advance(&mut self.peers, &mut self.transport, now);
+        self.addresses.advance(self.readiness.is_settled(), now);
+        self.comparisons.advance(self.readiness.phase(), &self.peers, &mut self.transport, now);
+        let housekeeping = self.timers.take_housekeeping(self.activity(), now);
+        if housekeeping {
+            self.housekeeping(now);
+        }
+        self.drain_swim(now);
+        if housekeeping || self.dirty || !self.readiness.is_settled() {
+            self.dialer.dial(&self.addresses, &self.peers, &self.swim, now);
+            self.dirty |= self.readiness.check_settled(&self.addresses, &self.peers, now);
+        }
+        if let Some(settling) = self.readiness.next_phase() {
+            self.announce(&Message::Settling(settling), now);
+            self.dirty = true;
+        }
+        if housekeeping || self.dirty {
+            self.publish(now);
+        }
+        self.readiness.check_started(&self.addresses, now);
+    }
+
+    fn housekeeping(&mut self, now: Instant) {
+        self.dirty |= self.peers.expire(self.addresses.discovery(), self.env.config.reconnect_timeout, now);
+        self.addresses.expire();
+        self.comparisons.expire(now);
+        for address in self.dialer.take_reconnects(now) {
+            if self.readiness.refused().is_none() {
+                let message = Message::Reconnect(Reconnect { identity: self.swim.identity().clone() });
+                self.transport.send_to(address, Traffic::Reconnect, &message.encode().into());
+            }
+        }
+    }
+
+    fn publish(&mut self, now: Instant) {
+        let settled = self.readiness.is_settled();
+        let view = View {
+            members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
+            settled,
+            gaps: self.readiness.gaps(),
+            refused: self.readiness.refused().map(str::to_owned),
+            names: self.addresses.discovery().looked_up().collect(),
+        };
+        self.env.metrics.health_score.set(self.timers.health_score());
+        self.env.metrics.messages_queued.set(i64::try_from(self.swim.gossip_backlog()).unwrap_or(i64::MAX));
+        self.view.publish(view, self.dialer.never_reached(&self.addresses, &self.peers));
+        self.dirty = false;
+    }
+
+    // Commands.
+
+    /// Also takes the commands queued behind the first, so that a burst of changes is recognized as one.
     fn on_commands(&mut self, first: Command, now: Instant) {
-        let mut next = Some(first);
-        let mut deltas = Vec::new();
-        let mut taken = 0;
-        while let Some(command) = next.take() {
-            taken += 1;
+        let mut changes = Vec::new();
+        let queued = std::iter::from_fn(|| self.commands.try_recv().ok());
+        for command in std::iter::once(first).chain(queued).take(COMMANDS_STEP) {
             match command {
-                Command::Broadcast { kind, key, version, record, urgency } => {
-                    deltas.extend(self.number(kind, key, version, record, now).map(|delta| (delta, urgency)));
+                Command::Broadcast(change) => {
+                    self.comparisons.on_activity(now);
+                    changes.push(change);
                 }
-                Command::Call { peers, payload, limit, answers } => self.ask(peers, payload, limit, answers, now),
-                Command::Tell { payload, via } => self.tell_all(payload, via),
-                // After what was said before it.
+                Command::Call(question) => self.questions.ask(question, &self.peers, &mut self.transport, now),
+                Command::Announce(payload, notice) => {
+                    self.questions.announce(payload, notice, &self.peers, &mut self.transport, now);
+                }
                 Command::Leave { done } => {
-                    self.leaving = Some(Farewell { at: now + LAST_CHANGES, done });
-                    self.batch_at = Some(now);
+                    self.leaving = Some(Leave { deadline: now + LEAVE_ACK_TIMEOUT, done });
+                    self.deltas_out.flush(now);
                     break;
                 }
                 Command::Stall(_) => {}
             }
-            if taken < COMMANDS_STEP {
-                next = self.commands.try_recv().ok();
+        }
+        if !changes.is_empty() {
+            self.deltas_out.send(changes, &mut self.peers, &mut self.swim, now);
+        }
+    }
+
+    // Messages.
+
+    fn on_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) {
+        match self.transport.open_packet(packet, from, now) {
+            Some((sender, Message::Heartbeat(compressed))) => {
+                if let Some(peer) = self.peers.by_instance(sender)
+                    && let Some(packet) = heartbeat::expand(&compressed, &peer.identity, self.swim.identity())
+                {
+                    self.on_swim(&packet, None, now);
+                }
+            }
+            Some((_, message)) => self.on_message(message, None, ReplyTo::Udp(from), now),
+            None => {}
+        }
+    }
+
+    /// `stream` is the other end of the stream that carried the message; `None` for a datagram.
+    fn on_message(&mut self, message: Message, stream: Option<&Process>, reply_to: ReplyTo, now: Instant) {
+        match message {
+            Message::Swim(packet) => self.on_swim(&packet, stream, now),
+            Message::Call(call) => self.questions.on_call(call, reply_to, &self.peers, &mut self.transport, now),
+            Message::Answer(answer) => self.questions.on_answer(answer),
+            Message::Notice(notice) => self.questions.on_notice(notice, now),
+            Message::Ack(ack) => self.deltas_out.on_ack(&ack, &mut self.peers),
+            Message::Deltas(batch) => {
+                let Some(from) = stream else { return };
+                self.comparisons.on_activity(now);
+                if let Some(ack) = self.deltas_in.on_batch(&batch, from, &self.swim) {
+                    self.transport.reply(&reply_to, None, ack);
+                }
+            }
+            Message::Compare(compare) => {
+                self.on_phase(stream, compare.phase);
+                self.comparisons.on_compare(compare, reply_to, self.readiness.phase());
+            }
+            Message::Compared(compared) => {
+                self.on_phase(stream, compared.phase);
+                self.dirty |= self.comparisons.on_compared(&compared, &mut self.peers, now);
+            }
+            Message::Settling(settling) => {
+                let from = Process { name: settling.from.into(), instance: settling.instance };
+                self.on_phase(Some(&from), settling.phase);
+            }
+            Message::Leaving(Leaving { identity }) => {
+                let has_left = self.peers.on_leaving(&identity, now);
+                if has_left {
+                    self.swim.remove(identity, now);
+                    self.dirty = true;
+                }
+            }
+            Message::Reconnect(Reconnect { identity }) => {
+                self.dialer.on_reconnect(&identity, &self.addresses, &mut self.peers, now);
+                self.dialer.dial(&self.addresses, &self.peers, &self.swim, now);
+            }
+            // From a later version, or valid only in a handshake or an exchange.
+            _ => {}
+        }
+    }
+
+    fn on_phase(&mut self, from: Option<&Process>, phase: Phase) {
+        self.dirty |= from.and_then(|from| self.peers.process_mut(from)).is_some_and(|peer| peer.on_phase(phase));
+    }
+
+    // Membership.
+
+    fn on_swim(&mut self, packet: &[u8], stream: Option<&Process>, now: Instant) {
+        if self.readiness.refused().is_some() {
+            return;
+        }
+        if let Some(sender) = self.swim.packet(packet, stream.is_none(), now) {
+            if let (None, Some(peer)) = (stream, self.peers.get_mut(&sender.name)) {
+                peer.on_swim_datagram(now);
+            }
+            self.drain_swim(now);
+        }
+        if let Some(peer) = stream.and_then(|from| self.peers.get_mut(&from.name)) {
+            peer.on_swim_frame(now);
+        }
+    }
+
+    /// Acts on foca's output, then updates what handshakes send.
+    fn drain_swim(&mut self, now: Instant) {
+        for _ in 0..SWIM_STEP {
+            let (outputs, deltas) = (self.swim.take_output(), self.swim.take_deltas());
+            if outputs.is_empty() && deltas.is_empty() {
+                break;
+            }
+            for output in outputs {
+                self.on_swim_output(output, now);
+            }
+            if !deltas.is_empty() {
+                self.comparisons.on_activity(now);
+                self.deltas_in.on_gossip(&deltas, &self.peers, now);
+                // Forward immediately: in a large cluster the origin gossips to only a few peers.
+                self.swim.gossip(now);
             }
         }
-        self.spread(deltas, now);
-    }
-
-    fn may_leave(&self, now: Instant) -> bool {
-        let is_heard = || self.peers.live().all(|peer| self.log.lag(&peer.held) == 0);
-        self.leaving.as_ref().is_some_and(|farewell| farewell.at <= now || is_heard())
-    }
-
-    /// The moment at which something is due.
-    fn deadline(&self) -> Instant {
-        let resend = (!self.log.is_empty()).then_some(self.resend_at);
-        let ack = self.acks_due.values().min().copied();
-        let (exact, calm) = self.core.next_timers();
-        let house = self.house_at + self.house_slack();
-        let regular = house.min(self.refresh_at).min(self.compare_at);
-        let regular = if self.is_calm() {
-            // The beat comes with all of them.
-            self.beat_at.min(self.env.clock.coarse(calm.map_or(regular, |calm| calm.min(regular))))
-        } else {
-            calm.into_iter().fold(self.beat_at.min(regular), Instant::min)
-        };
-        let farewell = self.leaving.as_ref().map(|farewell| farewell.at);
-        let times = [exact, self.asked.next(), self.batch_at, resend, ack, farewell];
-        times.into_iter().flatten().fold(regular, Instant::min)
-    }
-
-    fn advance(&mut self, now: Instant) {
-        if self.beat_at <= now {
-            self.beat_at = self.env.clock.coarse(now + Duration::from_millis(1));
-            self.beat.notify_one();
-        }
-        self.core.advance(now);
-        self.pump(now);
-        for (peers, message) in self.asked.advance(now) {
-            self.say_to(&peers, &message);
-        }
-        self.send_acks(now);
-        self.send_batches(now);
-        if self.refresh_at <= now {
-            self.look_up();
-            self.refresh_at = now + if self.settle.is_settled() { REFRESH } else { REFRESH_UNSETTLED };
-        }
-        if self.compare_at <= now {
-            self.compare(now);
-            self.schedule_comparison(now);
-            self.compare_every = (2 * self.compare_every).min(COMPARE_CALM);
-        }
-        let house = self.house_at <= now;
-        if house {
-            self.house_at = now
-                + match self.settle.is_settled() {
-                    true if self.contacts.is_empty() => HOUSE,
-                    true => HOUSE_CALLING,
-                    false => HOUSE_UNSETTLED,
-                };
-            self.forget(now);
-            self.knock(now);
-        }
-        self.pump(now);
-        if house || self.dirty || !self.settle.is_settled() {
-            self.call_contacts(now);
-            self.check_settled(now);
-        }
-        self.tell_phase();
-        if house || self.dirty {
-            self.publish(now);
-        }
-        self.check_first_round(now);
-    }
-
-    /// By how much the look at everything may be late, to go along with something else.
-    fn house_slack(&self) -> Duration {
-        if self.is_calm() { HOUSE_CALM - HOUSE } else { Duration::ZERO }
-    }
-
-    /// Everybody who is known is here.
-    fn is_calm(&self) -> bool {
-        self.settle.is_settled() && self.contacts.is_empty()
-    }
-
-    fn schedule_comparison(&mut self, now: Instant) {
-        let interval = self.config.push_pull_interval.min(self.compare_every);
-        self.compare_at = now + interval.mul_f64(0.8 + 0.4 * self.env.random.unit_f64());
-    }
-
-    /// Something happens: states may differ.
-    fn be_watchful(&mut self, now: Instant) {
-        if self.compare_every > COMPARE {
-            self.compare_every = COMPARE;
-            self.schedule_comparison(now);
+        if self.dirty {
+            let mut shared = self.env.shared();
+            shared.identity = self.swim.identity().clone();
+            shared.members = self.peers.export_table(self.swim.table(), now);
+            shared.names = self.peers.names();
         }
     }
 
-    /// Own timers that are late say that this node stood still, not that the others did.
-    fn notice_lateness(&mut self, late: Duration, now: Instant) {
-        if late < LATE {
-            self.lateness = self.lateness.saturating_sub(1).max(0);
-            return;
+    fn on_swim_output(&mut self, output: Output, now: Instant) {
+        match output {
+            Output::Send { to, packet } => return self.transport.send_swim(&to, packet, &self.peers, now),
+            Output::RoundTrip { name, took, by_udp } => {
+                self.env.metrics.pings_seconds.with_label_values(&[&*name]).observe(took.as_secs_f64());
+                if let Some(peer) = self.peers.get_mut(&name) {
+                    peer.on_round_trip(took, by_udp);
+                }
+                return;
+            }
+            // foca also reports this node's earlier generations.
+            Output::Renamed { to, .. } if to.name == self.swim.identity().name => return,
+            Output::Renamed { from, to } => {
+                self.transport.drop_link(from.address);
+                self.peers.on_renamed(&to);
+            }
+            Output::Up(identity) => {
+                self.comparisons.on_activity(now);
+                self.peers.on_up(&identity, now);
+            }
+            Output::Down(identity) => {
+                self.transport.drop_link(identity.address);
+                self.peers.on_down(&identity, now);
+                self.deltas_out.prune(&self.peers);
+            }
+            Output::Suspected { identity } => {
+                if let Some(peer) = self.peers.get_mut(&identity.name) {
+                    peer.on_suspected(now);
+                }
+                probe::suspect(&self.env, identity, self.swim.config().suspect_for);
+            }
+            Output::Renewed(identity) => {
+                tracing::debug!(generation = identity.generation, "this node was declared down; rejoining");
+                (self.env.config.save_generation)(identity.generation);
+                self.dialer.skip_back_off(now);
+            }
         }
-        self.lateness = (self.lateness + 64).min(7 * 64);
-        self.core.postpone(late);
-        if late < GAP {
-            return;
-        }
-        self.be_watchful(now);
-        tracing::warn!(seconds = late.as_secs_f64(), "this node stood still; it exchanges state before it goes on");
-        self.env.metrics.gaps_total.inc();
-        self.gaps += 1;
-        self.asked = Asked::default();
-        for peer in self.peers.live_mut() {
-            peer.needs_exchange = true;
-        }
-        self.settle.start_over(now);
-        self.settle_after_gap = true;
         self.dirty = true;
     }
 
-    fn check_first_round(&mut self, now: Instant) {
-        let tried = self.discovery.is_resolved() && self.settle.has_tried(&self.configured_addresses());
-        let over = tried || now >= self.first_round_until || self.settle.is_settled() || self.leaving.is_some();
-        if over && let Some(first_round) = self.first_round.take() {
-            // The handle that waits for it may be gone.
-            let _ = first_round.send(Ok(()));
+    // Events from other tasks.
+
+    fn on_event(&mut self, event: Event, now: Instant) {
+        match event {
+            Event::Connected(handshake) => self.on_handshake(*handshake, now),
+            Event::Exchanged { to, peer, newest, changed, started } => {
+                tracing::debug!(peer = &*peer.identity.name, records = changed, "exchanged state");
+                if self.readiness.on_exchanged(self.addresses.of(&peer.identity), started) {
+                    self.on_exchanged(to, &peer, newest, now);
+                } else if let Some(to) = to {
+                    self.dialer.repeat(to, now);
+                }
+            }
+            Event::ExchangeFailed { to, error } => self.on_exchange_failed(to, &error, now),
+            Event::Message { from, message, reply } => {
+                if let Some(peer) = self.peers.get_mut(&from.name) {
+                    peer.set_tcp_works(true);
+                }
+                self.on_message(message, Some(&from), ReplyTo::Stream(reply), now);
+            }
+            Event::LinkClosed { to, error } => self.on_link_closed(to, error),
+            Event::IncomingBroken(from) => {
+                if let Some(peer) = self.peers.process_mut(&from) {
+                    probe::after_broken_stream(&self.env, peer);
+                }
+            }
+            Event::Probed { identity, verdict, was_suspect } => {
+                if let Some(peer) = self.peers.get_mut(&identity.name) {
+                    peer.on_probed(verdict == Verdict::Alive, was_suspect, now);
+                }
+                self.swim.on_probed(&identity, verdict, now);
+            }
+            Event::Resolved { index, result } => {
+                self.addresses.on_resolved(index, &result);
+                self.dirty = true;
+            }
+            Event::Handled(handled) => self.questions.answer(handled, &self.peers, &mut self.transport),
         }
     }
-}
 
-async fn receive(udp: Option<&dyn Datagrams>, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
-    match udp {
-        Some(udp) => udp.receive(buffer).await,
-        None => std::future::pending().await,
+    fn on_handshake(&mut self, mut handshake: Handshake, now: Instant) {
+        let members = std::mem::take(&mut handshake.hello.members);
+        let identity = &handshake.hello.identity;
+        self.env.metrics.alive_messages_total.with_label_values(&[&*identity.name]).inc();
+        let is_own_probe = handshake.dialed.is_some() && handshake.hello.purpose == Purpose::Probe;
+        if !is_own_probe {
+            self.dirty |= self.readiness.on_accepted(now);
+            let member = WireMember { identity: identity.clone(), incarnation: 0, state: WireState::Alive };
+            self.swim.apply(vec![member], now);
+        }
+        self.peers.import_table(&members, &self.env.config.name, now);
+        self.swim.apply(members, now);
+        self.drain_swim(now);
+        if let Some(dialed) = handshake.dialed {
+            self.dialer.on_connected(dialed);
+            self.addresses.reached(dialed, identity);
+        }
+        let status = match self.swim.state_of(&identity.name) {
+            Some(foca::State::Alive | foca::State::Suspect) => Status::Live,
+            _ => Status::Down(now),
+        };
+        self.peers.on_handshake(handshake, status);
+        self.dirty = true;
     }
-}
 
-/// foca's period is half the interval of the flag: with it a death is known in 2 to 3 seconds by the defaults.
-fn core_config(config: &ClusterConfig) -> CoreConfig {
-    let probe_period = (config.probe_interval / 2).max(Duration::from_millis(20));
-    CoreConfig {
-        probe_period,
-        // Has to be below the period, whatever the flags say.
-        probe_rtt: (config.probe_timeout / 2).min(probe_period.mul_f64(0.45)),
-        suspect_for: config.probe_interval.mul_f64(1.2),
-        gossip_interval: config.gossip_interval,
-        announce_to_down: config.reconnect_interval.min(Duration::from_secs(10)),
-        forget_after: config.reconnect_timeout,
+    fn on_exchanged(&mut self, dialed: Option<SocketAddr>, hello: &Hello, newest: u64, now: Instant) {
+        self.swim.received(|received| received.raise(hello.instance, hello.newest));
+        if let Some(peer) = self.peers.process_mut(&Process::of(hello)) {
+            peer.on_exchanged(newest, now);
+        }
+        if let Some(dialed) = dialed {
+            self.dialer.on_exchanged(dialed);
+        }
+        self.deltas_out.prune(&self.peers);
+        self.dirty = true;
+    }
+
+    fn on_exchange_failed(&mut self, to: SocketAddr, error: &StreamError, now: Instant) {
+        match error {
+            StreamError::Refused(Refused::Yourself) => {
+                self.addresses.reached_self(to);
+                self.dialer.remove(to);
+                self.dirty = true;
+                return;
+            }
+            StreamError::Refused(Refused::NameTaken { address }) => self.on_name_taken(*address, now),
+            _ => {}
+        }
+        self.readiness.on_exchange_failed(to);
+        if let Some(peer) = self.peers.at_mut(to) {
+            peer.on_exchange_failed();
+        }
+        let udp_works = self.transport.has_udp() && self.peers.at(to).is_none_or(Peer::has_sent_udp);
+        self.dialer.on_failed(to, error, self.readiness.is_settled(), udp_works, now);
+    }
+
+    /// Withdraws without sending `Leaving`, which peers would apply to the other node of this name.
+    fn on_name_taken(&mut self, address: SocketAddr, now: Instant) {
+        if self.readiness.on_name_taken(address) {
+            let own = self.swim.identity().clone();
+            self.swim = Swim::new(own, self.env.instance, self.swim.config(), self.env.random.next_u64(), now);
+            self.peers.clear();
+            self.transport.drop_all_links();
+            self.dirty = true;
+        }
+    }
+
+    fn on_link_closed(&mut self, to: SocketAddr, error: Option<StreamError>) {
+        self.transport.on_link_closed(to);
+        let Some(peer) = self.peers.at_mut(to) else { return };
+        peer.acked.forget_sent();
+        if let Some(error) = error {
+            tracing::debug!(address = %to, error = %error, "stream to peer failed");
+            self.env.metrics.oversized_failure_total.with_label_values(&["stream"]).inc();
+            peer.set_tcp_works(false);
+            probe::after_broken_stream(&self.env, peer);
+        }
     }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    super::{Urgency, Via},
+    super::{Notice, Urgency},
     lab::{KIND, TestNode, all_see, ip, until, with_seeds},
 };
 
@@ -224,7 +224,7 @@ fn a_question_to_the_dead_ends_when_its_time_is_over() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
-        lab.net.darken(nodes[2].ip);
+        lab.net.unplug(nodes[2].ip);
         let (count, took) = answers(&nodes[0], b"?", SECOND).await;
         assert!(count == 1 && took <= 1010 * MILLI, "{count} in {took:?}");
     });
@@ -235,14 +235,15 @@ fn news_are_told_once_by_whatever_way() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
-        nodes[0].cluster.tell(Bytes::from_static(b"both"), Via::UdpAndTcp);
+        nodes[0].cluster.announce(Bytes::from_static(b"both"), Notice::Once);
         sleep(SECOND).await;
         lab.net.block_udp(true);
-        nodes[0].cluster.tell(Bytes::from_static(b"tcp"), Via::UdpAndTcp);
+        nodes[0].cluster.announce(Bytes::from_static(b"tcp"), Notice::Once);
         sleep(SECOND).await;
         for node in &nodes[1..] {
-            let told = node.echo.told.lock().unwrap().clone();
-            assert_eq!(told, [("a".into(), Bytes::from_static(b"both")), ("a".into(), Bytes::from_static(b"tcp"))]);
+            let notices = node.echo.notices.lock().unwrap();
+            let got: Vec<_> = notices.iter().map(|(from, notice, _)| (from.clone(), notice.clone())).collect();
+            assert_eq!(got, [("a".into(), Bytes::from_static(b"both")), ("a".into(), Bytes::from_static(b"tcp"))]);
         }
     });
 }

@@ -94,7 +94,7 @@ fn a_pod_that_comes_back_with_a_new_address_is_the_same_member_and_the_old_addre
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
         sleep(20 * SECOND).await;
         lab.kill(nodes.remove(2));
-        lab.net.darken(ip(3));
+        lab.net.unplug(ip(3));
         sleep(5 * SECOND).await;
         // The name still leads to the old address; the others do not know the new one.
         let again = lab.start("c", 9, &["am:9094"]).await;

@@ -119,7 +119,7 @@ async fn lose(lab: &Lab, nodes: &mut Vec<TestNode>, hangs: bool, number: usize) 
     sleep(Duration::from_millis(1000 + 370 * u64::try_from(number).unwrap() + 37 * lab.seed)).await;
     let victim = nodes.remove(0);
     if hangs {
-        lab.net.darken(victim.ip);
+        lab.net.unplug(victim.ip);
     } else {
         lab.net.kill(victim.ip);
     }

@@ -102,7 +102,7 @@ impl State for Records {
             return Merge::Known;
         }
         held.insert((kind, key), (version, Bytes::copy_from_slice(record)));
-        Merge::News
+        Merge::Changed
     }
 }
 
@@ -111,7 +111,7 @@ impl State for Records {
 pub struct Echo {
     pub name: String,
     pub asked: Mutex<u64>,
-    pub told: Mutex<Vec<(String, Bytes)>>,
+    pub notices: Mutex<Vec<(String, Bytes, Instant)>>,
 }
 
 impl Handler for Echo {
@@ -121,8 +121,8 @@ impl Handler for Echo {
         Box::pin(async move { Some(answer.into()) })
     }
 
-    fn tell(&self, from: &str, payload: Bytes) {
-        self.told.lock().unwrap().push((from.to_owned(), payload));
+    fn notice(&self, from: &str, payload: Bytes) {
+        self.notices.lock().unwrap().push((from.to_owned(), payload, Instant::now()));
     }
 }
 

@@ -51,7 +51,7 @@ fn a_machine_that_hangs_is_down_within_four_seconds() {
         let nodes = lab.cluster(3).await;
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
         sleep(Duration::from_millis(1000 + 37 * lab.seed)).await;
-        lab.net.darken(nodes[0].ip);
+        lab.net.unplug(nodes[0].ip);
         until("the rest is alone", 4 * SECOND, || all_see(&[&nodes[1], &nodes[2]])).await;
     });
 }
@@ -220,11 +220,11 @@ fn a_node_that_stood_still_accuses_nobody_and_settles_again() {
         until("settled", 10 * SECOND, || nodes[0].cluster.is_settled()).await;
         // The whole process stands still: nothing goes in or out.
         nodes[0].cluster.stall(30 * SECOND);
-        lab.net.darken(ip(1));
+        lab.net.unplug(ip(1));
         sleep(20 * SECOND).await;
         nodes[1].put("k", 1, 10);
         sleep(10 * SECOND).await;
-        lab.net.lighten(ip(1));
+        lab.net.plug_in(ip(1));
         let mut watch = nodes[0].cluster.watch();
         while nodes[0].cluster.view().gaps == 0 {
             watch.changed().await.unwrap();

@@ -9,4 +9,5 @@ mod hostile;
 mod lab;
 mod membership;
 mod real;
+mod transports;
 mod versions;

@@ -121,7 +121,7 @@ fn a_tls_file_that_cannot_be_followed_says_why() {
     certificates(directory.path());
     let path = directory.path().join("tls.yml");
     let both = "cert_file: node.pem, key_file: node.key";
-    for (server, client, words) in [
+    for (server, client, message) in [
         ("cert_file: a, key_file: b".to_owned(), "", "No such file"),
         ("cert_file: node.pem".to_owned(), "", "tls_server_config: missing one of key or key_file"),
         (String::new(), "", "tls_server_config: missing one of cert or cert_file"),
@@ -138,14 +138,14 @@ fn a_tls_file_that_cannot_be_followed_says_why() {
     ] {
         std::fs::write(&path, format!("tls_server_config: {{{server}}}\ntls_client_config: {{{client}}}\n")).unwrap();
         let error = ClusterTls::load(&path).unwrap_err().to_string();
-        assert!(error.contains(words), "{server} {client}: {error}");
+        assert!(error.contains(message), "{server} {client}: {error}");
     }
-    for (text, words) in [
+    for (text, message) in [
         ("tls_client_config: {}", "missing 'tls_server_config' entry"),
         ("tls_server_config: {cert_file: a, key_file: b}", "missing 'tls_client_config' entry"),
     ] {
         std::fs::write(&path, text).unwrap();
         let error = ClusterTls::load(&path).unwrap_err().to_string();
-        assert!(error.contains(words), "{error}");
+        assert!(error.contains(message), "{error}");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{
     super::{
-        Outlook, Sight,
+        Reachability, SeenMember,
         message::{self, Request},
     },
     *,
@@ -15,38 +15,38 @@ use crate::{
 const ALL: [usize; 3] = [0, 1, 2];
 
 /// How `from` sees `to`, if it answered.
-fn sight<'o>(outlooks: &'o [Outlook], from: &str, to: &str) -> Option<&'o Sight> {
-    let outlook = outlooks.iter().find(|outlook| outlook.node == from).unwrap();
-    outlook.sees.as_ref()?.iter().find(|sight| sight.name == to)
+fn seen<'o>(reachability: &'o [Reachability], from: &str, to: &str) -> Option<&'o SeenMember> {
+    let report = reachability.iter().find(|report| report.node == from).unwrap();
+    report.sees.as_ref()?.iter().find(|seen| seen.name == to)
 }
 
 #[tokio::test(start_paused = true)]
 async fn every_node_says_whom_it_reaches_and_who_is_gone_says_nothing() {
     let mut world = World::new([0; 3]).await;
     world.pass(60.0).await;
-    let outlooks = world.node(2).coordinator.outlooks().await;
-    let names: Vec<&str> = outlooks.iter().map(|outlook| outlook.node.as_str()).collect();
+    let reachability = world.node(2).coordinator.reachability().await;
+    let names: Vec<&str> = reachability.iter().map(|report| report.node.as_str()).collect();
     assert_eq!(names, ["n0", "n1", "n2"]);
     for (from, to) in [("n0", "n1"), ("n0", "n2"), ("n1", "n0"), ("n1", "n2"), ("n2", "n0"), ("n2", "n1")] {
-        let sight = sight(&outlooks, from, to).unwrap();
-        assert_eq!((sight.state, sight.udp, sight.tcp), (MemberState::Alive, Some(true), Some(true)), "{from} {to}");
+        let seen = seen(&reachability, from, to).unwrap();
+        assert_eq!((seen.state, seen.udp, seen.tcp), (MemberState::Alive, Some(true), Some(true)), "{from} {to}");
     }
 
     // A fault between two others is seen from the third.
     world.net.cut_udp_one_way(ip(0), ip(1));
     world.pass(60.0).await;
-    let outlooks = world.node(2).coordinator.outlooks().await;
-    assert_eq!(sight(&outlooks, "n1", "n0").unwrap().udp, Some(false));
-    assert_eq!(sight(&outlooks, "n2", "n0").unwrap().udp, Some(true));
+    let reachability = world.node(2).coordinator.reachability().await;
+    assert_eq!(seen(&reachability, "n1", "n0").unwrap().udp, Some(false));
+    assert_eq!(seen(&reachability, "n2", "n0").unwrap().udp, Some(true));
     world.net.heal();
 
     world.kill(0).await;
     world.pass(10.0).await;
     let began = world.clock.monotonic();
-    let outlooks = world.node(2).coordinator.outlooks().await;
-    assert!(world.clock.monotonic() - began < secs(0.1), "who is out of sight is not waited for");
-    assert_eq!(outlooks[0], Outlook { node: "n0".to_owned(), sees: None });
-    assert_eq!(sight(&outlooks, "n1", "n0").unwrap().state, MemberState::Down);
+    let reachability = world.node(2).coordinator.reachability().await;
+    assert!(world.clock.monotonic() - began < secs(0.1), "who is out of seen is not waited for");
+    assert_eq!(reachability[0], Reachability { node: "n0".to_owned(), sees: None });
+    assert_eq!(seen(&reachability, "n1", "n0").unwrap().state, MemberState::Down);
 }
 
 #[tokio::test(start_paused = true)]
@@ -55,10 +55,10 @@ async fn a_node_that_hangs_is_waited_for_a_second_at_most() {
     world.pass(60.0).await;
     world.node(0).coordinator.stall(secs(5.0));
     let began = world.clock.monotonic();
-    let outlooks = world.node(2).coordinator.outlooks().await;
+    let reachability = world.node(2).coordinator.reachability().await;
     assert!(world.clock.monotonic() - began < secs(1.1));
-    assert_eq!(outlooks[0].sees, None);
-    assert!(sight(&outlooks, "n1", "n0").is_some());
+    assert_eq!(reachability[0].sees, None);
+    assert!(seen(&reachability, "n1", "n0").is_some());
 }
 
 #[test]
@@ -67,17 +67,17 @@ fn a_release_that_does_not_know_a_question_has_no_answer_to_it() {
     #[derive(Debug, serde::Serialize, serde::Deserialize)]
     enum Earlier {
         Asks,
-        Fresher,
-        Passed,
+        Expiring,
+        Forwarded,
         Decisions(Blob),
     }
     let blob = || Blob(vec![1, 2].into());
-    for question in [Request::Outlook, Request::Quieted(blob())] {
+    for question in [Request::Reachability, Request::SilenceActivity(blob())] {
         assert!(message::decode::<Earlier>(&message::encode(&question)).is_none());
     }
     let known = message::decode::<Earlier>(&message::encode(&Request::Decisions(blob())));
     assert!(matches!(known, Some(Earlier::Decisions(found)) if found == blob()));
-    let places = [Earlier::Asks, Earlier::Fresher, Earlier::Passed].map(|kind| message::encode(&kind)[1]);
+    let places = [Earlier::Asks, Earlier::Expiring, Earlier::Forwarded].map(|kind| message::encode(&kind)[1]);
     assert_eq!(places, [0, 1, 2]);
 }
 

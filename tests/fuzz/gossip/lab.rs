@@ -81,7 +81,7 @@ impl State for Records {
             Some(known) if &known[..] >= record => Merge::Known,
             _ => {
                 all.insert(*key, record.to_vec());
-                Merge::News
+                Merge::Changed
             }
         }
     }
@@ -94,7 +94,7 @@ impl Handler for Parrot {
         Box::pin(async move { Some(payload) })
     }
 
-    fn tell(&self, _: &str, _: bytes::Bytes) {}
+    fn notice(&self, _: &str, _: bytes::Bytes) {}
 }
 
 /// What one host has sent.

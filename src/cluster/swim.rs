@@ -1,5 +1,5 @@
 //! Membership: foca and the cures for what was found in it. No I/O, no clock: packets and
-//! times go in, [`Out`] comes out.
+//! times go in, [`Output`] comes out.
 //!
 //! - A suspicion's timer is obeyed only while that very suspicion stands, and a member that answers over TCP is
 //!   not declared down but suspected on.
@@ -23,7 +23,7 @@ use rand::{SeedableRng, rngs::StdRng};
 use tokio::time::Instant;
 
 use super::{
-    Kind,
+    ClusterConfig, Kind,
     codec::{SwimCodec, decode, encode},
     delivery::Received,
     identity::Identity,
@@ -36,11 +36,11 @@ const TIMERS_MAX: usize = 4 * MEMBERS_MAX;
 /// While so many deltas wait for gossip no more are queued: each of them goes ten times, from each node, and a batch once.
 pub(super) const GOSSIP_BACKLOG_MAX: usize = 6;
 /// Probes with at least this period may be late by [`crate::clock::Clock::COARSE`].
-const UNHURRIED: Duration = Duration::from_millis(500);
+const COARSE_PERIOD_MIN: Duration = Duration::from_millis(500);
 
 /// What the core wants done, or tells.
 #[derive(Debug)]
-pub(super) enum Out {
+pub(super) enum Output {
     Send {
         to: Identity,
         packet: Bytes,
@@ -67,13 +67,29 @@ pub(super) enum Out {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct CoreConfig {
+pub(super) struct SwimConfig {
     pub probe_period: Duration,
     pub probe_rtt: Duration,
     pub suspect_for: Duration,
     pub gossip_interval: Duration,
     pub announce_to_down: Duration,
     pub forget_after: Duration,
+}
+
+impl SwimConfig {
+    /// foca probes twice per `--cluster.probe-interval`, so the defaults detect a failure in 2 to 3 seconds.
+    pub fn of(config: &ClusterConfig) -> Self {
+        let probe_period = (config.probe_interval / 2).max(Duration::from_millis(20));
+        SwimConfig {
+            probe_period,
+            // Has to be below the period, whatever the flags say.
+            probe_rtt: (config.probe_timeout / 2).min(probe_period.mul_f64(0.45)),
+            suspect_for: config.probe_interval.mul_f64(1.2),
+            gossip_interval: config.gossip_interval,
+            announce_to_down: config.reconnect_interval.min(Duration::from_secs(10)),
+            forget_after: config.reconnect_timeout,
+        }
+    }
 }
 
 /// What a try over TCP has shown of a suspected member.
@@ -86,24 +102,19 @@ pub(super) enum Verdict {
     Unknown,
 }
 
-pub(super) struct Core {
+pub(super) struct Swim {
     foca: Foca<Identity, SwimCodec, StdRng, Inbox>,
     runtime: Runtime,
     inbox: Inbox,
-    suspect_for: Duration,
+    config: SwimConfig,
     /// Members that were found alive over TCP: (incarnation when suspected).
-    vouched: BTreeMap<Arc<str>, (Identity, u16)>,
+    alive_over_tcp: BTreeMap<Arc<str>, (Identity, u16)>,
     /// Whose datagrams have arrived here, when last.
-    heard: BTreeMap<Arc<str>, (Identity, u16, Instant)>,
+    last_datagram: BTreeMap<Arc<str>, (Identity, u16, Instant)>,
     /// Who was heard within this time need not be probed.
     fresh: Duration,
     /// The timer of gossip, while there is nothing to gossip.
     parked: Option<Timer<Identity>>,
-    gossip_interval: Duration,
-    /// Probes are so far apart that some delay makes no difference.
-    is_unhurried: bool,
-    /// Malformed packets so far.
-    pub rejected: u64,
 }
 
 /// What foca asks for, kept until it is taken.
@@ -111,7 +122,7 @@ struct Runtime {
     now: Instant,
     timers: BTreeMap<(Instant, u64), Timer<Identity>>,
     timers_made: u64,
-    out: Vec<Out>,
+    out: Vec<Output>,
     /// The probe under way.
     probe: Option<(Identity, u8, Instant)>,
     /// A probe that has not been sent yet: perhaps it need not be.
@@ -125,18 +136,18 @@ struct Inbox(Arc<Mutex<InboxState>>);
 struct InboxState {
     own: u64,
     /// Little waits in the queue.
-    passes_on: bool,
+    forwards: bool,
     /// By whatever way.
     received: Received,
     /// By gossip. What came another way before is still passed on: others may lack it, and not see its origin.
     gossiped: Received,
-    news: Vec<Delta>,
+    deltas: Vec<Delta>,
 }
 
 impl Inbox {
     fn new(own: u64) -> Self {
         let (received, gossiped) = (Received::default(), Received::default());
-        Inbox(Arc::new(Mutex::new(InboxState { own, passes_on: true, received, gossiped, news: Vec::new() })))
+        Inbox(Arc::new(Mutex::new(InboxState { own, forwards: true, received, gossiped, deltas: Vec::new() })))
     }
 
     fn with<T>(&self, f: impl FnOnce(&mut InboxState) -> T) -> T {
@@ -173,10 +184,10 @@ impl BroadcastHandler<Identity> for Inbox {
                 return None;
             }
             if state.received.insert(delta.origin, delta.number) {
-                state.news.push(delta);
+                state.deltas.push(delta);
             }
             // Who lacks it gets it from its origin. Under a burst that is cheaper than everybody telling everybody.
-            state.passes_on.then_some(key)
+            state.forwards.then_some(key)
         }))
     }
 }
@@ -184,10 +195,10 @@ impl BroadcastHandler<Identity> for Inbox {
 impl foca::Runtime<Identity> for &mut Runtime {
     fn notify(&mut self, notification: Notification<'_, Identity>) {
         match notification {
-            Notification::MemberUp(member) => self.out.push(Out::Up(member.clone())),
-            Notification::MemberDown(member) => self.out.push(Out::Down(member.clone())),
-            Notification::Rename(from, to) => self.out.push(Out::Renamed { from: from.clone(), to: to.clone() }),
-            Notification::Rejoin(own) => self.out.push(Out::Renewed(own.clone())),
+            Notification::MemberUp(member) => self.out.push(Output::Up(member.clone())),
+            Notification::MemberDown(member) => self.out.push(Output::Down(member.clone())),
+            Notification::Rename(from, to) => self.out.push(Output::Renamed { from: from.clone(), to: to.clone() }),
+            Notification::Rejoin(own) => self.out.push(Output::Renewed(own.clone())),
             Notification::Active | Notification::Idle | Notification::Defunct => {}
         }
     }
@@ -199,12 +210,12 @@ impl foca::Runtime<Identity> for &mut Runtime {
             self.planned = Some((to, number, Bytes::copy_from_slice(data)));
             return;
         }
-        self.out.push(Out::Send { to, packet: Bytes::copy_from_slice(data) });
+        self.out.push(Output::Send { to, packet: Bytes::copy_from_slice(data) });
     }
 
     fn submit_after(&mut self, event: Timer<Identity>, after: Duration) {
         if let Timer::ChangeSuspectToDown { member_id, .. } = &event {
-            self.out.push(Out::Suspected { identity: member_id.clone() });
+            self.out.push(Output::Suspected { identity: member_id.clone() });
         }
         if self.timers.len() < TIMERS_MAX || !matches!(event, Timer::RemoveDown(_)) {
             self.timers_made += 1;
@@ -213,8 +224,8 @@ impl foca::Runtime<Identity> for &mut Runtime {
     }
 }
 
-impl Core {
-    pub fn new(identity: Identity, instance: u64, config: &CoreConfig, seed: u64, now: Instant) -> Self {
+impl Swim {
+    pub fn new(identity: Identity, instance: u64, config: &SwimConfig, seed: u64, now: Instant) -> Self {
         let periodic = |frequency, members| {
             Some(PeriodicParams { frequency, num_members: NonZeroUsize::new(members).unwrap_or(NonZeroUsize::MIN) })
         };
@@ -233,7 +244,7 @@ impl Core {
             ..Config::simple()
         };
         let inbox = Inbox::new(instance);
-        Core {
+        Swim {
             foca: Foca::with_custom_broadcast(
                 identity,
                 foca_config,
@@ -250,15 +261,16 @@ impl Core {
                 planned: None,
             },
             inbox,
-            suspect_for: config.suspect_for,
-            vouched: BTreeMap::new(),
-            heard: BTreeMap::new(),
+            config: *config,
+            alive_over_tcp: BTreeMap::new(),
+            last_datagram: BTreeMap::new(),
             fresh: config.probe_period.mul_f64(1.9),
             parked: None,
-            gossip_interval: config.gossip_interval,
-            is_unhurried: config.probe_period >= UNHURRIED,
-            rejected: 0,
         }
+    }
+
+    pub fn config(&self) -> &SwimConfig {
+        &self.config
     }
 
     pub fn identity(&self) -> &Identity {
@@ -266,13 +278,13 @@ impl Core {
     }
 
     /// What came out since the last time.
-    pub fn take_out(&mut self) -> Vec<Out> {
+    pub fn take_output(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.runtime.out)
     }
 
     /// Deltas that came by gossip since the last time.
-    pub fn take_news(&mut self) -> Vec<Delta> {
-        self.inbox.with(|state| std::mem::take(&mut state.news))
+    pub fn take_deltas(&mut self) -> Vec<Delta> {
+        self.inbox.with(|state| std::mem::take(&mut state.deltas))
     }
 
     pub fn received<T>(&self, f: impl FnOnce(&mut Received) -> T) -> T {
@@ -283,12 +295,10 @@ impl Core {
     pub fn packet(&mut self, packet: &[u8], direct: bool, now: Instant) -> Option<Identity> {
         self.runtime.now = now;
         let Ok(header) = SwimCodec::header(packet) else {
-            self.rejected += 1;
             return None;
         };
         let full = self.foca.iter_membership_state().len() >= MEMBERS_MAX;
         if full && !self.foca.iter_membership_state().any(|member| member.id().name == header.src.name) {
-            self.rejected += 1;
             return None;
         }
         let mut is_answer = false;
@@ -297,32 +307,31 @@ impl Core {
             && (probed, *expected) == (&header.src, number)
         {
             let took = now.saturating_duration_since(*at);
-            self.runtime.out.push(Out::RoundTrip { name: Arc::clone(&header.src.name), took, by_udp: direct });
+            self.runtime.out.push(Output::RoundTrip { name: Arc::clone(&header.src.name), took, by_udp: direct });
             self.runtime.probe = None;
             is_answer = true;
         }
         if direct && header.dst == *self.foca.identity() {
-            if self.heard.len() >= MEMBERS_MAX {
-                self.heard.clear();
+            if self.last_datagram.len() >= MEMBERS_MAX {
+                self.last_datagram.clear();
             }
-            self.heard.insert(Arc::clone(&header.src.name), (header.src.clone(), header.src_incarnation, now));
+            self.last_datagram.insert(Arc::clone(&header.src.name), (header.src.clone(), header.src_incarnation, now));
         }
-        let passes_on = self.gossip_backlog() <= GOSSIP_BACKLOG_MAX;
-        self.inbox.with(|state| state.passes_on = passes_on);
-        if self.foca.handle_data(packet, &mut self.runtime).is_err() {
-            self.rejected += 1;
-        }
+        let forwards = self.gossip_backlog() <= GOSSIP_BACKLOG_MAX;
+        self.inbox.with(|state| state.forwards = forwards);
+        // foca drops what it cannot use, such as packets for an earlier generation.
+        let _ = self.foca.handle_data(packet, &mut self.runtime);
         if is_answer {
             self.end_probe();
         }
-        self.settle_plans();
+        self.send_planned_probe();
         Some(header.src)
     }
 
     /// The second half of a probe finds that it was answered; better now than by a timer of its own.
     fn end_probe(&mut self) {
-        let is_second_half = |timer: &Timer<Identity>| matches!(timer, Timer::SendIndirectProbe { .. });
-        let found = self.runtime.timers.iter().find(|(_, timer)| is_second_half(timer)).map(|(at, _)| *at);
+        let is_indirect = |timer: &Timer<Identity>| matches!(timer, Timer::SendIndirectProbe { .. });
+        let found = self.runtime.timers.iter().find(|(_, timer)| is_indirect(timer)).map(|(at, _)| *at);
         if let Some(timer) = found.and_then(|at| self.runtime.timers.remove(&at)) {
             let _ = self.foca.handle_timer(timer, &mut self.runtime);
         }
@@ -330,13 +339,13 @@ impl Core {
 
     /// A probe that was planned is sent, unless its answer is known: who has just been heard is alive. Its own probes
     /// see to it that it hears of us.
-    fn settle_plans(&mut self) {
+    fn send_planned_probe(&mut self) {
         while let Some((to, number, packet)) = self.runtime.planned.take() {
             let now = self.runtime.now;
             // News that ride on it have to go in any case.
-            let has_news = SwimCodec::bare_header(&packet).is_none();
-            let fresh = self.heard.get(&to.name).filter(|(identity, _, at)| {
-                !has_news && *identity == to && now.saturating_duration_since(*at) < self.fresh
+            let has_updates = SwimCodec::bare_header(&packet).is_none();
+            let fresh = self.last_datagram.get(&to.name).filter(|(identity, _, at)| {
+                !has_updates && *identity == to && now.saturating_duration_since(*at) < self.fresh
             });
             let answer = fresh.and_then(|(src, src_incarnation, _)| {
                 let (src, dst) = (src.clone(), self.foca.identity().clone());
@@ -346,7 +355,7 @@ impl Core {
                 Some(answer) if self.foca.handle_data(&answer, &mut self.runtime).is_ok() => self.end_probe(),
                 _ => {
                     self.runtime.probe = Some((to.clone(), number, now));
-                    self.runtime.out.push(Out::Send { to, packet });
+                    self.runtime.out.push(Output::Send { to, packet });
                 }
             }
         }
@@ -359,7 +368,7 @@ impl Core {
             && self.is_gossip_queued()
             && let Some(timer) = self.parked.take()
         {
-            let after = self.gossip_interval;
+            let after = self.config.gossip_interval;
             foca::Runtime::submit_after(&mut &mut self.runtime, timer, after);
         }
     }
@@ -370,20 +379,20 @@ impl Core {
 
     /// When the first timer is due, and the first of those that may be late by [`crate::clock::Clock::COARSE`].
     pub fn next_timers(&self) -> (Option<Instant>, Option<Instant>) {
-        let is_calm = |timer: &Timer<Identity>| match timer {
-            Timer::ProbeRandomMember(_) => self.is_unhurried,
+        let is_coarse = |timer: &Timer<Identity>| match timer {
+            Timer::ProbeRandomMember(_) => self.config.probe_period >= COARSE_PERIOD_MIN,
             Timer::PeriodicAnnounce(_) | Timer::PeriodicAnnounceDown(_) => true,
             _ => false,
         };
-        let (mut exact, mut calm) = (None, None);
+        let (mut exact, mut coarse) = (None, None);
         for ((at, _), timer) in &self.runtime.timers {
-            let first = if is_calm(timer) { &mut calm } else { &mut exact };
+            let first = if is_coarse(timer) { &mut coarse } else { &mut exact };
             first.get_or_insert(*at);
-            if exact.is_some() && calm.is_some() {
+            if exact.is_some() && coarse.is_some() {
                 break;
             }
         }
-        (exact, calm)
+        (exact, coarse)
     }
 
     /// Fires what is due, in order.
@@ -396,7 +405,7 @@ impl Core {
             let timer = entry.remove();
             self.fire(timer);
         }
-        self.settle_plans();
+        self.send_planned_probe();
     }
 
     fn fire(&mut self, timer: Timer<Identity>) {
@@ -404,10 +413,10 @@ impl Core {
             if !self.suspects(member_id, *incarnation) {
                 return;
             }
-            let vouched = self.vouched.remove(&member_id.name);
-            if vouched.is_some_and(|(identity, at)| (&identity, at) == (member_id, *incarnation)) {
+            let alive_over_tcp = self.alive_over_tcp.remove(&member_id.name);
+            if alive_over_tcp.is_some_and(|(identity, at)| (&identity, at) == (member_id, *incarnation)) {
                 // Alive, if not by UDP: suspected on, and tried again.
-                let after = self.suspect_for;
+                let after = self.config.suspect_for;
                 foca::Runtime::submit_after(&mut &mut self.runtime, timer, after);
                 return;
             }
@@ -428,14 +437,14 @@ impl Core {
     }
 
     /// A suspected member was tried over TCP.
-    pub fn tried(&mut self, identity: &Identity, verdict: Verdict, now: Instant) {
+    pub fn on_probed(&mut self, identity: &Identity, verdict: Verdict, now: Instant) {
         self.runtime.now = now;
         let is_this = |timer: &Timer<Identity>| matches!(timer, Timer::ChangeSuspectToDown { member_id, .. } if member_id == identity);
         let timer = self.runtime.timers.iter().find(|(_, timer)| is_this(timer)).map(|(at, _)| *at);
         match (verdict, timer) {
             (Verdict::Alive, Some(at)) => {
                 if let Some(Timer::ChangeSuspectToDown { incarnation, .. }) = self.runtime.timers.get(&at) {
-                    self.vouched.insert(Arc::clone(&identity.name), (identity.clone(), *incarnation));
+                    self.alive_over_tcp.insert(Arc::clone(&identity.name), (identity.clone(), *incarnation));
                 }
             }
             (Verdict::Gone, Some(at)) => {
@@ -443,14 +452,14 @@ impl Core {
                     self.fire(timer);
                 }
             }
-            (Verdict::Gone, None) => self.bury(identity),
+            (Verdict::Gone, None) => self.declare_down(identity),
             _ => {}
         }
-        self.settle_plans();
+        self.send_planned_probe();
     }
 
     /// A member that nobody suspected yet has no process any more: suspected and declared down at one go.
-    fn bury(&mut self, identity: &Identity) {
+    fn declare_down(&mut self, identity: &Identity) {
         let member = self.foca.iter_members().find(|member| member.id() == identity);
         let Some(incarnation) = member.map(foca::Member::incarnation) else { return };
         let suspect = foca::Member::new(identity.clone(), incarnation, State::Suspect);
@@ -486,7 +495,7 @@ impl Core {
         self.runtime.now = now;
         // Fails only where a packet cannot be written, for want of room in it.
         let _ = self.foca.gossip(&mut self.runtime);
-        self.settle_plans();
+        self.send_planned_probe();
     }
 
     /// Takes in what a peer said over TCP of itself and of others.
@@ -495,7 +504,7 @@ impl Core {
         let room = MEMBERS_MAX.saturating_sub(self.foca.iter_membership_state().len());
         let members = members.into_iter().take(room.max(1)).map(WireMember::into_foca);
         let _ = self.foca.apply_many(members, true, &mut self.runtime);
-        self.settle_plans();
+        self.send_planned_probe();
     }
 
     /// All members, dead ones included, this node not.
@@ -524,10 +533,10 @@ impl Core {
     }
 
     /// A member has left, and told everybody itself: a rumour of its death would only be in the way.
-    pub fn part(&mut self, identity: Identity, now: Instant) {
+    pub fn remove(&mut self, identity: Identity, now: Instant) {
         self.runtime.now = now;
         let _ = self.foca.apply_many(std::iter::once(foca::Member::down(identity)), false, &mut self.runtime);
-        self.settle_plans();
+        self.send_planned_probe();
     }
 }
 
@@ -544,6 +553,6 @@ mod tests {
         let mut is_passed_on = || inbox.receive_item(&encode(&delta), Some(&sender)).unwrap().is_some();
         assert!(is_passed_on());
         assert!(!is_passed_on());
-        assert!(inbox.with(|state| state.news.is_empty()));
+        assert!(inbox.with(|state| state.deltas.is_empty()));
     }
 }

@@ -1,0 +1,199 @@
+//! What all tasks of a node share, and the events by which they report to the node's task.
+
+use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use chrono::TimeDelta;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::{
+    sync::{Semaphore, mpsc},
+    time::Instant,
+};
+
+use super::{
+    ClusterConfig, ClusterMetrics, ClusterParts, Handler, Network, State,
+    frames::StreamError,
+    identity::Identity,
+    seal::Seal,
+    strangers::Strangers,
+    swim::Verdict,
+    wire::{ClusterId, Hello, Message, Phase, Wall, WireMember, cluster_id},
+};
+use crate::{clock::Clock, random::Random};
+
+const EVENTS_MAX: usize = 1024;
+const HANDLERS_MAX: usize = 256;
+
+/// A node's configuration and dependencies.
+pub(super) struct Env {
+    pub config: ClusterConfig,
+    pub network: Arc<dyn Network>,
+    pub clock: Clock,
+    pub random: Random,
+    pub metrics: ClusterMetrics,
+    pub state: Arc<dyn State>,
+    pub handler: Arc<dyn Handler>,
+    pub seal: Seal,
+    pub cluster: ClusterId,
+    /// Identifies this process; random at each start.
+    pub instance: u64,
+    pub started: Instant,
+    pub strangers: Strangers,
+    /// Limits the questions and comparisons being answered at once.
+    pub handlers: Arc<Semaphore>,
+    events: mpsc::Sender<Event>,
+    shared: Mutex<Shared>,
+}
+
+/// Written by the node's task, read by handshakes and exchanges.
+pub(super) struct Shared {
+    pub identity: Identity,
+    pub members: Vec<WireMember>,
+    /// Sequence number of this node's newest delta.
+    pub newest: u64,
+    pub phase: Phase,
+    /// Address and instance of each live peer.
+    pub names: BTreeMap<Arc<str>, (SocketAddr, Option<u64>)>,
+    /// Neither refused nor leaving.
+    pub open: bool,
+}
+
+#[derive(Debug)]
+pub(super) enum Event {
+    Connected(Box<Handshake>),
+    /// The peer now has this node's deltas up to `newest`. `to` is `None` if the peer dialed.
+    Exchanged {
+        to: Option<SocketAddr>,
+        peer: Box<Hello>,
+        newest: u64,
+        changed: usize,
+        started: Instant,
+    },
+    ExchangeFailed {
+        to: SocketAddr,
+        error: StreamError,
+    },
+    Message {
+        from: Process,
+        message: Message,
+        reply: mpsc::Sender<Bytes>,
+    },
+    /// A stream that this node opened has ended.
+    LinkClosed {
+        to: SocketAddr,
+        error: Option<StreamError>,
+    },
+    /// A stream that the peer opened has ended without `Done`.
+    IncomingBroken(Process),
+    Probed {
+        identity: Identity,
+        verdict: Verdict,
+        was_suspect: bool,
+    },
+    /// The lookup of the `index`th `--cluster.peer` has finished.
+    Resolved {
+        index: usize,
+        result: io::Result<Vec<SocketAddr>>,
+    },
+    Handled(Handled),
+}
+
+/// One process of a peer.
+#[derive(Clone, Debug)]
+pub(super) struct Process {
+    pub name: Arc<str>,
+    pub instance: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum ReplyTo {
+    Udp(SocketAddr),
+    Stream(mpsc::Sender<Bytes>),
+}
+
+/// The handler's answer to a peer's question.
+#[derive(Debug)]
+pub(super) struct Handled {
+    pub from: String,
+    pub nonce: u64,
+    pub answer: Option<Bytes>,
+    pub reply_to: ReplyTo,
+}
+
+/// The result of a successful handshake.
+#[derive(Debug)]
+pub(super) struct Handshake {
+    pub hello: Hello,
+    /// `None` if the peer dialed.
+    pub dialed: Option<SocketAddr>,
+    /// The round trip, and the peer's clock minus ours.
+    pub measured: Option<(Duration, TimeDelta)>,
+}
+
+impl Env {
+    pub fn new(
+        config: ClusterConfig,
+        parts: ClusterParts,
+        identity: Identity,
+        state: Arc<dyn State>,
+        handler: Arc<dyn Handler>,
+    ) -> (Arc<Env>, mpsc::Receiver<Event>) {
+        let ClusterParts { network, clock, random, metrics } = parts;
+        let (events, receiver) = mpsc::channel(EVENTS_MAX);
+        let shared = Shared {
+            identity,
+            members: Vec::new(),
+            newest: 0,
+            phase: Phase::FIRST,
+            names: BTreeMap::new(),
+            open: true,
+        };
+        let env = Env {
+            seal: Seal::new(config.keys.clone(), random.clone()),
+            cluster: cluster_id(&config.label),
+            instance: random.next_u64(),
+            started: clock.monotonic(),
+            strangers: Strangers::default(),
+            handlers: Arc::new(Semaphore::new(HANDLERS_MAX)),
+            shared: Mutex::new(shared),
+            config,
+            network,
+            clock,
+            random,
+            metrics,
+            state,
+            handler,
+            events,
+        };
+        (Arc::new(env), receiver)
+    }
+
+    pub fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock()
+    }
+
+    pub fn wall(&self) -> Wall {
+        self.clock.now().timestamp_nanos_opt().unwrap_or(0)
+    }
+
+    /// Counts a packet or stream from outside the cluster.
+    pub fn stranger(&self, reason: &'static str) -> StreamError {
+        self.metrics.strangers_total.with_label_values(&[reason]).inc();
+        StreamError::Stranger(reason)
+    }
+
+    pub fn limit_reached(&self, limit: &'static str) {
+        self.metrics.limit_reached_total.with_label_values(&[limit]).inc();
+    }
+
+    /// Passes an event to the node's task, if it is still running.
+    pub async fn report(&self, event: Event) {
+        let _ = self.events.send(event).await;
+    }
+}
+
+impl Process {
+    pub fn of(hello: &Hello) -> Self {
+        Process { name: Arc::clone(&hello.identity.name), instance: hello.instance }
+    }
+}

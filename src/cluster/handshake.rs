@@ -1,0 +1,169 @@
+//! The handshake that starts every stream: TLS if configured, the prefaces, then a `Hello` in each direction.
+
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+
+use tokio::time::timeout;
+
+use super::{
+    env::{Env, Event, Handshake},
+    frames::{self, Frames, StreamError},
+    identity::Identity,
+    network::Stream,
+    swim::Verdict,
+    wire::{FEATURE_HEARTBEATS, Hello, Message, Purpose, Refused, clock_offset},
+};
+
+/// Who connects has so long for preface and greeting.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A connection that is not there by then is tried anew: whatever the kernel's patience with lost packets, the next
+/// first packet must not wait for it.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long the present owner of a name is asked whether it is alive.
+const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Calls a node. Does not look at its name.
+async fn connect(
+    env: &Arc<Env>,
+    to: SocketAddr,
+    purpose: Purpose,
+    limit: Duration,
+) -> Result<(Frames, Handshake), StreamError> {
+    let handshake = async {
+        let connected = timeout(CONNECT_TIMEOUT, env.network.connect(to)).await;
+        let stream = connected.map_err(|_| StreamError::Timeout)??;
+        let stream = match &env.config.tls {
+            Some(tls) => {
+                env.metrics.tls.stream_connections_sent_total.inc();
+                tls.connect(stream, to).await?
+            }
+            None => stream,
+        };
+        let mut frames = frames::open(env, stream, true).await?;
+        let (asked, wall) = (env.clock.monotonic(), env.wall());
+        frames.writer.write(&Message::Hello(Box::new(own_hello(env, purpose)))).await?;
+        match frames.reader.read().await.map_err(explain_eof)? {
+            Message::Hello(hello) => {
+                let took = env.clock.monotonic().saturating_duration_since(asked);
+                let offset = clock_offset(wall, hello.wall, took);
+                Ok((frames, Handshake { hello: *hello, dialed: Some(to), measured: Some((took, offset)) }))
+            }
+            Message::Refused(refused) => Err(StreamError::Refused(refused)),
+            _ => Err(StreamError::Malformed),
+        }
+    };
+    timeout(limit, handshake).await.map_err(|_| StreamError::Timeout)?
+}
+
+/// Calls a node and, unless only a sign of life is wanted, takes it for a member.
+pub(super) async fn dial(env: &Arc<Env>, to: SocketAddr, purpose: Purpose) -> Result<(Frames, Hello), StreamError> {
+    let (frames, handshake) = connect(env, to, purpose, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
+    check_name(env, &handshake.hello).await.map_err(StreamError::Refused)?;
+    let hello = handshake.hello.clone();
+    env.report(Event::Connected(Box::new(handshake))).await;
+    Ok((frames, hello))
+}
+
+/// Whether a suspected member is alive after all.
+pub(super) async fn probe(env: &Arc<Env>, identity: &Identity, limit: Duration) -> Verdict {
+    match connect(env, identity.address, Purpose::Probe, limit).await {
+        Ok((_, handshake)) if handshake.hello.identity.name == identity.name => {
+            env.report(Event::Connected(Box::new(handshake))).await;
+            Verdict::Alive
+        }
+        Err(StreamError::Refused(Refused::NotAMember)) => Verdict::Gone,
+        Err(error) if error.is_refused_connection() => Verdict::Gone,
+        Ok(_) | Err(_) => Verdict::Unknown,
+    }
+}
+
+/// Greets who has connected.
+pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(Frames, Hello), StreamError> {
+    let handshake = async {
+        let stream = match &env.config.tls {
+            Some(tls) => {
+                env.metrics.tls.stream_connections_received_total.inc();
+                tls.accept(stream).await.map_err(|error| match error.kind() {
+                    io::ErrorKind::InvalidData => env.stranger("tls"),
+                    _ => error.into(),
+                })?
+            }
+            None => stream,
+        };
+        let mut frames = frames::open(env, stream, false).await?;
+        let Message::Hello(hello) = frames.reader.read().await? else { return Err(StreamError::Malformed) };
+        let refused = match check_name(env, &hello).await {
+            Err(refused) => Some(refused),
+            Ok(()) if !env.shared().open => Some(Refused::NotAMember),
+            Ok(()) => None,
+        };
+        if let Some(refused) = refused {
+            frames.writer.write(&Message::Refused(refused.clone())).await?;
+            return Err(StreamError::Refused(refused));
+        }
+        // Taken for a member before it is told what is known of it: a call for refutation must find it.
+        let handshake = Handshake { hello: (*hello).clone(), dialed: None, measured: None };
+        frames.writer.write(&Message::Hello(Box::new(own_hello(env, hello.purpose)))).await?;
+        env.report(Event::Connected(Box::new(handshake))).await;
+        Ok((frames, *hello))
+    };
+    timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| StreamError::Timeout)?
+}
+
+/// Two live nodes of one name would fight for ever: who came later is told so.
+async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
+    let identity = &hello.identity;
+    let (own, known) = {
+        let shared = env.shared();
+        (shared.identity.clone(), shared.names.get(&identity.name).copied())
+    };
+    if hello.instance == env.instance {
+        return Err(Refused::Yourself);
+    }
+    if identity.name == own.name {
+        let age = env.clock.monotonic().saturating_duration_since(env.started).as_millis();
+        let older = (age, env.instance) > (u128::from(hello.age_ms), hello.instance);
+        // If this node is the younger one, the other will tell it so when called.
+        return Err(if older { Refused::NameTaken { address: own.address } } else { Refused::NotAMember });
+    }
+    let Some((address, instance)) = known else { return Ok(()) };
+    // The same process, or the next one at the same place.
+    if instance == Some(hello.instance) || address == identity.address {
+        return Ok(());
+    }
+    match connect(env, address, Purpose::Probe, NAME_PROBE_TIMEOUT).await {
+        Ok((_, found)) if found.hello.identity.name == identity.name && found.hello.instance != hello.instance => {
+            env.metrics.peer_name_conflicts_total.inc();
+            Err(Refused::NameTaken { address })
+        }
+        _ => Ok(()),
+    }
+}
+
+fn own_hello(env: &Env, purpose: Purpose) -> Hello {
+    let age = env.clock.monotonic().saturating_duration_since(env.started);
+    let shared = env.shared();
+    Hello {
+        purpose,
+        identity: shared.identity.clone(),
+        instance: env.instance,
+        age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+        wall: env.wall(),
+        version: env.config.version.clone(),
+        kinds: env.state.kinds(),
+        newest: shared.newest,
+        members: shared.members.clone(),
+        phase: shared.phase,
+        features: FEATURE_HEARTBEATS,
+    }
+}
+
+/// A node closes the stream of whom it does not understand.
+fn explain_eof(error: StreamError) -> StreamError {
+    match error {
+        StreamError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            let why = "it hung up; has it the same --cluster.secret-file and --cluster.tls-config?";
+            StreamError::Io(io::Error::new(error.kind(), why))
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,119 @@
+//! Anti-entropy: periodically compares digest roots with a random peer, and requests an exchange if they differ.
+
+use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc, time::Duration};
+
+use tokio::time::Instant;
+
+use super::transport::Transport;
+use crate::cluster::{
+    env::{Env, ReplyTo},
+    peers::{Peer, Peers},
+    wire::{Compare, Compared, Message, Phase, Wall, clock_offset},
+};
+
+/// The interval doubles while nothing changes.
+const INTERVAL_MIN: Duration = Duration::from_secs(5);
+const INTERVAL_MAX: Duration = Duration::from_secs(20);
+const PENDING_MAX: usize = 64;
+
+pub(super) struct Comparisons {
+    env: Arc<Env>,
+    /// By nonce.
+    pending: BTreeMap<u64, Pending>,
+    next_at: Instant,
+    interval: Duration,
+}
+
+struct Pending {
+    peer: Arc<str>,
+    sent_at: Instant,
+    wall: Wall,
+}
+
+impl Comparisons {
+    pub fn new(env: Arc<Env>, now: Instant) -> Self {
+        Comparisons { env, pending: BTreeMap::new(), next_at: now + INTERVAL_MIN, interval: INTERVAL_MIN }
+    }
+
+    pub fn deadline(&self) -> Instant {
+        self.next_at
+    }
+
+    pub fn advance(&mut self, phase: Phase, peers: &Peers, transport: &mut Transport, now: Instant) {
+        if self.next_at <= now {
+            self.start(phase, peers, transport);
+            self.schedule(now);
+            self.interval = (2 * self.interval).min(INTERVAL_MAX);
+        }
+    }
+
+    /// Returns to the shortest interval, because states may now differ.
+    pub fn on_activity(&mut self, now: Instant) {
+        if self.interval > INTERVAL_MIN {
+            self.interval = INTERVAL_MIN;
+            self.schedule(now);
+        }
+    }
+
+    pub fn expire(&mut self, now: Instant) {
+        self.pending.retain(|_, pending| now.saturating_duration_since(pending.sent_at) < self.env.config.tcp_timeout);
+    }
+
+    fn schedule(&mut self, now: Instant) {
+        let interval = self.env.config.push_pull_interval.min(self.interval);
+        self.next_at = now + interval.mul_f64(0.8 + 0.4 * self.env.random.unit_f64());
+    }
+
+    /// Avoids peers with an unanswered comparison: they may be unreachable.
+    fn choose<'a>(&self, peers: &'a Peers) -> Option<&'a Peer> {
+        let is_free = |peer: &&Peer| self.pending.values().all(|pending| pending.peer != peer.identity.name);
+        let free: Vec<_> = peers.live().filter(is_free).collect();
+        let candidates = if free.is_empty() { peers.live().collect() } else { free };
+        let count = NonZeroU64::new(candidates.len() as u64)?;
+        candidates.get(usize::try_from(self.env.random.next_u64() % count).ok()?).copied()
+    }
+
+    fn start(&mut self, phase: Phase, peers: &Peers, transport: &mut Transport) {
+        let Some(peer) = self.choose(peers).filter(|_| self.pending.len() < PENDING_MAX) else { return };
+        let (env, nonce) = (Arc::clone(&self.env), self.env.random.next_u64());
+        let pending =
+            Pending { peer: Arc::clone(&peer.identity.name), sent_at: env.clock.monotonic(), wall: env.wall() };
+        self.pending.insert(nonce, pending);
+        let link = transport.link(peer.identity.address);
+        // The digest of a large state must not hold up the node's task.
+        tokio::spawn(async move {
+            let roots = env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind).root())).collect();
+            let compare = Compare { from: env.config.name.clone(), nonce, roots, phase };
+            // If the queue is full, the next comparison is soon enough.
+            let _ = link.try_send(Message::Compare(compare).encode().into());
+        });
+    }
+
+    pub fn on_compare(&self, compare: Compare, reply_to: ReplyTo, phase: Phase) {
+        let ReplyTo::Stream(stream) = reply_to else { return };
+        let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else { return };
+        let env = Arc::clone(&self.env);
+        tokio::spawn(async move {
+            let _permit = permit;
+            let kinds = env.state.kinds();
+            // Kinds that only one side knows are not compared.
+            let same = |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind).root() == *root;
+            let same = compare.roots.iter().all(same);
+            let compared =
+                Compared { from: env.config.name.clone(), nonce: compare.nonce, wall: env.wall(), same, phase };
+            let _ = stream.try_send(Message::Compared(compared).encode().into());
+        });
+    }
+
+    /// Returns whether an exchange is needed.
+    pub fn on_compared(&mut self, compared: &Compared, peers: &mut Peers, now: Instant) -> bool {
+        let Some(pending) = self.pending.remove(&compared.nonce) else { return false };
+        let Some(peer) = peers.get_mut(&compared.from) else { return false };
+        let offset = clock_offset(pending.wall, compared.wall, now.saturating_duration_since(pending.sent_at));
+        peer.on_compared(compared.same, offset, now);
+        if !compared.same {
+            self.on_activity(now);
+        }
+        !compared.same
+    }
+}

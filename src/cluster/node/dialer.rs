@@ -1,0 +1,233 @@
+//! Decides which addresses to exchange state with, and retries with back-off.
+//!
+//! Between retries an unreachable address gets `Reconnect` datagrams. Their receiver dials immediately, so nodes
+//! rejoin about a second after a partition heals, however far the back-off has grown.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
+
+use tokio::{task::AbortHandle, time::Instant};
+
+use super::addresses::AddressBook;
+use crate::cluster::{
+    env::Env,
+    exchange,
+    frames::StreamError,
+    identity::Identity,
+    peers::{Peer, Peers, Status},
+    swim::Swim,
+};
+
+/// Concurrent exchanges started by this node.
+const RUNNING_MAX: usize = 32;
+const RETRY_MIN: Duration = Duration::from_secs(1);
+/// Time between `Reconnect` datagrams to one address, and the most addresses per round.
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(900);
+const RECONNECTS_MAX: usize = 64;
+/// A `Reconnect` is ignored this soon after an attempt began.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
+/// Other nodes with this node's name, and attempts to reach each.
+const CONFLICTS_MAX: usize = 16;
+const CONFLICT_ATTEMPTS_MAX: u32 = 3;
+
+pub(super) struct Dialer {
+    env: Arc<Env>,
+    targets: BTreeMap<SocketAddr, Target>,
+    /// Addresses of other nodes with this node's name, and the failed attempts to reach each.
+    conflicts: BTreeMap<SocketAddr, u32>,
+    /// A higher generation of this node's name cannot be one of its earlier processes.
+    first_generation: u64,
+}
+
+/// An address that is dialed until an exchange succeeds or is no longer wanted.
+struct Target {
+    reason: Reason,
+    next_at: Instant,
+    failures: u32,
+    running: Option<AbortHandle>,
+    /// When the last attempt began, and whether its handshake succeeded.
+    began: Instant,
+    connected: bool,
+    reconnect_at: Instant,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reason {
+    /// Configured, but not a member.
+    Configured,
+    Down,
+    /// A live member whose state may differ.
+    OutOfSync,
+    NameConflict,
+}
+
+impl Target {
+    fn new(reason: Reason, now: Instant) -> Self {
+        let reconnect_at = now + RECONNECT_INTERVAL;
+        Target { reason, next_at: now, failures: 0, running: None, began: now, connected: false, reconnect_at }
+    }
+
+    fn is_unreachable(&self) -> bool {
+        self.reason == Reason::Down || (self.reason == Reason::Configured && self.failures > 0)
+    }
+
+    /// Gives up an attempt that has not connected: its SYN was probably lost in the partition.
+    fn on_reconnect(&mut self, now: Instant) {
+        if now.saturating_duration_since(self.began) < RECONNECT_PAUSE || (self.running.is_some() && self.connected) {
+            return;
+        }
+        if let Some(task) = self.running.take() {
+            task.abort();
+        }
+        self.next_at = now;
+    }
+}
+
+impl Dialer {
+    pub fn new(env: Arc<Env>, first_generation: u64) -> Self {
+        Dialer { env, targets: BTreeMap::new(), conflicts: BTreeMap::new(), first_generation }
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.targets.is_empty()
+    }
+
+    /// The number of failing addresses at which no peer is known.
+    pub fn never_reached(&self, addresses: &AddressBook, peers: &Peers) -> usize {
+        let is_unknown = |address| peers.at(address).is_none() && addresses.alias(address).is_none();
+        self.targets.iter().filter(|(address, target)| target.failures > 0 && is_unknown(**address)).count()
+    }
+
+    /// Updates the targets and starts the exchanges that are due.
+    pub fn dial(&mut self, addresses: &AddressBook, peers: &Peers, swim: &Swim, now: Instant) {
+        self.find_conflicts(swim);
+        let wanted = self.wanted(addresses, peers);
+        let kept: BTreeSet<SocketAddr> = wanted.iter().map(|(address, _)| *address).collect();
+        self.targets.retain(|address, target| target.running.is_some() || kept.contains(address));
+        for (address, reason) in wanted {
+            let target = self.targets.entry(address).or_insert_with(|| Target::new(reason, now));
+            if target.reason != reason && target.running.is_none() {
+                *target = Target::new(reason, now);
+            }
+        }
+        let running = self.targets.values().filter(|target| target.running.is_some()).count();
+        let due = self.targets.iter_mut().filter(|(_, target)| target.running.is_none() && target.next_at <= now);
+        for (address, target) in due.take(RUNNING_MAX.saturating_sub(running)) {
+            target.running = Some(exchange::start(&self.env, *address));
+            (target.began, target.connected) = (now, false);
+        }
+    }
+
+    /// Two nodes with one name can join through different peers at the same time. A handshake between them decides.
+    fn find_conflicts(&mut self, swim: &Swim) {
+        let own = swim.identity();
+        let conflicts = swim.members().map(foca::Member::id).filter(|other| {
+            other.name == own.name && other.address != own.address && other.generation > self.first_generation
+        });
+        for other in conflicts.take(CONFLICTS_MAX.saturating_sub(self.conflicts.len())) {
+            self.conflicts.entry(other.address).or_default();
+        }
+    }
+
+    fn wanted(&self, addresses: &AddressBook, peers: &Peers) -> Vec<(SocketAddr, Reason)> {
+        let mut wanted = Vec::new();
+        for address in addresses.configured() {
+            let peer = peers.at(address).or_else(|| peers.get(addresses.alias(address)?));
+            if !peer.is_some_and(Peer::is_live) {
+                wanted.push((address, Reason::Configured));
+            }
+        }
+        for (address, _) in self.conflicts.iter().filter(|(_, attempts)| **attempts < CONFLICT_ATTEMPTS_MAX) {
+            wanted.push((*address, Reason::NameConflict));
+        }
+        for peer in peers.iter() {
+            let reason = match peer.status() {
+                Status::Live if peer.needs_exchange() => Reason::OutOfSync,
+                Status::Down(_) => Reason::Down,
+                Status::Live | Status::Left(_) => continue,
+            };
+            let address = peer.identity.address;
+            if !addresses.is_own(address) && wanted.iter().all(|(other, _)| *other != address) {
+                wanted.push((address, reason));
+            }
+        }
+        wanted
+    }
+
+    pub fn on_connected(&mut self, to: SocketAddr) {
+        if let Some(target) = self.targets.get_mut(&to) {
+            target.connected = true;
+        }
+    }
+
+    pub fn on_exchanged(&mut self, to: SocketAddr) {
+        if self.targets.remove(&to).is_some_and(|target| target.reason == Reason::Configured) {
+            self.env.metrics.refresh_join_total.inc();
+        }
+    }
+
+    /// Schedules a retry. The delay grows only once this node has settled, and only where UDP works: without it no
+    /// `Reconnect` could cut the delay short.
+    pub fn on_failed(&mut self, to: SocketAddr, error: &StreamError, is_settled: bool, udp_works: bool, now: Instant) {
+        let Some(target) = self.targets.get_mut(&to) else { return };
+        target.running = None;
+        target.failures += 1;
+        let doublings = if udp_works { target.failures.min(8) - 1 } else { 0 };
+        let back_off = (RETRY_MIN * 2u32.pow(doublings)).min(self.env.config.reconnect_interval);
+        let delay = if is_settled { back_off } else { RETRY_MIN };
+        target.next_at = now + delay.mul_f64(0.9 + 0.2 * self.env.random.unit_f64());
+        match target.reason {
+            Reason::Configured => self.env.metrics.refresh_join_failed_total.inc(),
+            Reason::Down => self.env.metrics.reconnections_failed_total.inc(),
+            Reason::NameConflict => *self.conflicts.entry(to).or_default() += 1,
+            Reason::OutOfSync => {}
+        }
+        if target.failures == 1 {
+            tracing::warn!(address = %to, error = %error, "cannot reach peer, retrying");
+        }
+    }
+
+    pub fn remove(&mut self, to: SocketAddr) {
+        self.targets.remove(&to);
+    }
+
+    /// Repeats an exchange whose result is out of date.
+    pub fn repeat(&mut self, to: SocketAddr, now: Instant) {
+        if let Some(target) = self.targets.get_mut(&to) {
+            (target.running, target.next_at) = (None, now);
+        }
+    }
+
+    pub fn skip_back_off(&mut self, now: Instant) {
+        self.targets.values_mut().for_each(|target| target.next_at = now);
+    }
+
+    /// The addresses that are due for a `Reconnect` datagram.
+    pub fn take_reconnects(&mut self, now: Instant) -> Vec<SocketAddr> {
+        let due = self.targets.iter_mut().filter(|(_, target)| target.is_unreachable() && target.reconnect_at <= now);
+        let mut addresses = Vec::new();
+        for (address, target) in due.take(RECONNECTS_MAX) {
+            target.reconnect_at = now + RECONNECT_INTERVAL;
+            addresses.push(*address);
+        }
+        addresses
+    }
+
+    pub fn on_reconnect(&mut self, from: &Identity, addresses: &AddressBook, peers: &mut Peers, now: Instant) {
+        let mut is_target = false;
+        for address in addresses.of(from) {
+            if let Some(target) = self.targets.get_mut(&address) {
+                target.on_reconnect(now);
+                is_target = true;
+            }
+        }
+        // Only the peer noticed the partition. A handshake reconciles the two member tables.
+        if !is_target && let Some(peer) = peers.get_mut(&from.name).filter(|peer| peer.identity == *from) {
+            peer.request_exchange(RECONNECT_INTERVAL, now);
+        }
+    }
+}

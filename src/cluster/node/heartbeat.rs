@@ -1,0 +1,35 @@
+//! Compresses foca's pings and acks that carry no updates, which are most of an idle cluster's traffic.
+
+use foca::Header;
+
+use crate::cluster::{
+    codec::SwimCodec,
+    identity::Identity,
+    wire::{Heartbeat, identity_hash},
+};
+
+/// `None` unless the packet is a bare ping or ack.
+pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
+    let header = SwimCodec::bare_header(packet)?;
+    let (number, is_answer) = match header.message {
+        foca::Message::Ping(number) => (number, false),
+        foca::Message::Ack(number) => (number, true),
+        _ => return None,
+    };
+    let (from, to) = (identity_hash(&header.src), identity_hash(&header.dst));
+    Some(Heartbeat { from, to, incarnation: header.src_incarnation, number, is_answer })
+}
+
+/// `None` if the two nodes disagree about an identity. The probe then fails, and the sender falls back to full packets.
+pub(super) fn expand(heartbeat: &Heartbeat, sender: &Identity, own: &Identity) -> Option<Vec<u8>> {
+    if identity_hash(sender) != heartbeat.from || identity_hash(own) != heartbeat.to {
+        return None;
+    }
+    let number = heartbeat.number;
+    SwimCodec::bare(&Header {
+        src: sender.clone(),
+        src_incarnation: heartbeat.incarnation,
+        dst: own.clone(),
+        message: if heartbeat.is_answer { foca::Message::Ack(number) } else { foca::Message::Ping(number) },
+    })
+}

@@ -1,0 +1,111 @@
+//! Questions, answers and notices: sends this node's, and passes those of peers to the handler once each.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::{sync::mpsc, time::Instant};
+
+use super::transport::{Traffic, Transport};
+use crate::cluster::{
+    Notice,
+    calls::{Incoming, Outgoing, Seen, TCP_AFTER},
+    codec::Blob,
+    env::{Env, Event, Handled, ReplyTo},
+    peers::Peers,
+    wire::{self, Answer, Call, Message},
+};
+
+/// A question to send.
+#[derive(Debug)]
+pub(in crate::cluster) struct Question {
+    pub peers: BTreeSet<String>,
+    pub payload: Bytes,
+    pub limit: Duration,
+    pub answers: mpsc::Sender<(String, Bytes)>,
+}
+
+pub(super) struct Questions {
+    env: Arc<Env>,
+    outgoing: Outgoing,
+    incoming: Incoming,
+}
+
+impl Questions {
+    pub fn new(env: Arc<Env>) -> Self {
+        Questions { env, outgoing: Outgoing::default(), incoming: Incoming::default() }
+    }
+
+    pub fn ask(&mut self, question: Question, peers: &Peers, transport: &mut Transport, now: Instant) {
+        let nonce = self.env.random.next_u64();
+        let call = Call { from: self.env.config.name.clone(), nonce, payload: Blob(question.payload) };
+        let message = Bytes::from(Message::Call(call).encode());
+        let known = question.peers.iter().filter_map(|name| peers.get(name));
+        let names = known.clone().map(|peer| peer.identity.name.to_string());
+        let retry_at = (!transport.channels(Traffic::Question, &message).tcp).then_some(now + TCP_AFTER);
+        if self.outgoing.open(nonce, names, question.answers, message.clone(), (now + question.limit, retry_at)) {
+            transport.send(known, Traffic::Question, &message, now);
+        } else {
+            self.env.limit_reached("questions");
+        }
+    }
+
+    pub fn announce(&self, payload: Bytes, notice: Notice, peers: &Peers, transport: &mut Transport, now: Instant) {
+        let (from, nonce) = (self.env.config.name.clone(), self.env.random.next_u64());
+        let message = Message::Notice(wire::Notice { from, nonce, payload: Blob(payload) });
+        transport.send(peers.live(), Traffic::Notice(notice), &message.encode().into(), now);
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.outgoing.next()
+    }
+
+    /// Retries and expires open questions.
+    pub fn advance(&mut self, peers: &Peers, transport: &mut Transport, now: Instant) {
+        for (names, message) in self.outgoing.advance(now) {
+            transport.send(names.iter().filter_map(|name| peers.get(name)), Traffic::QuestionRetry, &message, now);
+        }
+    }
+
+    /// Ends all open questions. Answers that waited while the process was paused are out of date.
+    pub fn cancel_all(&mut self) {
+        self.outgoing = Outgoing::default();
+    }
+
+    pub fn on_answer(&mut self, answer: Answer) {
+        self.outgoing.answered(answer.nonce, &answer.from, answer.payload.map(|Blob(payload)| payload));
+    }
+
+    pub fn on_notice(&mut self, notice: wire::Notice, now: Instant) {
+        let wire::Notice { from, nonce, payload: Blob(payload) } = notice;
+        if self.incoming.receive(&from, nonce, now) == Seen::New {
+            self.incoming.answered(&from, nonce, None);
+            self.env.handler.notice(&from, payload);
+        }
+    }
+
+    pub fn on_call(&mut self, call: Call, reply_to: ReplyTo, peers: &Peers, transport: &mut Transport, now: Instant) {
+        let Call { from, nonce, payload: Blob(payload) } = call;
+        match self.incoming.receive(&from, nonce, now) {
+            Seen::New => {}
+            Seen::Running => return,
+            Seen::Answered(answer) => return self.answer(Handled { from, nonce, answer, reply_to }, peers, transport),
+        }
+        let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else {
+            return self.env.limit_reached("calls");
+        };
+        let env = Arc::clone(&self.env);
+        tokio::spawn(async move {
+            let answer = env.handler.call(from.clone(), payload).await;
+            drop(permit);
+            env.report(Event::Handled(Handled { from, nonce, answer, reply_to })).await;
+        });
+    }
+
+    /// Sends the handler's answer, and keeps it in case the question is retried.
+    pub fn answer(&mut self, handled: Handled, peers: &Peers, transport: &mut Transport) {
+        let Handled { from, nonce, answer, reply_to } = handled;
+        self.incoming.answered(&from, nonce, answer.clone());
+        let answer = Answer { from: self.env.config.name.clone(), nonce, payload: answer.map(Blob) };
+        transport.reply(&reply_to, peers.get(&from), Message::Answer(answer).encode().into());
+    }
+}

@@ -1,0 +1,142 @@
+//! This node's own status: starting, settling, settled, or refused because its name is taken.
+
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+
+use tokio::{sync::oneshot, time::Instant};
+
+use super::addresses::AddressBook;
+use crate::cluster::{
+    ClusterError,
+    env::Env,
+    peers::Peers,
+    settle::{Settle, Settled},
+    wire::{Phase, Settling},
+};
+
+/// `Cluster::start` returns after this time at the latest.
+const START_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) struct Readiness {
+    env: Arc<Env>,
+    settle: Settle,
+    /// As last announced to the peers.
+    phase: Phase,
+    /// How often the process was paused.
+    gaps: u64,
+    refused: Option<String>,
+    /// `Cluster::start` waits for this.
+    started: Option<oneshot::Sender<Result<(), ClusterError>>>,
+}
+
+impl Readiness {
+    pub fn new(env: Arc<Env>, started: oneshot::Sender<Result<(), ClusterError>>) -> Self {
+        let settle = Settle::new(env.started, env.config.settle_timeout, env.config.peers_resolve_timeout);
+        Readiness { env, settle, phase: Phase::FIRST, gaps: 0, refused: None, started: Some(started) }
+    }
+
+    pub fn is_settled(&self) -> bool {
+        self.settle.is_settled()
+    }
+
+    pub fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    pub fn gaps(&self) -> u64 {
+        self.gaps
+    }
+
+    pub fn refused(&self) -> Option<&str> {
+        self.refused.as_deref()
+    }
+
+    /// Returns false for an exchange that began before the last pause: it may have missed changes.
+    pub fn on_exchanged(&mut self, addresses: BTreeSet<SocketAddr>, began: Instant) -> bool {
+        let is_current = began >= self.settle.since();
+        if is_current {
+            addresses.into_iter().for_each(|address| self.settle.exchanged(address));
+        }
+        is_current
+    }
+
+    pub fn on_exchange_failed(&mut self, address: SocketAddr) {
+        self.settle.failed(address);
+    }
+
+    pub fn on_pause(&mut self, length: Duration, now: Instant) {
+        tracing::warn!(seconds = length.as_secs_f64(), "process was paused; synchronizing state before resuming");
+        self.env.metrics.gaps_total.inc();
+        self.gaps += 1;
+        self.settle.start_over(now);
+    }
+
+    /// The node at `address` has this node's name. Returns whether this is the first refusal.
+    pub fn on_name_taken(&mut self, address: SocketAddr) -> bool {
+        let name = &self.env.config.name;
+        let error = ClusterError::NameTaken { name: name.clone(), address: address.to_string() };
+        self.env.metrics.peer_name_conflicts_total.inc();
+        let is_first = self.refused.replace(error.to_string()).is_none();
+        if is_first {
+            tracing::error!(name, address = %address, "{error}");
+            self.env.shared().open = false;
+        }
+        self.finish_start(Err(error));
+        is_first
+    }
+
+    /// A peer accepted this node. Returns whether that ends a name conflict.
+    pub fn on_accepted(&mut self, now: Instant) -> bool {
+        let was_refused = self.refused.take().is_some();
+        if was_refused {
+            tracing::info!("name conflict is over; rejoining the cluster");
+            self.env.shared().open = true;
+            self.settle.start_over(now);
+        }
+        was_refused
+    }
+
+    /// Returns whether the node has just settled. At start it waits for the configured peers, after a pause for the
+    /// live ones.
+    pub fn check_settled(&mut self, addresses: &AddressBook, peers: &Peers, now: Instant) -> bool {
+        let wanted = if self.gaps > 0 {
+            peers.live().map(|peer| peer.identity.address).collect()
+        } else {
+            addresses.configured()
+        };
+        let discovery = addresses.discovery();
+        match self.settle.check(now, &wanted, discovery.is_resolved(), !discovery.is_empty()) {
+            None => return false,
+            Some(Settled::With(peers)) => tracing::info!(peers, "gossip settled; proceeding"),
+            Some(Settled::Without(missing)) => {
+                let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
+                tracing::warn!(missing = missing.join(", "), "gossip not settled but continuing anyway");
+            }
+        }
+        true
+    }
+
+    /// The message to announce if the phase has changed. Peers give a position only to settled nodes.
+    pub fn next_phase(&mut self) -> Option<Settling> {
+        if self.is_settled() == self.phase.is_settled() {
+            return None;
+        }
+        self.phase = self.phase.next();
+        self.env.shared().phase = self.phase;
+        Some(Settling { from: self.env.config.name.clone(), instance: self.env.instance, phase: self.phase })
+    }
+
+    /// Lets `Cluster::start` return once every configured peer has had the chance to report a name conflict.
+    pub fn check_started(&mut self, addresses: &AddressBook, now: Instant) {
+        let all_tried = || addresses.discovery().is_resolved() && self.settle.has_tried(&addresses.configured());
+        if self.started.is_some() && (self.is_settled() || now >= self.env.started + START_TIMEOUT || all_tried()) {
+            self.finish_start(Ok(()));
+        }
+    }
+
+    fn finish_start(&mut self, result: Result<(), ClusterError>) {
+        if let Some(started) = self.started.take() {
+            // The caller may have been cancelled.
+            let _ = started.send(result);
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! The UDP socket and the outgoing streams. [`Traffic::channels`] is the only place that chooses between them.
+
+use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::{
+    sync::mpsc::{self, error::TrySendError},
+    time::{Instant, sleep},
+};
+
+use super::heartbeat;
+use crate::cluster::{
+    Notice,
+    env::{Env, ReplyTo},
+    identity::Identity,
+    link,
+    network::Datagrams,
+    peers::{Peer, Peers},
+    seal::Replays,
+    wire::{
+        BODY_HEAD_BYTES, FLAG_SEALED, MAGIC, Message, PACKET_HEAD_BYTES, UDP_MESSAGE_BYTES_MAX, VERSION_MAX,
+        VERSION_MIN,
+    },
+};
+
+/// Closed streams are removed from the table when it has this many.
+const LINKS_MAX: usize = 2048;
+
+/// What a message is, as far as the choice of transport goes.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Traffic {
+    Membership,
+    Question,
+    /// A question that got no answer over UDP.
+    QuestionRetry,
+    /// To a question that came over UDP. What comes on a stream is answered on that stream.
+    Answer,
+    Notice(Notice),
+    /// `Settling` and `Leaving`.
+    Lifecycle,
+    /// Of gossiped deltas.
+    Ack,
+    Batch,
+    Reconnect,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Channels {
+    pub udp: bool,
+    pub tcp: bool,
+}
+
+impl Traffic {
+    /// `fits`: there is a UDP socket and the message fits in a datagram. `fallback`: UDP to this peer failed recently.
+    ///
+    /// Messages with a deadline prefer UDP, because under packet loss a stream stalls for seconds behind a batch.
+    /// `cluster/tests/transports.rs` measures it.
+    fn channels(self, fits: bool, fallback: bool) -> Channels {
+        match self {
+            Traffic::Membership
+            | Traffic::Question
+            | Traffic::Answer
+            | Traffic::Ack
+            | Traffic::Notice(Notice::Periodic) => Channels { udp: fits, tcp: !fits || fallback },
+            Traffic::Lifecycle | Traffic::Notice(Notice::Once) => Channels { udp: fits, tcp: true },
+            Traffic::QuestionRetry | Traffic::Batch => Channels { udp: false, tcp: true },
+            Traffic::Reconnect => Channels { udp: fits, tcp: false },
+        }
+    }
+}
+
+pub(super) struct Transport {
+    env: Arc<Env>,
+    /// `None` with TLS.
+    udp: Option<Box<dyn Datagrams>>,
+    packets_sent: u64,
+    replays: Replays,
+    links: BTreeMap<SocketAddr, mpsc::Sender<Bytes>>,
+}
+
+impl Transport {
+    pub fn new(env: Arc<Env>, udp: Option<Box<dyn Datagrams>>) -> Self {
+        Transport { env, udp, packets_sent: 0, replays: Replays::default(), links: BTreeMap::new() }
+    }
+
+    pub fn has_udp(&self) -> bool {
+        self.udp.is_some()
+    }
+
+    /// How the message travels to a peer whose UDP works.
+    pub fn channels(&self, traffic: Traffic, message: &[u8]) -> Channels {
+        traffic.channels(self.fits(message), false)
+    }
+
+    fn fits(&self, message: &[u8]) -> bool {
+        self.has_udp() && message.len() <= UDP_MESSAGE_BYTES_MAX
+    }
+
+    /// Sends an encoded message to each of the peers. Never waits: a full queue drops it.
+    pub fn send<'a>(
+        &mut self,
+        to: impl IntoIterator<Item = &'a Peer>,
+        traffic: Traffic,
+        message: &Bytes,
+        now: Instant,
+    ) {
+        for peer in to {
+            let channels = traffic.channels(self.fits(message), peer.needs_tcp_fallback(now));
+            self.transmit(peer.identity.address, channels, message);
+        }
+    }
+
+    /// Returns false if the stream's queue is full.
+    pub fn send_to(&mut self, to: SocketAddr, traffic: Traffic, message: &Bytes) -> bool {
+        self.transmit(to, self.channels(traffic, message), message)
+    }
+
+    /// Sends a packet of foca, as a heartbeat where possible.
+    pub fn send_swim(&mut self, to: &Identity, packet: Bytes, peers: &Peers, now: Instant) {
+        let peer = peers.get(&to.name);
+        let channels =
+            Traffic::Membership.channels(self.has_udp(), peer.is_some_and(|peer| peer.needs_tcp_fallback(now)));
+        let may_compress =
+            !channels.tcp && peer.is_some_and(|peer| peer.identity == *to && peer.accepts_heartbeats(now));
+        let heartbeat = if may_compress { heartbeat::compress(&packet) } else { None };
+        let message = heartbeat.map_or(Message::Swim(packet), Message::Heartbeat);
+        self.transmit(to.address, channels, &message.encode().into());
+    }
+
+    /// Replies the way the request came. A reply too large for a datagram takes the stream to `peer`.
+    pub fn reply(&mut self, to: &ReplyTo, peer: Option<&Peer>, message: Bytes) {
+        match to {
+            ReplyTo::Udp(source) => {
+                let channels = self.channels(Traffic::Answer, &message);
+                let address = if channels.udp { Some(*source) } else { peer.map(|peer| peer.identity.address) };
+                if let Some(address) = address {
+                    self.transmit(address, channels, &message);
+                }
+            }
+            ReplyTo::Stream(stream) => {
+                if let Err(TrySendError::Full(_)) = stream.try_send(message) {
+                    self.env.limit_reached("stream_queue");
+                }
+            }
+        }
+    }
+
+    fn transmit(&mut self, to: SocketAddr, channels: Channels, message: &Bytes) -> bool {
+        if channels.udp {
+            self.send_packet(to, message);
+        }
+        let is_full = channels.tcp && self.link(to).try_send(message.clone()).is_err();
+        if is_full {
+            self.env.limit_reached("stream_queue");
+        }
+        !is_full
+    }
+
+    fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
+        let Some(udp) = &self.udp else { return };
+        self.packets_sent += 1;
+        let mut head = [0u8; PACKET_HEAD_BYTES];
+        head[..2].copy_from_slice(&MAGIC);
+        head[2] = VERSION_MIN;
+        head[3] = if self.env.seal.is_on() { FLAG_SEALED } else { 0 };
+        head[4..].copy_from_slice(&self.env.cluster);
+        let body = [&self.env.instance.to_le_bytes()[..], &self.packets_sent.to_le_bytes(), message].concat();
+        let packet = [&head[..], &self.env.seal.seal(&head, body)].concat();
+        if udp.send(to, &packet).is_ok() {
+            self.env.metrics.packets_sent_total.inc();
+            self.env.metrics.packets_sent_bytes_total.inc_by(packet.len() as u64);
+        }
+    }
+
+    /// Waits for a datagram; forever if there is no socket.
+    pub async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
+        match &self.udp {
+            Some(udp) => udp.receive(buffer).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Returns the sender's instance and the message. Counts and drops packets that are not from this cluster.
+    pub fn open_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) -> Option<(u64, Message)> {
+        self.env.metrics.packets_received_total.inc();
+        self.env.metrics.packets_received_bytes_total.inc_by(packet.len() as u64);
+        let reject = |reason: &'static str| {
+            self.env.stranger(reason);
+            self.env.strangers.log(reason, from, now);
+            None
+        };
+        let Some((head, sealed)) = packet.split_at_checked(PACKET_HEAD_BYTES) else { return reject("foreign") };
+        if head[..2] != MAGIC {
+            return reject("foreign");
+        }
+        if !(VERSION_MIN..=VERSION_MAX).contains(&head[2]) {
+            return reject("version");
+        }
+        if head[4..] != self.env.cluster {
+            return reject("label");
+        }
+        if (head[3] & FLAG_SEALED != 0) != self.env.seal.is_on() {
+            return reject("seal");
+        }
+        let Some(body) = self.env.seal.open(head, sealed) else { return reject("seal") };
+        let (sender, number) = (body.first_chunk::<8>()?, body.get(8..)?.first_chunk::<8>()?);
+        let (sender, number) = (u64::from_le_bytes(*sender), u64::from_le_bytes(*number));
+        if self.env.seal.is_on() && !self.replays.is_new(sender, number) {
+            return reject("seal");
+        }
+        let message = Message::decode(&Bytes::from(body).slice(BODY_HEAD_BYTES - 1..));
+        Some((sender, message.inspect_err(|_| self.env.metrics.malformed_total.inc()).ok()?))
+    }
+
+    /// The queue of the stream to this address. Opens the stream if there is none.
+    pub fn link(&mut self, to: SocketAddr) -> mpsc::Sender<Bytes> {
+        if let Some(link) = self.links.get(&to).filter(|link| !link.is_closed()) {
+            return link.clone();
+        }
+        if self.links.len() >= LINKS_MAX {
+            self.links.retain(|_, link| !link.is_closed());
+        }
+        let link = link::open(&self.env, to);
+        self.links.insert(to, link.clone());
+        link
+    }
+
+    /// Stops using the stream; the next message opens a new one.
+    pub fn drop_link(&mut self, to: SocketAddr) {
+        self.links.remove(&to);
+    }
+
+    pub fn drop_all_links(&mut self) {
+        self.links.clear();
+    }
+
+    pub fn on_link_closed(&mut self, to: SocketAddr) {
+        // A new stream may have replaced it already.
+        if self.links.get(&to).is_some_and(mpsc::Sender::is_closed) {
+            self.drop_link(to);
+        }
+    }
+
+    /// Waits until all queued messages are written.
+    pub async fn flush(&self) {
+        while self.links.values().any(|link| !link.is_closed() && link.capacity() < link.max_capacity()) {
+            sleep(Duration::from_millis(10)).await;
+        }
+        // The last message has left its queue, but perhaps not the socket.
+        sleep(Duration::from_millis(50)).await;
+    }
+}

@@ -1,0 +1,118 @@
+//! The cluster as the notification pipeline sees it.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::{asking::Asker, claims::SharedClaims, gate::Gate, membership::Membership, records::Records};
+use crate::{
+    clock::Clock,
+    nflog::{LogKey, Writer},
+    notify::peer::{
+        Answers, End, Neighbours, Others, Question,
+        claims::{KeyId, Name, Phase},
+    },
+};
+
+pub(super) struct ClusterPeer {
+    pub clock: Clock,
+    pub membership: Arc<Membership>,
+    pub claims: Arc<SharedClaims>,
+    pub records: Arc<Records>,
+    pub gate: Arc<Gate>,
+    pub asker: Arc<Asker>,
+}
+
+impl fmt::Debug for ClusterPeer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("ClusterPeer").field(&self.membership.circle()).finish()
+    }
+}
+
+impl Neighbours for ClusterPeer {
+    fn is_settled(&self) -> bool {
+        self.gate.is_open()
+    }
+
+    fn settle(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            self.gate.opened().await;
+            true
+        })
+    }
+
+    fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others {
+        let circle = self.membership.circle();
+        self.claims.lock().others(key, tells, base, &circle, self.clock.monotonic())
+    }
+
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
+        self.asker.ask(question)
+    }
+
+    fn begin(&self, key: &LogKey, tells: u64) -> bool {
+        // A claim relayed in an answer can arrive after the log entry that releases it.
+        self.records.release_notified_claims(key);
+        let (now, key) = (self.clock.monotonic(), KeyId::of(key));
+        if self.gate.was_paused(now) {
+            self.claims.lock().distrust(key);
+        }
+        let circle = self.membership.circle();
+        let begins = self.claims.lock().begin(key, tells, &circle, now);
+        tracing::trace!(
+            component = "cluster", me = %circle.me, at = %self.clock.now(), ?key, tells, begins, "checked claim"
+        );
+        begins
+    }
+
+    fn limit(&self, key: &LogKey) -> Option<Duration> {
+        self.claims.lock().limit(KeyId::of(key))
+    }
+
+    fn failures(&self, key: &LogKey, tells: u64) -> u32 {
+        self.claims.lock().failures(KeyId::of(key), tells, &self.membership.circle())
+    }
+
+    fn extend(&self, key: &LogKey, limit: Duration) {
+        self.claims.lock().extend(KeyId::of(key), limit);
+    }
+
+    fn end(&self, key: &LogKey, end: End) {
+        let (now, id) = (self.clock.monotonic(), KeyId::of(key));
+        let claim = match end {
+            End::Told => self.claims.lock().release(id, false, now),
+            End::NotOwed => self.claims.lock().release(id, true, now),
+            End::SteppedBack => self.claims.lock().step_back(id, now),
+            End::Failed(failing) => Some(self.claims.lock().fail(id, failing, &self.membership.circle(), now)),
+        };
+        if end == End::Told {
+            self.records.release_notified_claims(key);
+        }
+        if let Some(claim) = claim {
+            self.claims.announce(claim);
+        }
+    }
+
+    fn holder(&self, key: &LogKey, tells: u64) -> Option<(Name, Phase)> {
+        self.claims.lock().holder(KeyId::of(key), tells, self.clock.monotonic())
+    }
+
+    fn order(&self, key: &LogKey, tells: u64) -> Vec<Name> {
+        self.claims.lock().order(KeyId::of(key), tells, &self.membership.circle())
+    }
+
+    fn name_of(&self, writer: Writer) -> Option<Name> {
+        let view = self.membership.view()?;
+        let found = view.members.iter().find(|member| Writer::named(&member.name) == writer);
+        found.map(|member| member.name.as_str().into())
+    }
+
+    fn out_of_sight(&self) -> Vec<Name> {
+        self.membership.unreachable(self.clock.monotonic())
+    }
+
+    fn ends_wait_until(&self, key: &LogKey) -> Option<Instant> {
+        self.claims.lock().orphaned_until(KeyId::of(key), self.clock.monotonic())
+    }
+}
