@@ -1,4 +1,4 @@
-//! The cluster's part of starting: who this node is, from flags and the data directory, and what the API shows of it.
+//! Builds the cluster's configuration from the flags and the data directory, and its status for the API.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -19,7 +19,7 @@ use crate::{
 /// Where the data directory keeps the node's name and generation.
 const FILE: &str = "carillon.node";
 
-/// Why the cluster's flags cannot be followed.
+/// Why the cluster cannot be configured.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
     #[error("cannot read {path}: {source}")]
@@ -30,11 +30,11 @@ pub enum SetupError {
     SecretFile { path: PathBuf, source: io::Error },
     #[error("--cluster.secret-file {}: {source}", path.display())]
     Secret { path: PathBuf, source: KeyError },
-    #[error("--cluster.tls-config: {0}")]
+    #[error(transparent)]
     Tls(#[from] TlsFileError),
 }
 
-/// Who this node is, for as long as its data directory lives.
+/// This node's name and generation, as stored in the data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub name: String,
@@ -43,7 +43,7 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// The name of the flag, or else what the data directory has kept, or else a new one, which is kept.
+    /// Takes the name from the flag, else from the data directory, else generates one. Saves the result.
     pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, random: &Random) -> Result<Self, SetupError> {
         let path = || disk.path_of(FILE);
         let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
@@ -76,7 +76,7 @@ impl Identity {
     }
 }
 
-/// The flags, as the cluster takes them.
+/// Converts the flags and reads the files that they name.
 pub(super) fn config(
     options: &ClusterOptions,
     identity: &Identity,
@@ -113,7 +113,7 @@ pub(super) fn config(
     })
 }
 
-/// The state as peers see it.
+/// The replicated part of the state.
 pub(super) fn replica(state: &State) -> Replica {
     Replica {
         silences: Arc::clone(&state.silences),
@@ -123,7 +123,7 @@ pub(super) fn replica(state: &State) -> Replica {
     }
 }
 
-/// What `/api/v2/status` says.
+/// The cluster's section of `/api/v2/status`.
 pub(super) fn status(
     coordinator: Option<&Coordinator>,
     options: Option<&ClusterOptions>,
@@ -184,7 +184,7 @@ fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> Cl
     }
 }
 
-/// What `/api/v2/carillon/reachability` says.
+/// The source of `/api/v2/carillon/reachability`.
 pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySource {
     let coordinator = coordinator.clone();
     Arc::new(move || {

@@ -1,11 +1,11 @@
-//! Which address peers shall use (docs/alertmanager/cluster.md).
+//! Chooses the address to advertise to peers (docs/alertmanager/cluster.md).
 
 use std::net::{IpAddr, SocketAddr};
 
 use super::ClusterError;
 
-/// The flag; else the address that is listened on, if it says which; else the machine's own private one. A public
-/// one only if that is allowed.
+/// In order of preference: the flag, a specific listen address, a private address of the machine, and a public one if
+/// allowed.
 pub(super) fn advertised(
     flag: Option<SocketAddr>,
     listening: SocketAddr,
@@ -40,7 +40,7 @@ pub(super) fn is_private(ip: IpAddr) -> bool {
     }
 }
 
-/// `--cluster.peer` values that a node which says "call me at a loopback address" will hardly be reached by.
+/// Whether the advertised address is local while some peer is remote.
 pub(super) fn peers_cannot_reach(advertised: SocketAddr, peers: &[SocketAddr]) -> bool {
     let own = advertised.ip();
     (own.is_loopback() || own.is_unspecified()) && peers.iter().any(|peer| !peer.ip().is_loopback())

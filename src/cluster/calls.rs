@@ -1,4 +1,4 @@
-//! Questions under way, asked and answered. Pure but for the channels that carry answers.
+//! Tracks open questions in both directions, without I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,15 +8,15 @@ use std::{
 use bytes::Bytes;
 use tokio::{sync::mpsc, time::Instant};
 
-/// Without an answer for so long a question goes over TCP as well.
+/// An unanswered question is retried over TCP after this time.
 pub(super) const TCP_AFTER: Duration = Duration::from_millis(300);
-/// Questions under way at once.
-const ASKED_MAX: usize = 4096;
-/// How long a question that comes twice is known again.
+/// The most questions open at once.
+const OPEN_MAX: usize = 4096;
+/// How long duplicates are recognized.
 const REMEMBERED: Duration = Duration::from_secs(30);
 const REMEMBERED_MAX: usize = 8192;
 
-/// What this node asks.
+/// This node's open questions.
 #[derive(Default)]
 pub(super) struct Outgoing {
     open: BTreeMap<u64, Question>,
@@ -33,7 +33,7 @@ struct Question {
 }
 
 impl Outgoing {
-    /// False when too many are open: then nobody will answer.
+    /// Returns false if too many are open. `times` are the deadline and the time of the retry.
     pub fn open(
         &mut self,
         nonce: u64,
@@ -42,7 +42,7 @@ impl Outgoing {
         message: Bytes,
         times: (Instant, Option<Instant>),
     ) -> bool {
-        if self.open.len() >= ASKED_MAX {
+        if self.open.len() >= OPEN_MAX {
             return false;
         }
         let (until, tcp_at) = times;
@@ -60,7 +60,7 @@ impl Outgoing {
             return;
         }
         if let Some(payload) = payload {
-            // Room for one answer of each peer was made; a receiver that is gone wants none.
+            // The channel has room for every peer, so this fails only if the caller is gone.
             let _ = question.answers.try_send((from.to_owned(), payload));
         }
         if question.waiting.is_empty() {
@@ -72,7 +72,7 @@ impl Outgoing {
         self.open.values().map(|question| question.tcp_at.unwrap_or(question.until).min(question.until)).min()
     }
 
-    /// Ends what is over; tells what has to go over TCP now, and to whom.
+    /// Drops expired questions. Returns those to retry now, each with the peers that have not answered.
     pub fn advance(&mut self, now: Instant) -> Vec<(Vec<String>, Bytes)> {
         self.open.retain(|_, question| question.until > now && !question.answers.is_closed());
         let mut again = Vec::new();
@@ -86,7 +86,7 @@ impl Outgoing {
     }
 }
 
-/// What others asked and told: each question is handled once, however often it comes.
+/// Deduplicates peers' questions and notices, which can arrive over both UDP and TCP.
 #[derive(Default)]
 pub(super) struct Incoming {
     known: BTreeMap<(String, u64), Option<Option<Bytes>>>,

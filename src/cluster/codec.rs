@@ -1,7 +1,7 @@
-//! The only place that uses bincode: everything of ours on the wire but the outermost bytes.
+//! The only module that uses bincode.
 //!
-//! Reading is always limited. A later version may append fields to a message: bytes after it are left alone, and what is
-//! missing at its end ([`decode_any`]) reads as zero, false, nothing.
+//! Decoding always has a size limit. Later versions may append fields to a message: trailing bytes are ignored, and
+//! [`decode_any`] reads missing fields as zero, false or empty.
 
 use bincode::{
     config::{Configuration, Limit, LittleEndian, Varint},
@@ -29,7 +29,7 @@ fn config<const LIMIT: usize>() -> Configuration<LittleEndian, Varint, Limit<LIM
 }
 
 pub(crate) fn encode<T: Serialize>(message: &T) -> Vec<u8> {
-    // Our messages hold nothing that cannot be written; one above the limit is refused by the reader, as an empty one is.
+    // Encoding our types cannot fail. The reader rejects a message above the limit.
     bincode::serde::encode_to_vec(message, config::<MESSAGE_BYTES_MAX>()).unwrap_or_default()
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, Co
     }
 }
 
-/// As [`decode`], also of a message to which fields were appended since.
+/// Like [`decode`], but accepts an older message that lacks trailing fields.
 pub(super) fn decode_any<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, CodecError> {
     match bincode::serde::decode_from_slice(bytes, config::<MESSAGE_BYTES_MAX>()) {
         Ok((message, _)) => Ok(message),
@@ -78,12 +78,12 @@ impl<'de> Deserialize<'de> for Blob {
     }
 }
 
-/// What foca writes its packets with.
+/// The codec for foca's packets.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SwimCodec;
 
 impl SwimCodec {
-    /// By way of a buffer of its own, so that a full packet is never left half-written.
+    /// Encodes into a separate buffer first, so that an item is never written partially.
     fn write<T: Serialize>(item: &T, mut buf: impl BufMut) -> Result<(), CodecError> {
         let bytes = bincode::serde::encode_to_vec(item, config::<PACKET_PART_BYTES_MAX>())
             .map_err(|error| CodecError(error.to_string()))?;
@@ -105,7 +105,7 @@ impl SwimCodec {
         Self::read(bytes)
     }
 
-    /// A packet with no news in it.
+    /// A packet that carries no updates.
     pub fn bare(header: &Header<Identity>) -> Option<Vec<u8>> {
         let mut packet = Vec::with_capacity(128);
         Self::write(header, &mut packet).ok()?;
@@ -113,7 +113,7 @@ impl SwimCodec {
         Some(packet)
     }
 
-    /// The header of a packet with no news in it.
+    /// The header, if the packet carries no updates.
     pub fn bare_header(packet: &[u8]) -> Option<Header<Identity>> {
         let mut rest = packet;
         let header = Self::read(&mut rest).ok()?;

@@ -1,5 +1,4 @@
-//! Deltas and their numbers: what this node sent and who holds it ([`Log`]), and what it holds of others
-//! ([`Received`]). Pure; times come in.
+//! Sequence numbers of deltas: those sent ([`Log`]), acknowledged ([`Acked`]) and received ([`Received`]). No I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,18 +16,17 @@ use super::{
 
 /// Unacknowledged for this long, a delta is sent again over TCP.
 pub(super) const RESEND_AFTER: Duration = Duration::from_secs(1);
-/// A batch that was sent over TCP is given this long.
+/// A batch that is unacknowledged for this long is sent again.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
-/// Records of one batch together.
 pub(super) const BATCH_BYTES_MAX: usize = 256 << 10;
 const LOG_DELTAS_MAX: usize = 20_000;
 const LOG_BYTES_MAX: usize = 32 << 20;
 const ACK_WORDS_MAX: usize = 16;
-/// Numbers kept out of order.
+/// The most out-of-order sequence numbers that are tracked.
 const WINDOW_MAX: usize = 8192;
 const ORIGINS_MAX: usize = 1024;
 
-/// Own deltas that some live member does not hold yet.
+/// This node's deltas that some live peer has not acknowledged.
 #[derive(Debug)]
 pub(super) struct Log {
     origin: u64,
@@ -44,9 +42,8 @@ impl Log {
         Log { origin, newest: 0, pending: BTreeMap::new(), by_key: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Numbers a delta and keeps it. An older version of the same key is not sent again.
-    ///
-    /// Beyond the limit the oldest is dropped: the comparison of states will bring it.
+    /// Numbers and stores a delta, replacing an older one for the same key. Also returns whether the log overflowed and
+    /// dropped its oldest.
     pub fn add(&mut self, kind: Kind, key: u64, version: u64, record: Bytes, now: Instant) -> (Delta, bool) {
         self.newest += 1;
         let delta = Delta { origin: self.origin, number: self.newest, kind, key, version, record: Blob(record) };
@@ -80,12 +77,12 @@ impl Log {
         self.pending.is_empty()
     }
 
-    /// Number of deltas that the holder of `held` lacks.
+    /// The number of unacknowledged deltas.
     pub fn lag(&self, acked: &Acked) -> usize {
         self.pending.keys().filter(|number| !acked.has(**number)).count()
     }
 
-    /// Forgets what all of `members` hold.
+    /// Drops the deltas that all `members` have acknowledged.
     pub fn prune<'a>(&mut self, members: impl Iterator<Item = &'a Acked> + Clone) {
         let done: Vec<u64> =
             self.pending.keys().copied().filter(|number| members.clone().all(|acked| acked.has(*number))).collect();
@@ -94,8 +91,8 @@ impl Log {
         }
     }
 
-    /// What to send over TCP to the holder of `held` now: with `all`, everything that is not on its way so;
-    /// else what has not been acknowledged for a while. With the number below which all is settled.
+    /// The lowest unacknowledged number and the next batch for one peer: with `all`, any deltas not yet in flight,
+    /// otherwise only overdue ones.
     pub fn batch(&self, acked: &mut Acked, all: bool, now: Instant) -> Option<(u64, Vec<Delta>)> {
         if acked.sent_at.is_some_and(|at| now.saturating_duration_since(at) > BATCH_TIMEOUT) {
             acked.forget_sent();
@@ -118,12 +115,12 @@ impl Log {
     }
 }
 
-/// Which of our deltas one member holds.
+/// Which of this node's deltas one peer has.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Acked {
     upto: u64,
     beyond: BTreeSet<u64>,
-    /// On their way over TCP, up to this number, since then.
+    /// The highest number in flight over TCP.
     sent_upto: u64,
     sent_at: Option<Instant>,
 }
@@ -133,7 +130,7 @@ impl Acked {
         number <= self.upto || self.beyond.contains(&number)
     }
 
-    /// Everything up to this number came another way.
+    /// Marks all numbers up to `upto` as acknowledged.
     pub fn raise(&mut self, upto: u64) {
         self.upto = self.upto.max(upto);
         let upto = self.upto;
@@ -149,13 +146,13 @@ impl Acked {
             }
         }
         self.raise(0);
-        // A member cannot hold more than this in acknowledgements; a liar loses only its own deltas.
+        // Bounds memory against false acknowledgements.
         while self.beyond.len() > WINDOW_MAX {
             self.beyond.pop_first();
         }
     }
 
-    /// The stream broke: what was on its way may be lost.
+    /// Makes the deltas in flight eligible for resending.
     pub fn forget_sent(&mut self) {
         (self.sent_upto, self.sent_at) = (0, None);
     }
@@ -195,7 +192,7 @@ impl Received {
             return false;
         }
         window.advance();
-        // A hole that nobody fills is given up; the comparison of states will fill it.
+        // Give up on the oldest hole. Anti-entropy will fill it.
         if window.beyond.len() > WINDOW_MAX
             && let Some(lowest) = window.beyond.first().copied()
         {
@@ -205,7 +202,7 @@ impl Received {
         true
     }
 
-    /// Everything up to this number came another way, or never will.
+    /// Stops waiting for numbers up to `upto`.
     pub fn raise(&mut self, origin: u64, upto: u64) {
         let window = self.window(origin);
         if upto > window.upto {
@@ -232,7 +229,7 @@ impl Received {
 
 impl Window {
     fn advance(&mut self) {
-        // The highest number of all has none after it: a peer may say anything.
+        // A peer can send `u64::MAX`.
         while let Some(next) = self.upto.checked_add(1)
             && self.beyond.remove(&next)
         {
@@ -293,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn the_highest_number_of_all_is_a_number() {
+    fn the_highest_sequence_number_does_not_overflow() {
         let mut received = Received::default();
         assert!(received.insert(1, u64::MAX));
         received.raise(1, u64::MAX - 1);
@@ -304,7 +301,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_acknowledgement_tells_exactly_what_was_received(numbers in prop::collection::vec(1u64..1000, 0..200), low in 0u64..500) {
+        fn an_acknowledgement_lists_exactly_what_was_received(numbers in prop::collection::vec(1u64..1000, 0..200), low in 0u64..500) {
             let (mut received, mut acked) = (Received::default(), Acked::default());
             let mut seen = BTreeSet::new();
             for number in &numbers {

@@ -1,8 +1,7 @@
-//! A state in short: records are counted into buckets by the hash of their key, and each bucket holds the sum of its
-//! records' hashes. Two digests tell in which buckets the states differ; only those are sent.
+//! Digests for anti-entropy. Records are assigned to buckets by the hash of their key, and a bucket holds the sum of
+//! its records' hashes. Only records in buckets that differ are sent.
 //!
-//! Sums fold, so digests of different sizes can be compared. 0 records have no buckets. A [`Tally`] is a digest that
-//! follows its records: a change costs as much as one record, and a look costs nothing.
+//! Adjacent buckets can be added up, so digests of different sizes are comparable.
 
 use std::{
     cmp::Reverse,
@@ -13,18 +12,18 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
 const BUCKETS_MAX: usize = 4096;
-/// Moments that count no more are kept up to this many, and as many as there are records.
+/// Outdated entries tolerated in the recheck queue, beyond one per record.
 const STALE_RECHECKS_MAX: usize = 1024;
 
-/// See the module's head.
+/// A summary of all records of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
     count: u64,
-    /// A power of two, or none.
+    /// The length is a power of two, or zero.
     sums: Vec<u64>,
 }
 
-/// A digest in one line: equal for equal states.
+/// The record count and the sum of all buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Root {
     count: u64,
@@ -60,15 +59,14 @@ impl Digest {
         self.count == 0
     }
 
-    /// One number for all: different for different states, but for chance.
+    /// A single hash of the whole state.
     #[must_use]
     pub fn number(&self) -> u64 {
         let Root { count, sum } = self.root();
         item(count, sum)
     }
 
-    /// Tells of the hash of a key whether the record of that key has to be sent, this being the digest of the
-    /// sender and `theirs` that of the receiver.
+    /// Returns a predicate on key hashes: whether that record must be sent to the node whose digest is `theirs`.
     pub fn differs_from(&self, theirs: &Digest) -> impl Fn(u64) -> bool + use<> {
         let buckets = self.sums.len().min(theirs.sums.len());
         let (own, theirs) = (fold(&self.sums, buckets), fold(&theirs.sums, buckets));
@@ -80,17 +78,16 @@ impl Digest {
         Root { count: self.count, sum: self.sums.iter().fold(0, |all, sum| all.wrapping_add(*sum)) }
     }
 
-    /// A digest of a peer that could not have been made here is refused.
+    /// Checks the size of a peer's digest.
     pub(super) fn is_valid(&self) -> bool {
         self.sums.is_empty() || (self.sums.len().is_power_of_two() && self.sums.len() <= BUCKETS_MAX)
     }
 }
 
-/// The digest of records that come, change and go. Each may have a moment at which its holder has to look at it again:
-/// what a record counts for may change with time alone.
+/// An incrementally updated digest. Each record can have a recheck time, because its state may change with time alone.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// [`BUCKETS_MAX`] of them, or none as long as there was no record.
+    /// Allocated with the first record.
     sums: Vec<u64>,
     counted: usize,
     items: HashMap<u64, Item>,
@@ -105,8 +102,8 @@ struct Item {
 }
 
 impl Tally {
-    /// A record as it is now; `None`: not to be counted, but to be looked at. `look_at` is in milliseconds of whatever
-    /// clock [`Tally::take_due`] is asked with.
+    /// Inserts or updates a record's hash; `None` tracks the key without counting it. `recheck_at` is in milliseconds,
+    /// on the clock passed to [`Tally::take_due`].
     pub fn put(&mut self, key: u64, record: Option<u64>, recheck_at: i64) {
         let before = self.items.insert(key, Item { record, recheck_at });
         self.count(key, before.and_then(|item| item.record), record);
@@ -122,7 +119,7 @@ impl Tally {
         }
     }
 
-    /// Those whose moment has come. Each is told once: put it anew, or remove it.
+    /// The keys whose recheck time has come. Each is returned once; the caller must update or remove it.
     pub fn take_due(&mut self, now: i64) -> Vec<u64> {
         let mut due = Vec::new();
         while let Some(Reverse((at, key))) = self.rechecks.peek().copied()
@@ -137,18 +134,18 @@ impl Tally {
         due
     }
 
-    /// Of all that is counted.
+    /// The digest of the counted records.
     #[must_use]
     pub fn digest(&self) -> Digest {
         Digest { count: self.counted as u64, sums: fold(&self.sums, buckets_for(self.counted)) }
     }
 
-    /// The keys of what is counted.
+    /// The keys of the counted records.
     pub fn keys(&self) -> impl Iterator<Item = u64> {
         self.items.iter().filter(|(_, item)| item.record.is_some()).map(|(key, _)| *key)
     }
 
-    /// Counted or not.
+    /// Includes records that are not counted.
     #[must_use]
     pub fn len(&self) -> usize {
         self.items.len()
@@ -174,7 +171,7 @@ impl Tally {
         }
     }
 
-    /// A record that changes often leaves a moment each time.
+    /// Rebuilds the queue, in which every update leaves an outdated entry.
     fn sweep(&mut self) {
         if self.rechecks.len() > 2 * self.items.len() + STALE_RECHECKS_MAX {
             let timed = self.items.iter().filter(|(_, item)| item.recheck_at != i64::MAX);
@@ -183,7 +180,7 @@ impl Tally {
     }
 }
 
-/// A few records in each: small enough to send on every difference.
+/// About four records per bucket, so that one difference sends few others.
 fn buckets_for(records: usize) -> usize {
     if records == 0 { 0 } else { (records / 4).next_power_of_two().clamp(16, BUCKETS_MAX) }
 }
@@ -219,14 +216,14 @@ mod tests {
 
     use super::*;
 
-    /// A change of a tally: key, record (0: removed), moment.
+    /// Updates as (key, record or 0 to remove, recheck time).
     fn changes() -> impl Strategy<Value = Vec<(u64, u64, i64)>> {
         prop::collection::vec((0u64..40, 0u64..4, 0i64..9), 0..300)
     }
 
     proptest! {
         #[test]
-        fn a_tally_is_the_digest_of_what_it_was_told(changes in changes()) {
+        fn a_tally_is_the_digest_of_its_records(changes in changes()) {
             let (mut tally, mut truth) = (Tally::default(), HashMap::new());
             for (key, record, recheck_at) in changes {
                 if record == 0 {

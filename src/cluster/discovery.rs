@@ -1,17 +1,17 @@
-//! Who is configured as a peer, and at which addresses: every record of a host name is one. Pure.
+//! The configured peers and their addresses. Every DNS record of a name is a peer. No I/O.
 
 use std::{collections::BTreeSet, io, net::SocketAddr};
 
 use super::{ClusterError, LookedUp};
 use crate::host_port::HostPort;
 
-/// Addresses taken of one name.
+/// The most addresses used per name.
 const ADDRESSES_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub(super) struct Discovery {
     peers: Vec<Configured>,
-    /// Addresses of records that are there no more.
+    /// Addresses that DNS no longer returns.
     vanished: BTreeSet<SocketAddr>,
 }
 
@@ -46,13 +46,13 @@ impl Discovery {
         self.peers.is_empty()
     }
 
-    /// What has to be looked up: index, host, port.
+    /// The peers that need a lookup, as (index, host, port).
     pub fn names(&self) -> impl Iterator<Item = (usize, &str, u16)> {
         let by_name = |peer: &Configured| peer.host.parse::<std::net::IpAddr>().is_err();
         self.peers.iter().enumerate().filter(move |(_, peer)| by_name(peer)).map(|(i, p)| (i, p.host.as_str(), p.port))
     }
 
-    /// What became of the names.
+    /// The latest result for each name.
     pub fn looked_up(&self) -> impl Iterator<Item = LookedUp> {
         self.names().filter_map(|(index, ..)| self.peers.get(index)).map(|peer| LookedUp {
             host: peer.host.clone(),
@@ -61,7 +61,7 @@ impl Discovery {
         })
     }
 
-    /// A look-up ended. What was known stays when it failed. True when that is worth a line in the log.
+    /// Stores a lookup's result; a failure keeps the previous addresses. Returns true for the first failure in a row.
     pub fn found(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
         let Some(peer) = self.peers.get_mut(index) else { return false };
         let was_failing = peer.failing;
@@ -83,12 +83,11 @@ impl Discovery {
         self.peers.iter().flat_map(|peer| peer.addresses.iter().copied()).collect()
     }
 
-    /// Was a record once, and is one no more.
     pub fn has_vanished(&self, address: SocketAddr) -> bool {
         self.vanished.contains(&address)
     }
 
-    /// Every name has had an answer.
+    /// Whether every name has resolved at least once.
     pub fn is_resolved(&self) -> bool {
         self.peers.iter().all(|peer| peer.resolved)
     }

@@ -1,5 +1,4 @@
-//! One exchange of state on a stream of its own: both say what they hold (digests), and each sends what the other
-//! lacks.
+//! A state exchange, on a stream of its own: both sides send digests, then the records that the other lacks.
 //!
 //! ```text
 //! caller  Digests                     Records* Done
@@ -22,14 +21,13 @@ use super::{
     wire::{Digests, Hello, Message, Purpose, Records},
 };
 
-/// Of the records in one frame.
+/// Target size of a frame of records.
 const FRAME_BYTES: usize = 256 << 10;
-/// The whole exchange; one that takes longer has stalled.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Records merged before others have their turn.
+/// Records merged between yields.
 const MERGE_STEP: usize = 64;
 
-/// Calls `to` and exchanges; the one task hears how it went, unless it ends the attempt itself.
+/// Dials `to` and exchanges state. Reports the result unless aborted.
 pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
@@ -50,7 +48,7 @@ pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
 
 async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), StreamError> {
     let (mut frames, peer) = handshake::dial(env, to, Purpose::Exchange).await?;
-    // Taken before the digests: what is newer than this may be missing in them.
+    // Read before the digests, so that they cover every delta up to this number.
     let newest = env.shared().newest;
     let digests = own_digests(env, &peer.kinds);
     frames.writer.write(&Message::Digests(Digests { digests })).await?;
@@ -63,7 +61,7 @@ async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), Str
     }
 }
 
-/// The other side.
+/// The accepting side of an exchange.
 pub(super) async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
     let started = env.clock.monotonic();
     let exchange = async {
@@ -76,7 +74,7 @@ pub(super) async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
         frames.writer.write(&Message::Done).await?;
         Ok::<_, StreamError>((newest, changed))
     };
-    // One that broke off is the caller's to repeat.
+    // The dialing side retries after a failure.
     if let Ok(Ok((newest, changed))) = timeout(EXCHANGE_TIMEOUT, exchange).await {
         env.report(Event::Exchanged { to: None, peer: Box::new(peer), newest, changed, started }).await;
     }
@@ -94,7 +92,7 @@ async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, Stream
     }
 }
 
-/// Everything that the holder of `theirs` lacks, then Done.
+/// Sends the records that the peer lacks, then `Done`.
 async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
     let kinds = env.state.kinds();
     for (kind, digest) in theirs.iter().filter(|(kind, _)| kinds.contains(kind)) {
@@ -127,7 +125,7 @@ async fn send_records(
     frames.writer.write(&Message::Records(Records { kind, records })).await
 }
 
-/// Merges until Done; how many records were news.
+/// Merges records until `Done`. Returns how many changed the state.
 async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, StreamError> {
     let mut changed = 0;
     loop {

@@ -20,18 +20,18 @@ const READ_STEP_BYTES: usize = 64 << 10;
 /// Time allowed for a frame's body, even if `--cluster.tcp-timeout` is shorter.
 const READ_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
-/// Why there is no stream to talk on.
+/// Why a stream could not be opened, or ended.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StreamError {
     #[error("{0}")]
     Io(#[from] io::Error),
-    #[error("no answer in time")]
+    #[error("timed out")]
     Timeout,
-    #[error("it is not a node of this cluster ({0})")]
+    #[error("not a node of this cluster ({0})")]
     Stranger(&'static str),
-    #[error("its messages cannot be read")]
+    #[error("malformed message")]
     Malformed,
-    #[error("it refuses this node")]
+    #[error("the peer refused this node")]
     Refused(Refused),
 }
 
@@ -62,21 +62,21 @@ pub(super) struct FrameWriter {
 }
 
 impl Frames {
-    /// From now on this is a stream for talk: its messages are what packets are elsewhere.
+    /// Marks a long-lived message stream. The TLS metrics count its frames as packets.
     pub fn for_link(mut self) -> Self {
         (self.reader.is_link, self.writer.is_link) = (true, true);
         self
     }
 }
 
-/// Both prefaces, direction, place: what a sealed frame is bound to.
-struct Binding {
+/// A sealed frame's associated data: both prefaces, the direction and the frame's index.
+pub(super) struct Binding {
     bytes: [u8; 2 * PREFACE_BYTES + 9],
     count: u64,
 }
 
 impl Binding {
-    fn new(client: &[u8; PREFACE_BYTES], server: &[u8; PREFACE_BYTES], from_client: bool) -> Self {
+    pub fn new(client: &[u8; PREFACE_BYTES], server: &[u8; PREFACE_BYTES], from_client: bool) -> Self {
         let mut bytes = [0; 2 * PREFACE_BYTES + 9];
         bytes[..PREFACE_BYTES].copy_from_slice(client);
         bytes[PREFACE_BYTES..2 * PREFACE_BYTES].copy_from_slice(server);
@@ -84,7 +84,7 @@ impl Binding {
         Binding { bytes, count: 0 }
     }
 
-    fn next(&mut self) -> &[u8] {
+    pub fn next(&mut self) -> &[u8] {
         self.bytes[2 * PREFACE_BYTES + 1..].copy_from_slice(&self.count.to_le_bytes());
         self.count += 1;
         &self.bytes
@@ -92,8 +92,7 @@ impl Binding {
 }
 
 impl FrameReader {
-    /// The next message of a kind that is known; waits for ever for its first byte, and no longer than the limit for
-    /// the rest.
+    /// Reads the next message of a known kind. Only the body has a timeout.
     pub async fn read(&mut self) -> Result<Message, StreamError> {
         let mut read = self.read_message().await;
         while matches!(read, Ok(Message::Unknown(_))) {
@@ -134,7 +133,7 @@ impl FrameReader {
         })
     }
 
-    /// Takes memory only for what has come.
+    /// Allocates as bytes arrive, since the length is untrusted.
     async fn read_body(&mut self, length: usize) -> Result<Vec<u8>, StreamError> {
         let mut body = Vec::new();
         while body.len() < length {
@@ -204,7 +203,7 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
 pub(super) async fn open(env: &Arc<Env>, mut stream: Box<dyn Stream>, is_client: bool) -> Result<Frames, StreamError> {
     let own = preface(env);
     let mut theirs = [0; PREFACE_BYTES];
-    // Each side says who it is before it hears: two old friends lose no time, and a stranger learns a hash.
+    // Both sides send the preface without waiting. It reveals only a hash of the label.
     stream.write_all(&own).await?;
     stream.flush().await?;
     stream.read_exact(&mut theirs).await?;

@@ -58,10 +58,10 @@ impl Answers {
 }
 
 impl Cluster {
-    /// Listens, calls the configured peers for a moment, and runs from then on.
+    /// Starts the node. Returns after the first attempt to reach each configured peer, or after two seconds.
     ///
     /// # Errors
-    /// A configuration that cannot work, an address that cannot be used, or a name that a live node has.
+    /// An invalid name or peer, an unusable address, or a name that another live node has.
     pub async fn start(
         config: ClusterConfig,
         parts: ClusterParts,
@@ -101,7 +101,7 @@ impl Cluster {
         let cluster = Cluster(Arc::new(inner));
         match running.started.await {
             Ok(Err(error)) => Err(error),
-            // Or the task has ended, which only a leaving node's does.
+            // `Err`: the task has ended already.
             Ok(Ok(())) | Err(_) => Ok(cluster),
         }
     }
@@ -117,19 +117,19 @@ impl Cluster {
         self.0.address
     }
 
-    /// Everything, as of a moment ago.
+    /// The latest snapshot of the cluster.
     #[must_use]
     pub fn view(&self) -> Arc<View> {
         self.0.view.load_full()
     }
 
-    /// Where views appear, without keeping the node alive.
+    /// Gives access to the view without keeping the node alive.
     #[cfg(test)]
     pub(super) fn view_source(&self) -> Arc<ArcSwap<View>> {
         Arc::clone(&self.0.view)
     }
 
-    /// Known members, this node included: live, or out of sight but not gone in good order. In order of names.
+    /// This node and all peers that have not left, sorted by name.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         self.view().members.clone()
@@ -141,7 +141,7 @@ impl Cluster {
         self.view().position()
     }
 
-    /// What to add to the own clock; see [`View::clock_correction`].
+    /// See [`View::clock_correction`].
     #[must_use]
     pub fn clock_correction(&self) -> TimeDelta {
         self.view().clock_correction()
@@ -152,13 +152,13 @@ impl Cluster {
         self.view().settled
     }
 
-    /// What came from no member since the start, by reason.
+    /// Counts of rejected packets and streams, by reason.
     #[must_use]
     pub fn strangers(&self) -> [(&'static str, u64); STRANGER_REASONS.len()] {
         STRANGER_REASONS.map(|reason| (reason, self.0.metrics.strangers_total.with_label_values(&[reason]).get()))
     }
 
-    /// Ends when state has been exchanged with all peers in reach, or the time for that is over.
+    /// Waits until state has been exchanged with all reachable peers, or the settle timeout.
     pub async fn settled(&self) {
         let mut changed = self.watch();
         while !self.is_settled() {
@@ -168,7 +168,7 @@ impl Cluster {
         }
     }
 
-    /// Changes with members, their states, settling and gaps; then look at [`Cluster::view`].
+    /// Signals changes of [`Cluster::view`], except for measurements.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         let mut changed = self.0.changed.clone();
@@ -176,20 +176,20 @@ impl Cluster {
         changed
     }
 
-    /// Ends about twice a second, with whatever else this node has to do, so that regular work of others wakes the
-    /// process no more often. For one task.
+    /// Completes about twice a second, when the node wakes anyway, so that periodic work adds no wake-ups. Supports one
+    /// waiter.
     pub async fn tick(&self) {
         self.0.tick.notified().await;
     }
 
-    /// Sends a changed record to all members. Call it *after* the change is in the [`State`].
-    /// Of two of one key, the higher version takes the place of the lower one.
+    /// Sends a changed record to all peers. Call it after applying the change to the [`State`]. A higher version
+    /// replaces a queued lower one of the same key.
     pub fn broadcast(&self, kind: Kind, key: &[u8], version: u64, record: Bytes, urgency: Urgency) {
         let key = Digest::hash(key);
         self.command(Command::Broadcast(Change { kind, key, version, record, urgency }));
     }
 
-    /// Asks these members, and takes answers for so long. Members that are out of sight are asked as well.
+    /// Asks these peers, even if they are down, and collects answers until `limit`.
     #[must_use]
     pub fn call(&self, peers: impl IntoIterator<Item = String>, payload: Bytes, limit: Duration) -> Answers {
         let mut peers: BTreeSet<String> = peers.into_iter().collect();
@@ -201,12 +201,12 @@ impl Cluster {
         Answers(receiver)
     }
 
-    /// Tells all live members.
+    /// Sends a notice to all live peers.
     pub fn announce(&self, payload: Bytes, notice: Notice) {
         self.command(Command::Announce(payload, notice));
     }
 
-    /// Leaves in good order: the others know at once. The node is no member afterwards.
+    /// Delivers pending deltas, informs the peers and stops.
     pub async fn leave(&self) {
         let (done, left) = oneshot::channel();
         self.command(Command::Leave { done });
@@ -214,7 +214,7 @@ impl Cluster {
         let _ = left.await;
     }
 
-    /// Stands still, as a process that is stopped does. For simulations.
+    /// Pauses the node's task, as SIGSTOP would. For simulations.
     #[doc(hidden)]
     pub fn stall(&self, time: Duration) {
         self.command(Command::Stall(time));
@@ -222,7 +222,7 @@ impl Cluster {
 
     fn command(&self, command: Command) {
         if self.0.commands.try_send(command).is_err() {
-            // Comparing states brings a lost delta; a question without an answer is open when split.
+            // Anti-entropy repairs a dropped delta. A dropped question counts as unanswered.
             self.0.metrics.limit_reached_total.with_label_values(&["commands"]).inc();
         }
     }
@@ -234,7 +234,7 @@ async fn listen(config: &ClusterConfig, network: &dyn Network) -> Result<Listeni
     let wanted = listen_address(config, network).await?;
     let failed = |source| ClusterError::Listen { address: wanted.to_string(), source };
     let listener = network.listen(wanted).await.map_err(failed)?;
-    // Port 0 means any: the same for both.
+    // With port 0, UDP must use the port that TCP got.
     let bound = listener.local().map_err(failed)?;
     let udp = match &config.tls {
         Some(_) => None,
@@ -242,7 +242,7 @@ async fn listen(config: &ClusterConfig, network: &dyn Network) -> Result<Listeni
     };
     let own = network.own_addresses();
     let advertised = match address::advertised(config.advertise, bound, &own, config.allow_public_address) {
-        // A node that has nobody to tell its address to needs none.
+        // A node without peers can run without a routable address.
         Err(ClusterError::NoAddress) if config.peers.is_empty() => SocketAddr::from(([127, 0, 0, 1], bound.port())),
         other => other?,
     };

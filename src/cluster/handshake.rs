@@ -13,15 +13,13 @@ use super::{
     wire::{FEATURE_HEARTBEATS, Hello, Message, Purpose, Refused, clock_offset},
 };
 
-/// Who connects has so long for preface and greeting.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A connection that is not there by then is tried anew: whatever the kernel's patience with lost packets, the next
-/// first packet must not wait for it.
+/// Short, so that a new attempt replaces the kernel's growing delay between SYNs.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How long the present owner of a name is asked whether it is alive.
+/// Time for the current owner of a name to show that it is alive.
 const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Calls a node. Does not look at its name.
+/// The dialing side's handshake, without the name check.
 async fn connect(
     env: &Arc<Env>,
     to: SocketAddr,
@@ -54,7 +52,7 @@ async fn connect(
     timeout(limit, handshake).await.map_err(|_| StreamError::Timeout)?
 }
 
-/// Calls a node and, unless only a sign of life is wanted, takes it for a member.
+/// Opens a stream and reports the other side as a member.
 pub(super) async fn dial(env: &Arc<Env>, to: SocketAddr, purpose: Purpose) -> Result<(Frames, Hello), StreamError> {
     let (frames, handshake) = connect(env, to, purpose, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
     check_name(env, &handshake.hello).await.map_err(StreamError::Refused)?;
@@ -76,7 +74,7 @@ pub(super) async fn probe(env: &Arc<Env>, identity: &Identity, limit: Duration) 
     }
 }
 
-/// Greets who has connected.
+/// The accepting side's handshake.
 pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(Frames, Hello), StreamError> {
     let handshake = async {
         let stream = match &env.config.tls {
@@ -100,7 +98,6 @@ pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(F
             frames.writer.write(&Message::Refused(refused.clone())).await?;
             return Err(StreamError::Refused(refused));
         }
-        // Taken for a member before it is told what is known of it: a call for refutation must find it.
         let handshake = Handshake { hello: (*hello).clone(), dialed: None, measured: None };
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, hello.purpose)))).await?;
         env.report(Event::Connected(Box::new(handshake))).await;
@@ -109,7 +106,7 @@ pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(F
     timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| StreamError::Timeout)?
 }
 
-/// Two live nodes of one name would fight for ever: who came later is told so.
+/// If two live nodes use one name, the younger is rejected.
 async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     let identity = &hello.identity;
     let (own, known) = {
@@ -122,11 +119,11 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     if identity.name == own.name {
         let age = env.clock.monotonic().saturating_duration_since(env.started).as_millis();
         let older = (age, env.instance) > (u128::from(hello.age_ms), hello.instance);
-        // If this node is the younger one, the other will tell it so when called.
+        // If this node is the younger, it is rejected when it dials the other.
         return Err(if older { Refused::NameTaken { address: own.address } } else { Refused::NotAMember });
     }
     let Some((address, instance)) = known else { return Ok(()) };
-    // The same process, or the next one at the same place.
+    // The same process, or a restart at the same address.
     if instance == Some(hello.instance) || address == identity.address {
         return Ok(());
     }
@@ -157,11 +154,11 @@ fn own_hello(env: &Env, purpose: Purpose) -> Hello {
     }
 }
 
-/// A node closes the stream of whom it does not understand.
+/// A node that cannot decrypt a frame just closes the stream, so name the likely cause.
 fn explain_eof(error: StreamError) -> StreamError {
     match error {
         StreamError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-            let why = "it hung up; has it the same --cluster.secret-file and --cluster.tls-config?";
+            let why = "connection closed; does the peer have the same --cluster.secret-file and --cluster.tls-config?";
             StreamError::Io(io::Error::new(error.kind(), why))
         }
         other => other,

@@ -1,13 +1,12 @@
-//! Who a node is: its stable name, where it listens, and which life of it this is.
+//! A node's identity: stable name, address and generation.
 //!
-//! The name is what foca calls the address: a newer generation of a name replaces the older one at once, wherever it
-//! lives now.
+//! foca's `Addr` is the name, so a higher generation replaces a lower one even at a new address.
 
 use std::{fmt, net::SocketAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-/// The step of [`Identity::renew`] stops growing here: a generation is a time in milliseconds, and this is an hour.
+/// The largest step of a renewal: about an hour, since generations start from Unix milliseconds.
 const STEP_MAX: u64 = 1 << 22;
 
 #[derive(Clone, Serialize, Deserialize)]

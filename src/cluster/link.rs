@@ -1,5 +1,4 @@
-//! Streams for talk: one to each member that something has to be said to over TCP, kept while it is used, and those
-//! that others have opened.
+//! Long-lived message streams: one outgoing per peer, opened on demand, and the listener for incoming streams.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -20,14 +19,14 @@ use super::{
 
 /// Messages that wait for a stream. A batch of deltas is one message.
 const QUEUE_MAX: usize = 64;
-/// A stream that nothing is said on is closed.
+/// An outgoing stream is closed after this long without a message.
 const IDLE: Duration = Duration::from_secs(60);
 /// Streams opened by others.
 const INCOMING_MAX: usize = 512;
-/// After an error of accept, as when there are no file handles left.
+/// Pause after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Opens a stream to `to`; it closes itself, and says so.
+/// Opens a stream and returns its queue. Reports [`Event::LinkClosed`] when it ends.
 pub(super) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
     let (env, own_sender) = (Arc::clone(env), sender.clone());
@@ -41,7 +40,7 @@ pub(super) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     sender
 }
 
-/// Says what comes out of the queue, and hands on what is heard, until one of them ends.
+/// Writes queued messages and reports received ones until either direction ends.
 async fn run_outgoing(
     env: &Arc<Env>,
     frames: Frames,
@@ -52,11 +51,10 @@ async fn run_outgoing(
     let Frames { mut reader, mut writer } = frames.for_link();
     let from = Process::of(hello);
     let write = async {
-        // Queue closed, or idle.
         while let Ok(Some(message)) = timeout(IDLE, queue.recv()).await {
             writer.write_encoded(message.to_vec()).await?;
         }
-        // In good order: else the other side would think that this process has died.
+        // Without `Done` the peer would suspect a crash.
         writer.write(&Message::Done).await
     };
     let read = async {
@@ -68,7 +66,7 @@ async fn run_outgoing(
     tokio::select! { biased; result = write => result, result = read => result }
 }
 
-/// Takes in streams until the task is ended.
+/// Accepts streams until aborted.
 pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
     let permits = Arc::new(Semaphore::new(INCOMING_MAX));
     loop {
@@ -89,7 +87,7 @@ pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
             let (frames, hello) = match handshake::accept(&env, stream).await {
                 Ok(accepted) => accepted,
                 Err(StreamError::Stranger(reason)) => return env.strangers.log(reason, from, env.clock.monotonic()),
-                // Broken streams are the caller's to report.
+                // The dialing side logs failed handshakes.
                 Err(_) => return,
             };
             match hello.purpose {
@@ -107,7 +105,7 @@ pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
     }
 }
 
-/// As [`talk`], but it is the caller that closes an idle stream.
+/// Like [`run_outgoing`], but leaves closing an idle stream to the peer.
 async fn run_incoming(
     env: &Arc<Env>,
     frames: Frames,
@@ -124,7 +122,7 @@ async fn run_incoming(
         Ok(())
     };
     let read = async {
-        // Longer than the caller's patience, in case it went without a word.
+        // Only reached if the peer vanished without closing the stream.
         while let Ok(message) = timeout(2 * IDLE, reader.read()).await {
             let message = message?;
             if matches!(message, Message::Done) {

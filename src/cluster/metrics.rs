@@ -1,12 +1,11 @@
-//! Metrics of the cluster, under the reference's names (docs/alertmanager/metrics.md). They exist only while there is a
-//! cluster, and are registered when it is made.
+//! The cluster's metrics, with Alertmanager's names (docs/alertmanager/metrics.md).
 
 use prometheus::{
     Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
     core::Collector,
 };
 
-/// See the module's head.
+/// Registered only when clustering is enabled.
 #[derive(Clone)]
 pub struct ClusterMetrics {
     pub peer_info: IntGaugeVec,
@@ -34,7 +33,7 @@ pub struct ClusterMetrics {
     pub oversized_failure_total: IntCounterVec,
     pub oversized_dropped_total: IntCounterVec,
     // Carillon's own.
-    /// Packets and streams of others than members; label `reason`.
+    /// Packets and streams from outside the cluster; label `reason`.
     pub strangers_total: IntCounterVec,
     /// Messages that could not be read.
     pub malformed_total: IntCounter,
@@ -63,7 +62,7 @@ pub struct ClusterMetrics {
     pub tls: TlsMetrics,
 }
 
-/// What goes over TLS; shown only where it is used (see [`ClusterMetrics::show_tls`]).
+/// Registered only when TLS is used, by [`ClusterMetrics::show_tls`].
 #[derive(Clone)]
 pub struct TlsMetrics {
     pub packet_bytes_sent_total: IntCounter,
@@ -99,7 +98,7 @@ impl TlsMetrics {
     }
 }
 
-/// Full state and single updates, as the reference calls them.
+/// Alertmanager's values of the `msg_type` label.
 pub(super) const FULL_STATE: &str = "full_state";
 pub(super) const UPDATE: &str = "update";
 const LIMITS: [&str; 5] = ["calls", "commands", "questions", "stream_queue", "streams"];
@@ -111,7 +110,7 @@ struct Maker<'a>(&'a Registry);
 impl Maker<'_> {
     fn add<C: Collector + Clone + 'static>(&self, collector: Result<C, prometheus::Error>) -> C {
         let collector = collector.expect("a valid metric");
-        // A second cluster of one process (a demonstration) keeps the first one's numbers visible.
+        // If two nodes share a registry, the first keeps the name.
         let _ = self.0.register(Box::new(collector.clone()));
         collector
     }
@@ -145,7 +144,7 @@ impl ClusterMetrics {
         }
     }
 
-    /// Registers those that only a cluster over TLS has.
+    /// Registers the metrics of the TLS transport.
     pub fn show_tls(&self, registry: &Registry) {
         let TlsMetrics {
             packet_bytes_sent_total,
@@ -162,7 +161,6 @@ impl ClusterMetrics {
             stream_connections_received_total,
             read_errors_total,
         ];
-        // As with the others: a second cluster of one process leaves the first one's in place.
         for counter in counters {
             let _ = registry.register(Box::new(counter));
         }
@@ -181,24 +179,29 @@ impl ClusterMetrics {
         };
         let pings = HistogramOpts::new("alertmanager_cluster_pings_seconds", "Round trips of probes.")
             .buckets(vec![0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5]);
-        let strangers =
-            m.counters("cluster_strangers_total", &["reason"], "Packets and streams of no member, dropped.");
+        let strangers = m.counters(
+            "cluster_strangers_total",
+            &["reason"],
+            "Packets and streams rejected as not from this cluster.",
+        );
         for reason in STRANGER_REASONS {
             strangers.with_label_values(&[reason]);
         }
-        let limits = m.counters("cluster_limit_reached_total", &["limit"], "What was dropped or refused at a limit.");
+        let limits = m.counters("cluster_limit_reached_total", &["limit"], "Messages and streams dropped at a limit.");
         for limit in LIMITS {
             limits.with_label_values(&[limit]);
         }
         ClusterMetrics {
             peer_info: m.gauges("cluster_peer_info", &["peer"], "1 for the name of this node."),
             members: m.gauge("cluster_members", "Live members, this node included."),
-            peer_position: m.gauge("peer_position", "Place of this node among the live members, by name."),
-            health_score: m
-                .gauge("cluster_health_score", "0 when the own timers are in time, more when they were late of late."),
-            failed_peers: m.gauge("cluster_failed_peers", "Known or configured peers that are out of sight."),
-            peers_joined_total: m.counter("cluster_peers_joined_total", "Members that came."),
-            peers_left_total: m.counter("cluster_peers_left_total", "Members that went, in good order or not."),
+            peer_position: m.gauge("peer_position", "Position of this node among the live members, by name."),
+            health_score: m.gauge(
+                "cluster_health_score",
+                "0 if this node's timers run on time, higher if they were recently late.",
+            ),
+            failed_peers: m.gauge("cluster_failed_peers", "Known or configured peers that are unreachable."),
+            peers_joined_total: m.counter("cluster_peers_joined_total", "Members that joined."),
+            peers_left_total: m.counter("cluster_peers_left_total", "Members that left or failed."),
             peers_update_total: m.counter("cluster_peers_update_total", "Members that changed address or generation."),
             peer_name_conflicts_total: m
                 .counter("cluster_peer_name_conflicts_total", "Nodes refused since a live one has their name."),
@@ -208,7 +211,7 @@ impl ClusterMetrics {
             refresh_join_total: m.counter("cluster_refresh_join_total", "Configured peers that were joined."),
             refresh_join_failed_total: m
                 .counter("cluster_refresh_join_failed_total", "Failed attempts to join a configured peer."),
-            alive_messages_total: m.counters("cluster_alive_messages_total", &["peer"], "Greetings of each peer."),
+            alive_messages_total: m.counters("cluster_alive_messages_total", &["peer"], "Handshakes with each peer."),
             pings_seconds: m.add(HistogramVec::new(pings, &["peer"])),
             messages_received_total: types("cluster_messages_received_total", "Messages of state received."),
             messages_received_size_total: types("cluster_messages_received_size_total", "Bytes of state received."),
@@ -217,13 +220,13 @@ impl ClusterMetrics {
             messages_queued: m.gauge("cluster_messages_queued", "Deltas in the gossip queue."),
             messages_pruned_total: m.counter(
                 "cluster_messages_pruned_total",
-                "Deltas dropped since too many waited; comparing states brings them.",
+                "Deltas dropped from a full queue; a state exchange follows.",
             ),
             oversized_sent_total: m.counters("oversized_gossip_message_sent_total", &["key"], "Batches sent over TCP."),
             oversized_failure_total: m.counters(
                 "oversized_gossip_message_failure_total",
                 &["key"],
-                "Batches that TCP did not take.",
+                "Streams to peers that failed.",
             ),
             oversized_dropped_total: m.counters(
                 "oversized_gossip_message_dropped_total",
@@ -247,14 +250,14 @@ impl ClusterMetrics {
                 "Time of one exchange of state.",
             ))),
             exchanged_records_total: m
-                .counter("cluster_exchanged_records_total", "Records that were news in an exchange of state."),
-            gaps_total: m.counter("cluster_gaps_total", "How often this node stood still for over a second."),
+                .counter("cluster_exchanged_records_total", "Records changed by state exchanges."),
+            gaps_total: m.counter("cluster_gaps_total", "How often this node was paused for over a second."),
             settled: m.gauge("cluster_settled", "1 when state has been exchanged with the peers."),
-            peer_up: m.gauges("cluster_peer_up", &["peer"], "1 for each live peer, 0 for one out of sight."),
+            peer_up: m.gauges("cluster_peer_up", &["peer"], "1 for each live peer, 0 for one that is down."),
             peer_reachable: m.gauges(
                 "cluster_peer_reachable",
                 &["peer", "protocol"],
-                "1 when a peer was heard lately.",
+                "1 if the peer was recently reachable.",
             ),
             peer_lag: m.gauges(
                 "cluster_peer_unacknowledged_deltas",
@@ -264,10 +267,12 @@ impl ClusterMetrics {
             peer_clock_offset_milliseconds: m.gauges(
                 "cluster_peer_clock_offset_milliseconds",
                 &["peer"],
-                "A peer's clock minus the own one.",
+                "A peer's clock minus this node's.",
             ),
-            clock_correction_milliseconds: m
-                .gauge("cluster_clock_correction_milliseconds", "What is added to the own clock: the median of all."),
+            clock_correction_milliseconds: m.gauge(
+                "cluster_clock_correction_milliseconds",
+                "Offset from this node's clock to the members' median.",
+            ),
             tls: TlsMetrics::new(&Maker(&Registry::new())),
         }
     }
@@ -278,7 +283,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn those_of_tls_are_there_only_where_it_is_used() {
+    fn tls_metrics_exist_only_with_tls() {
         let registry = Registry::new();
         let metrics = ClusterMetrics::new(&registry);
         let count = || registry.gather().iter().filter(|family| family.name().contains("_tls_transport_")).count();

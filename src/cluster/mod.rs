@@ -1,27 +1,14 @@
-//! The cluster: who the other nodes are, and how bytes travel between them. It knows bytes and names only; what a
-//! record means is the business of the [`State`] that is handed in, what a question means that of the [`Handler`].
+//! Membership and transport. This module handles only names and bytes: the [`State`] interprets records, and the
+//! [`Handler`] questions and notices. docs/cluster-protocol.md specifies the protocol.
 //!
-//! # Who sends what, when
-//! *Membership* is SWIM (foca): one random member is pinged each period, by others' help when it is silent; news of
-//! members and small deltas ride on these packets. A member that does not answer is suspected, then tried over TCP,
-//! and only then down; one whose port refuses connections is down at once. A node that finds its own timers late
-//! moves them instead of accusing others.
+//! * [`Cluster::broadcast`] replicates a changed record reliably.
+//! * [`Cluster::call`] asks peers a question, with a deadline.
+//! * [`Cluster::announce`] sends a notice that needs no answer.
+//! * [`Cluster::view`] lists the members.
 //!
-//! *Joining* is over TCP: a greeting tells names, addresses, generations and clocks, the two nodes take each other in
-//! as members, and exchange state. Configured peers that are not members are called again and again (discovery, and
-//! the reconnect interval), so a total split heals by itself.
-//!
-//! *Deltas* ([`Cluster::broadcast`]) get a number and are gossiped at once; many at a time, or large ones, go to each
-//! live member over TCP. Members acknowledge numbers; what is not acknowledged after a second is sent again over
-//! TCP. Every few seconds a random member is asked whether its state is the same, by digest, and the differences
-//! are exchanged: see [`Digest`].
-//!
-//! *Questions* ([`Cluster::call`]) go over UDP, and 300 ms later over TCP; *news* ([`Cluster::tell`]) over both.
-//!
-//! # Inside
-//! `node` is the one task that decides; `core` is foca with its cures, `delivery` the numbers, `peers` what is known
-//! of each member, `discovery`, `calls` and `settle` small pure parts. `link`, `exchange` and `greet` move bytes over
-//! streams, `wire` and `seal` are the format, `network` is the seam to the machine and [`sim`] the one to nothing.
+//! `node` is the task that makes all decisions, on state without I/O: `swim` (foca), `peers`, `delivery`, `calls`,
+//! `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The format is in
+//! `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
 
 mod address;
 mod calls;
@@ -50,7 +37,7 @@ mod wire;
 
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "tests look at virtual time")]
-mod tests;
+pub(crate) mod tests;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -68,7 +55,7 @@ pub use self::{
 };
 use crate::{clock::Clock, host_port::HostPort, random::Random};
 
-/// The number of a kind of replicated records; the meaning is the state's.
+/// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;
 
 /// Name length that still leaves room for deltas in a packet.
@@ -76,15 +63,15 @@ pub const NAME_LENGTH_MAX: usize = 128;
 
 /// The records that nodes share. Called from several tasks; must not block for long.
 pub trait State: Send + Sync + 'static {
-    /// The kinds of records there are here. Others are passed on, not kept.
+    /// The supported kinds. Gossip of other kinds is forwarded but not stored.
     fn kinds(&self) -> Vec<Kind>;
     /// What a kind is called in metrics.
     fn name(&self, kind: Kind) -> &'static str;
-    /// What is held of `kind`, in short.
+    /// The digest of all records of `kind`.
     fn digest(&self, kind: Kind) -> Digest;
-    /// The encoded records of `kind` that the holder of `theirs` lacks, or may lack.
+    /// The encoded records that a peer with the digest `theirs` may lack.
     fn missing(&self, kind: Kind, theirs: &Digest) -> Vec<Bytes>;
-    /// Takes in a record of the node named `from` (empty when unknown).
+    /// Merges a record from the peer `from` (empty if unknown).
     fn merge(&self, kind: Kind, record: &[u8], from: &str) -> Merge;
 }
 
@@ -93,22 +80,22 @@ pub trait State: Send + Sync + 'static {
 pub enum Merge {
     Changed,
     Known,
-    /// Not a record of this kind, or of no kind that is known.
+    /// Malformed, or of an unknown kind.
     Unreadable,
 }
 
-/// Answers what peers ask.
+/// Handles peers' questions and notices.
 pub trait Handler: Send + Sync + 'static {
-    /// A question of the node named `from`; `None`: no answer at all.
+    /// Answers a question from the peer `from`; `None` if it is not understood.
     fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>>;
-    /// News of the node named `from`. Told once, in whatever order. Must not block.
+    /// Called once per notice, in any order. Must not block.
     fn notice(&self, from: &str, payload: Bytes);
 }
 
-/// How a delta leaves.
+/// How a delta is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// Gossip, or TCP when there is much.
+    /// Gossip, or TCP for bursts and large records.
     Normal,
     /// Gossip and TCP to every live member, both at once.
     AtOnce,
@@ -123,7 +110,7 @@ pub enum Notice {
     Once,
 }
 
-/// Where to save a generation that must never be used again.
+/// Persists a generation, so that it is never reused.
 pub type SaveGeneration = Arc<dyn Fn(u64) + Send + Sync>;
 
 /// What a node runs on.
@@ -138,7 +125,7 @@ pub struct ClusterParts {
 /// The `--cluster.*` flags.
 #[derive(Clone)]
 pub struct ClusterConfig {
-    /// Stable over restarts: the flag, or what the data directory has kept.
+    /// Stable across restarts.
     pub name: String,
     /// Version of the program, shown to peers.
     pub version: String,
@@ -149,7 +136,7 @@ pub struct ClusterConfig {
     /// `host:port` each.
     pub peers: Vec<String>,
     pub label: String,
-    /// The first seals, all open. Empty: nothing is sealed.
+    /// The first key encrypts, and any decrypts. Empty: no encryption.
     pub keys: Vec<SecretKey>,
     /// Everything over TLS, no UDP.
     pub tls: Option<ClusterTls>,
@@ -200,7 +187,7 @@ impl ClusterConfig {
 /// Why a node cannot be part of the cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    #[error("the cluster address {address} cannot be listened on: {source}")]
+    #[error("cannot listen on the cluster address {address}: {source}")]
     Listen { address: String, source: std::io::Error },
     #[error("--cluster.listen-address {0:?} does not resolve to an address")]
     ListenAddress(String),
@@ -217,13 +204,13 @@ pub enum ClusterError {
     NameTaken { name: String, address: String },
 }
 
-/// How a member is doing.
+/// A member's state according to the failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
     Alive,
     /// Did not answer a probe; counts as alive.
     Suspect,
-    /// Was a member and is out of sight.
+    /// Stopped answering without leaving.
     Down,
 }
 
@@ -234,7 +221,7 @@ pub struct Member {
     pub address: SocketAddr,
     pub generation: u64,
     pub state: MemberState,
-    /// It has exchanged state with its peers, and may speak.
+    /// It has exchanged state with its peers and may notify.
     pub settled: bool,
     pub is_self: bool,
     /// Time since its state was last compared with ours.
@@ -242,11 +229,11 @@ pub struct Member {
     /// Its clock minus ours.
     pub clock_offset: Option<TimeDelta>,
     pub round_trip: Option<Duration>,
-    /// Whether its UDP packets arrive; `None`: it came too lately to tell.
+    /// Whether its UDP packets arrive; `None` if it joined too recently to know.
     pub udp: Option<bool>,
     /// Whether its TCP port answers; `None`: not tried yet.
     pub tcp: Option<bool>,
-    /// How long the last answers took that came by either way.
+    /// The latest round trip over each transport.
     pub udp_took: Option<Duration>,
     pub tcp_took: Option<Duration>,
     /// Deltas that it has not acknowledged yet.
@@ -267,7 +254,7 @@ impl Member {
 pub struct View {
     pub members: Vec<Member>,
     pub settled: bool,
-    /// How often own timers were late; whoever asked before the last time must ask again.
+    /// How often this process was paused for a second or more.
     pub gaps: u64,
     /// Why this node was refused by the others.
     pub refused: Option<String>,
@@ -280,7 +267,7 @@ pub struct View {
 pub struct LookedUp {
     pub host: String,
     pub addresses: usize,
-    /// The last look-up failed; the addresses are those of the one before.
+    /// The last lookup failed, so the addresses are from an earlier one.
     pub is_failing: bool,
 }
 
@@ -290,8 +277,7 @@ impl View {
         self.members.iter().filter(|member| member.is_live())
     }
 
-    /// Live members that may speak, in whose order turns are taken; this node included in any case. A node that is
-    /// starting holds nobody up.
+    /// The members that have a position: this node and the live, settled peers. A starting peer delays nobody.
     pub fn ready(&self) -> impl Iterator<Item = &Member> {
         self.live().filter(|member| member.settled || member.is_self)
     }
@@ -302,7 +288,7 @@ impl View {
         self.live().position(|member| member.is_self).unwrap_or(0)
     }
 
-    /// What to add to the own clock: the median of the known members' offsets; of two clocks the slower.
+    /// What to add to this node's clock: the median of the members' offsets, or the lower of the two middle ones.
     #[must_use]
     pub fn clock_correction(&self) -> TimeDelta {
         let offset = |member: &Member| if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset };

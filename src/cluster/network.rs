@@ -1,5 +1,4 @@
-//! The seam to the network: datagrams, streams, name look-up. [`System`] is the machine's; [`super::sim`] has the
-//! one of a simulation.
+//! The network interface: datagrams, streams and DNS. [`System`] is the real network, [`super::sim`] a simulated one.
 
 use std::{
     io,
@@ -19,7 +18,7 @@ pub trait Network: Send + Sync + 'static {
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>>;
     /// All addresses of a host.
     fn lookup<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
-    /// The machine's own address towards others, by preference.
+    /// The machine's outgoing addresses, best first.
     fn own_addresses(&self) -> Vec<IpAddr>;
 }
 
@@ -43,7 +42,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 #[derive(Clone, Copy, Debug, Default)]
 pub struct System;
 
-/// Half of what the reference asks for; the kernel may give less.
+/// Half of what Alertmanager requests; the kernel may grant less.
 const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 const BACKLOG: u32 = 1024;
 
@@ -60,7 +59,7 @@ impl Network for System {
     fn listen(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             let socket = if at.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-            // A restart must not wait for old connections to be forgotten.
+            // A restart must not wait for connections in TIME_WAIT.
             socket.set_reuseaddr(true)?;
             socket.bind(at)?;
             Ok(Box::new(socket.listen(BACKLOG)?) as Box<dyn Listener>)

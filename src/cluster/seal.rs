@@ -1,9 +1,7 @@
-//! Sealing with a shared secret (`--cluster.secret-file`): who has no key can neither read nor write.
+//! Authenticated encryption with a shared secret (`--cluster.secret-file`).
 //!
-//! XChaCha20-Poly1305 with random nonces of 24 bytes; the bytes before the body are authenticated along with it. The
-//! first key seals, each opens: to change keys, add the new one second everywhere, swap, then remove the old.
-//! A sealed packet that was seen before is dropped ([`Replays`]); a frame is bound to its stream, its direction
-//! and its place.
+//! XChaCha20-Poly1305 with random nonces; the header is associated data. The first key encrypts and any key decrypts,
+//! which allows rotation. [`Replays`] drops repeated packets; a frame is bound to its stream, direction and index.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -21,7 +19,7 @@ const NONCE_BYTES: usize = 24;
 #[derive(Clone)]
 pub struct SecretKey(XChaCha20Poly1305);
 
-/// A text that is too weak to be a secret.
+/// Why a secret file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     #[error("the secret has fewer than 16 bytes")]
@@ -80,14 +78,14 @@ impl Seal {
         !self.keys.is_empty()
     }
 
-    /// `body` as it goes out; `head` is authenticated with it.
+    /// Encrypts `body` and authenticates `head`.
     pub fn seal(&self, head: &[u8], body: Vec<u8>) -> Vec<u8> {
         let Some(SecretKey(key)) = self.keys.first() else { return body };
         let mut nonce = [0u8; NONCE_BYTES];
         for part in nonce.chunks_mut(8) {
             part.copy_from_slice(&self.random.next_u64().to_le_bytes());
         }
-        // Only a body of 256 GiB cannot be sealed; nothing is what the reader refuses.
+        // Fails only at 256 GiB, and the reader rejects an empty result.
         let sealed = key.encrypt(XNonce::from_slice(&nonce), Payload { msg: &body, aad: head }).unwrap_or_default();
         let mut out = Vec::with_capacity(NONCE_BYTES + sealed.len());
         out.extend_from_slice(&nonce);
@@ -106,7 +104,7 @@ impl Seal {
     }
 }
 
-/// Which packets of which senders were seen: a window behind the newest number of each.
+/// Replay protection: a sliding window of packet numbers per sender.
 #[derive(Debug, Default)]
 pub(super) struct Replays {
     senders: BTreeMap<u64, Window>,

@@ -1,4 +1,4 @@
-//! When this node knows what the others know: after the start, and after a gap in its own timers. Pure.
+//! Decides when a node has caught up with its peers, after starting or after a pause. No I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,29 +8,28 @@ use std::{
 
 use tokio::time::Instant;
 
-/// Peers that cannot be reached are waited for so long: all nodes may be starting at once.
+/// How long to wait for unreachable peers, which may be starting too.
 const GRACE: Duration = Duration::from_secs(5);
-/// Failed attempts after which a peer counts as out of reach.
+/// Failed attempts after which a peer counts as unreachable.
 const ATTEMPTS: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Settle {
     since: Instant,
-    /// How long it waits counts from here: a node that stands still again and again must speak some time.
+    /// Not reset by a pause while unsettled, so that a node that is paused repeatedly still settles.
     waits_since: Instant,
-    /// Until when at the latest.
+    /// `--cluster.settle-timeout`.
     limit: Duration,
-    /// Names without an answer are waited for so long.
+    /// How long to wait for names to resolve.
     resolve_limit: Duration,
     settled: bool,
     exchanged: BTreeSet<SocketAddr>,
     failures: BTreeMap<SocketAddr, u32>,
 }
 
-/// How it ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Settled {
-    /// State was exchanged with all of so many peers.
+    /// State was exchanged with all peers; their number.
     With(usize),
     /// These peers were not reached.
     Without(Vec<SocketAddr>),
@@ -53,12 +52,12 @@ impl Settle {
         self.settled
     }
 
-    /// The start, or the end of the last gap.
+    /// When the node started or last resumed.
     pub fn since(&self) -> Instant {
         self.since
     }
 
-    /// Unsettled again: nothing of before counts.
+    /// Becomes unsettled and discards earlier exchanges.
     pub fn start_over(&mut self, now: Instant) {
         if self.settled {
             self.waits_since = now;
@@ -80,13 +79,13 @@ impl Settle {
         }
     }
 
-    /// Each of them has been called at least once.
+    /// Whether each address was dialed at least once.
     pub fn has_tried(&self, wanted: &BTreeSet<SocketAddr>) -> bool {
         wanted.iter().all(|address| self.exchanged.contains(address) || self.failures.contains_key(address))
     }
 
-    /// Looks again; `wanted` are the peers to exchange with, `resolved` whether all names are known,
-    /// `has_peers` whether there are any at all, in sight or not.
+    /// Returns the outcome once, when the node settles. `wanted`: the peers to exchange with. `resolved`: all names
+    /// have resolved. `has_peers`: any peer is configured.
     pub fn check(
         &mut self,
         now: Instant,
@@ -146,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_stands_still_again_and_again_does_not_wait_for_ever() {
+    fn a_node_that_is_paused_repeatedly_does_not_wait_for_ever() {
         let now = Instant::now();
         let (mut settle, nobody) = (Settle::new(now, MINUTE, MINUTE), BTreeSet::new());
         assert!(settle.check(now + GRACE, &nobody, true, true).is_some());
@@ -158,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_out_of_reach_are_waited_for_and_then_named() {
+    fn unreachable_peers_are_waited_for_and_then_named() {
         let now = Instant::now();
         let (mut settle, wanted) = (Settle::new(now, MINUTE, MINUTE), addresses(1));
         let only = *wanted.first().unwrap();

@@ -1,7 +1,8 @@
-//! A network in memory, for simulations in tokio's virtual time: hosts by address, latency, loss, cuts in one
-//! direction, blocked UDP, hosts that die or hang, and a table of names. One seed, one course of events.
+//! A deterministic in-memory network for tokio's virtual time, with latency, loss, one-way cuts, blocked UDP, hosts
+//! that die or hang, and DNS.
 //!
-//! Streams are never lossy: loss delays their bytes, a cut holds them back until it is mended, a dead host breaks them.
+//! Streams never lose bytes. By default each loss delays them by a fixed time, which lets tests assert bounds on
+//! delivery; [`SimNet::set_back_off`] makes them stall as TCP does.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,9 +25,9 @@ use crate::random::Random;
 
 const STREAM_BUFFER_BYTES: usize = 64 << 10;
 const DATAGRAMS_QUEUED_MAX: usize = 4096;
-/// How often what is held back looks whether it may go on.
+/// How often blocked traffic checks whether the cut has healed.
 const RETRY: Duration = Duration::from_millis(50);
-/// How often an idle stream looks whether both ends live.
+/// How often an idle stream checks that both ends are alive.
 const LIVENESS_CHECK: Duration = Duration::from_secs(1);
 /// Linux's retransmission timeouts: the first for data, the first for a SYN, and the longest.
 const RETRANSMIT: Duration = Duration::from_millis(200);
@@ -38,7 +39,7 @@ const SEGMENT_BYTES: usize = 1448;
 #[derive(Clone)]
 pub struct SimNet(Arc<Mutex<World>>);
 
-/// A stream, and who has opened it.
+/// A stream and its remote address.
 type Accepted = (Box<dyn Stream>, SocketAddr);
 
 struct World {
@@ -54,7 +55,7 @@ struct World {
     udp_cut: BTreeSet<(IpAddr, IpAddr)>,
     /// Hosts that answer nothing, not even with a refusal.
     unplugged: BTreeSet<IpAddr>,
-    /// Lives of the process on a host: streams of an earlier life are broken.
+    /// Counts the kills of each host. Sockets of an earlier epoch are broken.
     epochs: BTreeMap<IpAddr, u64>,
     names: BTreeMap<String, Vec<IpAddr>>,
     udp: BTreeMap<SocketAddr, mpsc::Sender<(SocketAddr, Vec<u8>)>>,
@@ -101,7 +102,7 @@ impl SimNet {
         self.0.lock()
     }
 
-    /// The network as the process on `ip` sees it, from now on: a new life of that host.
+    /// The network for a new process on `ip`. Kills the previous one.
     #[must_use]
     pub fn host(&self, ip: IpAddr) -> Arc<dyn Network> {
         self.kill(ip);
@@ -116,7 +117,7 @@ impl SimNet {
         (world.latency_min, world.latency_max) = (min, max);
     }
 
-    /// Of each datagram, and of each segment of a stream, in each direction.
+    /// The probability of losing a datagram or a segment.
     pub fn set_loss(&self, loss: f64) {
         self.world().loss = loss;
     }
@@ -172,7 +173,7 @@ impl SimNet {
         }
     }
 
-    /// Mends all cuts.
+    /// Removes all cuts.
     pub fn heal(&self) {
         let mut world = self.world();
         world.cut.clear();
@@ -187,12 +188,12 @@ impl SimNet {
         world.tcp.retain(|address, _| address.ip() != ip);
     }
 
-    /// The machine dies or hangs: nothing comes from it any more, and nothing is refused.
+    /// The machine dies or hangs: it neither answers nor refuses.
     pub fn unplug(&self, ip: IpAddr) {
         self.world().unplugged.insert(ip);
     }
 
-    /// It is back, as if nothing had been.
+    /// Undoes [`SimNet::unplug`].
     pub fn plug_in(&self, ip: IpAddr) {
         self.world().unplugged.remove(&ip);
     }
@@ -273,7 +274,7 @@ impl Network for Host {
                 self.net.retransmit(from.ip(), to.ip(), 1, RETRANSMIT_SYN).await;
                 self.net.retransmit(to.ip(), from.ip(), 1, RETRANSMIT_SYN).await;
             }
-            // Like a SYN that nobody answers: until the caller has had enough.
+            // Blocks until the cut heals or the caller times out.
             while !{
                 let world = self.net.world();
                 world.passes(from.ip(), to.ip()) && world.passes(to.ip(), from.ip())
@@ -323,7 +324,7 @@ fn pump(net: SimNet, near: DuplexStream, far: DuplexStream, epochs: [(IpAddr, u6
         async move { one_way(&net, (near_ip, far_ip), epochs, &mut near_read, &mut far_write).await }
     };
     let back = async move { one_way(&net, (far_ip, near_ip), epochs, &mut far_read, &mut near_write).await };
-    // Whichever direction ends first, the other is of no use to us: dropping both ends the stream.
+    // The stream ends when either direction does.
     tokio::spawn(async move {
         tokio::select! { biased; () = forth => {}, () = back => {} }
     });
@@ -378,7 +379,7 @@ impl Listener for SimListener {
         Box::pin(async move {
             match self.receiver.recv().await {
                 Some(accepted) => Ok(accepted),
-                // Killed: whoever still waits here waits for ever.
+                // The host was killed.
                 None => std::future::pending().await,
             }
         })

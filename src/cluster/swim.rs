@@ -1,13 +1,10 @@
-//! Membership: foca and the cures for what was found in it. No I/O, no clock: packets and
-//! times go in, [`Output`] comes out.
+//! SWIM membership and gossip: a wrapper of foca without I/O. Packets and times go in, [`Output`] comes out. It changes
+//! foca's behaviour in these ways:
 //!
-//! - A suspicion's timer is obeyed only while that very suspicion stands, and a member that answers over TCP is
-//!   not declared down but suspected on.
-//! - Timers are kept in order, and moved when this node was late itself.
-//! - Packets go ten times, gossip at once.
-//! - Where there is nothing to do nothing is done: no gossip timer while nothing is queued, no second half of a probe
-//!   that was answered, and no probe of a member whose own probe has just arrived.
-//! - The table of members has a limit.
+//! - A suspicion's timer is ignored once the suspicion is refuted, and restarted if the member answers over TCP.
+//! - Timers are postponed when this node itself ran late.
+//! - Idle work is skipped: the gossip timer while nothing is queued, and probes of a member that just sent one.
+//! - The member table is bounded.
 
 use std::{
     collections::BTreeMap,
@@ -33,12 +30,12 @@ use super::{
 /// foca keeps one entry for each name, for hours; forged packets must not fill the memory.
 const MEMBERS_MAX: usize = 2048;
 const TIMERS_MAX: usize = 4 * MEMBERS_MAX;
-/// While so many deltas wait for gossip no more are queued: each of them goes ten times, from each node, and a batch once.
+/// Beyond this backlog deltas go in batches: every node sends a gossiped delta ten times, but a batch is sent once.
 pub(super) const GOSSIP_BACKLOG_MAX: usize = 6;
 /// Probes with at least this period may be late by [`crate::clock::Clock::COARSE`].
 const COARSE_PERIOD_MIN: Duration = Duration::from_millis(500);
 
-/// What the core wants done, or tells.
+/// An action or event for the node's task.
 #[derive(Debug)]
 pub(super) enum Output {
     Send {
@@ -51,17 +48,16 @@ pub(super) enum Output {
         from: Identity,
         to: Identity,
     },
-    /// This node is suspecting a member: try it another way.
+    /// The member should be probed over TCP.
     Suspected {
         identity: Identity,
     },
-    /// This node was declared down and is back as this.
+    /// This node was declared down and has taken a new generation.
     Renewed(Identity),
     /// A probe was answered.
     RoundTrip {
         name: Arc<str>,
         took: Duration,
-        /// Otherwise over a stream.
         by_udp: bool,
     },
 }
@@ -92,11 +88,11 @@ impl SwimConfig {
     }
 }
 
-/// What a try over TCP has shown of a suspected member.
+/// The result of a TCP probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Alive,
-    /// Nobody listens at its port.
+    /// The connection was refused, or the node is leaving.
     Gone,
     /// No answer.
     Unknown,
@@ -107,17 +103,17 @@ pub(super) struct Swim {
     runtime: Runtime,
     inbox: Inbox,
     config: SwimConfig,
-    /// Members that were found alive over TCP: (incarnation when suspected).
+    /// Suspects that answered over TCP, with the suspected incarnation.
     alive_over_tcp: BTreeMap<Arc<str>, (Identity, u16)>,
-    /// Whose datagrams have arrived here, when last.
+    /// The incarnation and time of each member's last datagram.
     last_datagram: BTreeMap<Arc<str>, (Identity, u16, Instant)>,
-    /// Who was heard within this time need not be probed.
+    /// A member whose last datagram is younger than this is not probed.
     fresh: Duration,
-    /// The timer of gossip, while there is nothing to gossip.
+    /// The gossip timer, while there is nothing to gossip.
     parked: Option<Timer<Identity>>,
 }
 
-/// What foca asks for, kept until it is taken.
+/// Collects foca's timers and output.
 struct Runtime {
     now: Instant,
     timers: BTreeMap<(Instant, u64), Timer<Identity>>,
@@ -125,21 +121,21 @@ struct Runtime {
     out: Vec<Output>,
     /// The probe under way.
     probe: Option<(Identity, u8, Instant)>,
-    /// A probe that has not been sent yet: perhaps it need not be.
+    /// A probe held back in case it is unnecessary.
     planned: Option<(Identity, u8, Bytes)>,
 }
 
-/// Deltas by gossip: each is taken once, and passed on.
+/// Deduplicates gossiped deltas and decides whether to forward them.
 #[derive(Clone)]
 struct Inbox(Arc<Mutex<InboxState>>);
 
 struct InboxState {
     own: u64,
-    /// Little waits in the queue.
+    /// The gossip queue has room.
     forwards: bool,
-    /// By whatever way.
+    /// Over any transport.
     received: Received,
-    /// By gossip. What came another way before is still passed on: others may lack it, and not see its origin.
+    /// Over gossip. A delta that first came over TCP is still forwarded, for peers that cannot reach its origin.
     gossiped: Received,
     deltas: Vec<Delta>,
 }
@@ -186,7 +182,7 @@ impl BroadcastHandler<Identity> for Inbox {
             if state.received.insert(delta.origin, delta.number) {
                 state.deltas.push(delta);
             }
-            // Who lacks it gets it from its origin. Under a burst that is cheaper than everybody telling everybody.
+            // In a burst it is cheaper to let the origin resend.
             state.forwards.then_some(key)
         }))
     }
@@ -233,7 +229,7 @@ impl Swim {
             probe_period: config.probe_period,
             probe_rtt: config.probe_rtt,
             suspect_to_down_after: config.suspect_for,
-            // Four transmissions lose some packet in a hundred even without loss.
+            // With four, about one update in a hundred misses a node even without packet loss.
             max_transmissions: NonZeroU8::new(10).unwrap_or(NonZeroU8::MIN),
             max_packet_size: NonZeroUsize::new(SWIM_BYTES_MAX).unwrap_or(NonZeroUsize::MIN),
             notify_down_members: true,
@@ -277,12 +273,11 @@ impl Swim {
         self.foca.identity()
     }
 
-    /// What came out since the last time.
     pub fn take_output(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.runtime.out)
     }
 
-    /// Deltas that came by gossip since the last time.
+    /// New deltas received by gossip since the last call.
     pub fn take_deltas(&mut self) -> Vec<Delta> {
         self.inbox.with(|state| std::mem::take(&mut state.deltas))
     }
@@ -291,7 +286,7 @@ impl Swim {
         self.inbox.with(|state| f(&mut state.received))
     }
 
-    /// A packet of foca's from the network, `direct` if it came as a datagram. Tells who it says it is from.
+    /// Handles a packet and returns its sender. `direct`: it came as a datagram.
     pub fn packet(&mut self, packet: &[u8], direct: bool, now: Instant) -> Option<Identity> {
         self.runtime.now = now;
         let Ok(header) = SwimCodec::header(packet) else {
@@ -328,7 +323,7 @@ impl Swim {
         Some(header.src)
     }
 
-    /// The second half of a probe finds that it was answered; better now than by a timer of its own.
+    /// Fires the indirect-probe timer of an answered probe early. It sends nothing, and this saves a wake-up.
     fn end_probe(&mut self) {
         let is_indirect = |timer: &Timer<Identity>| matches!(timer, Timer::SendIndirectProbe { .. });
         let found = self.runtime.timers.iter().find(|(_, timer)| is_indirect(timer)).map(|(at, _)| *at);
@@ -337,12 +332,11 @@ impl Swim {
         }
     }
 
-    /// A probe that was planned is sent, unless its answer is known: who has just been heard is alive. Its own probes
-    /// see to it that it hears of us.
+    /// Sends the planned probe, or acknowledges it locally if the member has just sent a datagram.
     fn send_planned_probe(&mut self) {
         while let Some((to, number, packet)) = self.runtime.planned.take() {
             let now = self.runtime.now;
-            // News that ride on it have to go in any case.
+            // Piggybacked updates must be sent in any case.
             let has_updates = SwimCodec::bare_header(&packet).is_none();
             let fresh = self.last_datagram.get(&to.name).filter(|(identity, _, at)| {
                 !has_updates && *identity == to && now.saturating_duration_since(*at) < self.fresh
@@ -362,7 +356,7 @@ impl Swim {
         self.unpark();
     }
 
-    /// There is something to gossip again.
+    /// Restarts the gossip timer if something is queued.
     fn unpark(&mut self) {
         if self.parked.is_some()
             && self.is_gossip_queued()
@@ -377,7 +371,7 @@ impl Swim {
         self.foca.updates_backlog() > 0 || self.foca.custom_broadcast_backlog() > 0
     }
 
-    /// When the first timer is due, and the first of those that may be late by [`crate::clock::Clock::COARSE`].
+    /// The next exact timer, and the next that may be late by [`crate::clock::Clock::COARSE`].
     pub fn next_timers(&self) -> (Option<Instant>, Option<Instant>) {
         let is_coarse = |timer: &Timer<Identity>| match timer {
             Timer::ProbeRandomMember(_) => self.config.probe_period >= COARSE_PERIOD_MIN,
@@ -415,7 +409,7 @@ impl Swim {
             }
             let alive_over_tcp = self.alive_over_tcp.remove(&member_id.name);
             if alive_over_tcp.is_some_and(|(identity, at)| (&identity, at) == (member_id, *incarnation)) {
-                // Alive, if not by UDP: suspected on, and tried again.
+                // Reachable over TCP only: it stays a suspect and is probed again.
                 let after = self.config.suspect_for;
                 foca::Runtime::submit_after(&mut &mut self.runtime, timer, after);
                 return;
@@ -425,18 +419,18 @@ impl Swim {
             self.parked = Some(timer);
             return;
         }
-        // Timers of an earlier connection are refused; nothing else can go wrong that foca does not mend itself.
+        // foca rejects outdated timers, and recovers from its other errors by itself.
         let _ = self.foca.handle_timer(timer, &mut self.runtime);
     }
 
-    /// The suspicion stands: neither refuted nor overtaken.
+    /// Whether this suspicion is still current.
     fn suspects(&self, identity: &Identity, incarnation: u16) -> bool {
         self.foca.iter_members().any(|member| {
             member.id() == identity && member.incarnation() == incarnation && member.state() == State::Suspect
         })
     }
 
-    /// A suspected member was tried over TCP.
+    /// Applies the result of a TCP probe.
     pub fn on_probed(&mut self, identity: &Identity, verdict: Verdict, now: Instant) {
         self.runtime.now = now;
         let is_this = |timer: &Timer<Identity>| matches!(timer, Timer::ChangeSuspectToDown { member_id, .. } if member_id == identity);
@@ -458,7 +452,7 @@ impl Swim {
         self.send_planned_probe();
     }
 
-    /// A member that nobody suspected yet has no process any more: suspected and declared down at one go.
+    /// Suspects a member whose process is gone, and skips the wait.
     fn declare_down(&mut self, identity: &Identity) {
         let member = self.foca.iter_members().find(|member| member.id() == identity);
         let Some(incarnation) = member.map(foca::Member::incarnation) else { return };
@@ -471,18 +465,18 @@ impl Swim {
         }
     }
 
-    /// This node itself was late: everything that was due is due so much later.
+    /// Delays all timers.
     pub fn postpone(&mut self, by: Duration) {
         let timers = std::mem::take(&mut self.runtime.timers);
         self.runtime.timers = timers.into_iter().map(|((at, number), timer)| ((at + by, number), timer)).collect();
     }
 
-    /// Whether a delta goes by gossip at all, and how many wait there.
+    /// The number of deltas queued for gossip.
     pub fn gossip_backlog(&self) -> usize {
         self.foca.custom_broadcast_backlog()
     }
 
-    /// Queues a delta for gossip. Too large ones are not taken: they would wait for ever.
+    /// Queues a delta for gossip. Returns false if it would never fit in a packet.
     pub fn broadcast(&mut self, delta: &Delta) -> bool {
         let data = encode(delta);
         let taken = data.len() <= GOSSIP_BYTES_MAX && self.foca.add_broadcast(&data).unwrap_or(false);
@@ -493,12 +487,12 @@ impl Swim {
     /// Sends what is queued now.
     pub fn gossip(&mut self, now: Instant) {
         self.runtime.now = now;
-        // Fails only where a packet cannot be written, for want of room in it.
+        // Fails only if a packet has no room.
         let _ = self.foca.gossip(&mut self.runtime);
         self.send_planned_probe();
     }
 
-    /// Takes in what a peer said over TCP of itself and of others.
+    /// Merges a peer's member table.
     pub fn apply(&mut self, members: Vec<WireMember>, now: Instant) {
         self.runtime.now = now;
         let room = MEMBERS_MAX.saturating_sub(self.foca.iter_membership_state().len());
@@ -507,7 +501,7 @@ impl Swim {
         self.send_planned_probe();
     }
 
-    /// All members, dead ones included, this node not.
+    /// All other members, including those that are down.
     pub fn members(&self) -> impl Iterator<Item = &foca::Member<Identity>> {
         self.foca.iter_membership_state()
     }
@@ -516,7 +510,7 @@ impl Swim {
         self.members().find(|member| &*member.id().name == name).map(foca::Member::state)
     }
 
-    /// As told to a peer that joins.
+    /// The member table in wire format.
     pub fn table(&self) -> Vec<WireMember> {
         let state = |state| match state {
             State::Alive => WireState::Alive,
@@ -532,7 +526,7 @@ impl Swim {
             .collect()
     }
 
-    /// A member has left, and told everybody itself: a rumour of its death would only be in the way.
+    /// Marks a member that left as down without gossiping it, which peers would take for a failure.
     pub fn remove(&mut self, identity: Identity, now: Instant) {
         self.runtime.now = now;
         let _ = self.foca.apply_many(std::iter::once(foca::Member::down(identity)), false, &mut self.runtime);
@@ -545,7 +539,7 @@ mod tests {
     use super::{super::codec::Blob, *};
 
     #[test]
-    fn a_delta_that_came_another_way_before_is_passed_on_once_and_is_no_news() {
+    fn a_delta_that_came_another_way_before_is_passed_on_once_and_is_not_merged_again() {
         let mut inbox = Inbox::new(1);
         let delta = Delta { origin: 2, number: 7, kind: 0, key: 0, version: 0, record: Blob(Bytes::new()) };
         let sender = Identity::new("b", std::net::SocketAddr::from(([127, 0, 0, 1], 1)), 0);

@@ -1,8 +1,7 @@
-//! TLS between nodes (`--cluster.tls-config`, docs/alertmanager/cluster.md): what the file says, and streams made of it.
+//! TLS between nodes (`--cluster.tls-config`, docs/alertmanager/cluster.md).
 //!
-//! The server's section is the one of the web configuration file, and means the same. Certificates are read anew for
-//! each connection, so they can be renewed in place. TLS 1.0 and 1.1 are not spoken: as a lower bound they mean 1.2,
-//! as an upper bound they are refused.
+//! The server section is that of the web configuration file. Certificates are reread for each connection, so they can
+//! be renewed in place. TLS 1.0 and 1.1 are unsupported: as a minimum they mean 1.2, as a maximum they are an error.
 
 use std::{
     fmt, io,
@@ -27,7 +26,7 @@ use crate::{
     web_config::{ServerSection, ServerTls},
 };
 
-/// The TLS of a node.
+/// A node's TLS configuration.
 #[derive(Clone)]
 pub struct ClusterTls(Arc<Setup>);
 
@@ -160,7 +159,7 @@ impl Setup {
     }
 }
 
-/// Those between the bounds of the client's section.
+/// The versions that the client section allows.
 fn versions(min: Option<&str>, max: Option<&str>) -> Result<Vec<&'static SupportedProtocolVersion>, TlsFileError> {
     let version = |text: Option<&str>, default| match text.unwrap_or_default() {
         "" => Ok(default),
@@ -206,7 +205,7 @@ fn system_roots() -> RootCertStore {
     roots
 }
 
-/// `insecure_skip_verify`: any certificate will do, but who shows it must have its key.
+/// `insecure_skip_verify`: accepts any certificate, but still verifies the handshake's signature.
 #[derive(Debug)]
 struct AnyServer(Arc<CryptoProvider>);
 

@@ -1,19 +1,6 @@
-//! What nodes say to each other.
+//! The messages between nodes. docs/cluster-protocol.md has their framing and the rules for compatible changes.
 //!
-//! A *message* is one byte of kind and a body (bincode). Packets and frames carry one message each:
-//! ```text
-//! packet  magic 2 | version 1 | flags 1 | cluster id 8 | body      body = instance 8 | number 8 | message
-//! frame   length 4 | body                                          body = message
-//! stream  starts with a preface in each direction: magic 2 | version min 1 | max 1 | flags 1 | cluster id 8 | random 16
-//! ```
-//! With a secret, `body` is sealed (see `seal`). The cluster id is a hash of the label.
-//!
-//! *Versions.* A message of an unknown kind is ignored, a body may be longer than known, or shorter, a delta of an unknown
-//! kind of records is passed on: so nodes of neighbouring releases live in one cluster, and new kinds of messages, fields
-//! at the end of messages (whose zero means what was meant before) and kinds of records need no new version. Where that
-//! is not enough: the two sides of a stream name the lowest and the highest version that they speak, and use the highest
-//! common one; packets are of the lowest, since nobody knows who reads them. What foca writes, and what stands in lists
-//! (identities, members, deltas), cannot grow.
+//! A message is one byte for its kind and a bincode body, so the order of fields and variants is part of the protocol.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -31,7 +18,7 @@ use super::{
 };
 
 pub(super) const MAGIC: [u8; 2] = [0xCA, 0x52];
-/// Versions of the protocol that are spoken here.
+/// The supported protocol versions.
 pub(super) const VERSION_MIN: u8 = 1;
 pub(super) const VERSION_MAX: u8 = 1;
 pub(super) const FLAG_SEALED: u8 = 1;
@@ -43,11 +30,11 @@ pub(super) const PACKET_HEAD_BYTES: usize = 12;
 pub(super) const BODY_HEAD_BYTES: usize = 17;
 /// Seal: nonce and tag.
 pub(super) const SEAL_BYTES: usize = 24 + 16;
-/// What foca may use.
+/// The largest packet of foca.
 pub(super) const SWIM_BYTES_MAX: usize = PACKET_BYTES_MAX - PACKET_HEAD_BYTES - BODY_HEAD_BYTES - SEAL_BYTES;
-/// A delta that may be gossiped: it has to fit beside a header with two long names.
+/// The largest gossiped delta. It must fit beside a header with two long names.
 pub(super) const GOSSIP_BYTES_MAX: usize = 900;
-/// The body of a message that goes over UDP.
+/// The largest message sent over UDP.
 pub(super) const UDP_MESSAGE_BYTES_MAX: usize = SWIM_BYTES_MAX;
 
 pub(super) type ClusterId = [u8; 8];
@@ -123,7 +110,7 @@ pub(super) struct Ack {
     pub bits: Vec<u64>,
 }
 
-/// A changed record on its way, as gossiped and as kept for resending.
+/// A changed record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Delta {
     /// Instance of the node it started from.
@@ -142,12 +129,12 @@ pub(super) struct Delta {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Deltas {
     pub origin: u64,
-    /// Everything below is settled: acknowledged, replaced, or part of exchanged state.
+    /// No lower number will be sent: those were acknowledged, replaced or covered by an exchange.
     pub low: u64,
     pub deltas: Vec<Delta>,
 }
 
-/// Is your state what mine is?
+/// Asks whether the receiver's digests have these roots.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Compare {
     pub from: String,
@@ -165,8 +152,7 @@ pub(super) struct Compared {
     pub phase: Phase,
 }
 
-/// Whether a node is settled: it begins with 1, rises by one with each change, and is odd while the node settles. The
-/// highest that was heard of a process is its newest word.
+/// Starts at 1 and rises whenever the node becomes settled (even) or unsettled (odd). The highest value wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Phase(pub u64);
 
@@ -190,14 +176,13 @@ pub(super) struct Settling {
     pub phase: Phase,
 }
 
-/// A node goes, in good order.
+/// The node is shutting down.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Leaving {
     pub identity: Identity,
 }
 
-/// "I miss you": a datagram to a node that is out of sight. When a split heals it is the first thing to get through,
-/// and who hears it calls at once.
+/// Asks an unreachable node to dial the sender immediately.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Reconnect {
     pub identity: Identity,
@@ -207,13 +192,13 @@ pub(super) struct Reconnect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub(super) enum Purpose {
-    /// Messages, back and forth, for as long as there are any.
+    /// Messages in both directions, until idle.
     Messages,
     /// One exchange of members and state.
     Exchange,
-    /// Only this greeting.
+    /// Only the handshake.
     Probe,
-    /// Of a later version: greeted, and left alone.
+    /// From a later version. The stream is closed after the handshake.
     Unknown,
 }
 
@@ -251,21 +236,20 @@ pub(super) struct Hello {
     pub kinds: Vec<Kind>,
     /// Number of the newest delta, taken before any digest of this exchange.
     pub newest: u64,
-    /// What the sender knows of everybody, the receiver included: who is suspected hears it here, and refutes.
+    /// The sender's member table. It includes the receiver, which can then refute a suspicion.
     pub members: Vec<WireMember>,
     pub phase: Phase,
-    /// What the sender understands beyond the first release, a bit each.
+    /// Optional features that the sender supports, one bit each.
     pub features: u64,
 }
 
 /// It understands [`Heartbeat`]s.
 pub(super) const FEATURE_HEARTBEATS: u64 = 1;
 
-/// A probe, or its answer, with no news in it: two processes that have greeted know all the rest. It is what goes to and
-/// fro while nothing happens.
+/// A compressed SWIM ping or ack without updates, between processes that have completed a handshake.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Heartbeat {
-    /// [`short`] of the sender's identity and of the receiver's.
+    /// The [`identity_hash`] of the sender and of the receiver.
     pub from: u32,
     pub to: u32,
     pub incarnation: Incarnation,
@@ -273,8 +257,7 @@ pub(super) struct Heartbeat {
     pub is_answer: bool,
 }
 
-/// An identity in one number.
-#[allow(clippy::cast_possible_truncation, reason = "half of a hash is one as well")]
+#[allow(clippy::cast_possible_truncation, reason = "32 bits of the hash are enough")]
 pub(super) fn identity_hash(identity: &Identity) -> u32 {
     Digest::hash(&encode(identity)) as u32
 }
@@ -290,11 +273,11 @@ pub(super) struct WireMember {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub(super) enum WireState {
-    /// Or anything that a later version knows and this one does not: no reason to think it dead.
+    /// Also any state added by a later version.
     Alive,
     Suspect,
     Down,
-    /// Down, in good order.
+    /// Sent `Leaving`.
     Left,
 }
 
@@ -331,14 +314,14 @@ impl WireMember {
     }
 }
 
-/// Why a greeting is not answered with one.
+/// Why a handshake is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Refused {
-    /// You are me.
+    /// The node has dialed itself.
     Yourself,
-    /// Another live node has your name, at this address.
+    /// The live node at this address has the dialer's name.
     NameTaken { address: SocketAddr },
-    /// I go, or was refused myself.
+    /// The dialed node is leaving, or has lost a name conflict.
     NotAMember,
 }
 
@@ -353,7 +336,7 @@ pub(super) struct Records {
     pub records: Vec<Blob>,
 }
 
-/// A table of kinds: numbers stay for ever.
+/// Assigns the kind numbers, which must never change.
 macro_rules! kinds {
     ($($number:literal $name:ident),* $(,)?) => {
         impl Message {
@@ -372,7 +355,7 @@ macro_rules! kinds {
             }
 
             /// # Errors
-            /// A body that is none of its kind.
+            /// A malformed body.
             pub fn decode(bytes: &Bytes) -> Result<Message, CodecError> {
                 let Some(kind) = bytes.first() else { return Ok(Message::Unknown(0)) };
                 let body = bytes.slice(1..);
@@ -419,11 +402,11 @@ mod tests {
         let bytes = Message::Compared(compared).encode();
         let earlier = bytes[..bytes.len() - 1].to_vec();
         assert!(matches!(Message::decode(&earlier.into()), Ok(Message::Compared(c)) if c.same && c.phase == Phase(0)));
-        assert!(Phase(0).is_settled(), "who says nothing of settling counts as settled");
+        assert!(Phase(0).is_settled(), "a node that sends no phase counts as settled");
     }
 
     #[test]
-    fn what_a_stream_is_for_and_how_a_member_is_may_be_unknown() {
+    fn unknown_purposes_and_member_states_are_accepted() {
         assert_eq!(
             [0, 1, 2, 3].map(Purpose::from),
             [Purpose::Messages, Purpose::Exchange, Purpose::Probe, Purpose::Unknown]
@@ -432,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_is_a_lie_costs_no_memory() {
+    fn a_false_length_allocates_no_memory() {
         // Notice { from: "", nonce: 0, payload: 4 GiB }
         let mut bytes = vec![5, 0, 0, 252];
         bytes.extend_from_slice(&u32::MAX.to_le_bytes());

@@ -1,4 +1,4 @@
-//! What this node answers when it is asked, and what it makes of news.
+//! Answers peers' requests and receives their claims.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
     notify::peer::claims::{Circle, KeyId, Name},
 };
 
-/// A node that a question is passed on to answers within so long, or the asker has to ask again.
+/// Half of the asker's timeout, so that this node's answer still arrives in time.
 const FORWARD_LIMIT: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -78,7 +78,7 @@ impl Handler for Answerer {
 }
 
 impl Answerer {
-    /// Nodes that got a "yes" here which stands against these questions, each with the questions.
+    /// The nodes whose conflicting claims this node has approved, each with the indexes of the questions concerned.
     fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
         let (now, circle) = (self.clock.monotonic(), self.membership.circle());
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
@@ -91,7 +91,7 @@ impl Answerer {
         rivals
     }
 
-    /// Passes the questions on to those who may have to give way, since the asker may not see them, and answers then.
+    /// Forwards the questions to the rivals, which the asker may be unable to reach, and then answers.
     async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;

@@ -1,5 +1,5 @@
-//! Questions: what comes due within a few milliseconds goes to the peers in one message, and their answers are taken
-//! in before anybody decides.
+//! Asks the peers before a notification. Questions within a few milliseconds share one message, and the answers are
+//! merged before the pipeline decides.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -27,15 +27,15 @@ use crate::{
     outbox::Kind,
 };
 
-/// Who has not answered by then is done without.
+/// Later answers are ignored.
 const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// How long the first question waits for others to come along.
+/// How long a question waits for others to share its message.
 const WINDOW: Duration = Duration::from_millis(2);
 /// Questions in one message.
 const BATCH_MAX: usize = 512;
-/// A node in sight did not answer: one or two lost answers.
+/// The hold if a live peer did not answer.
 const HOLD_SHORT: Duration = Duration::from_secs(30);
-/// A known node is out of sight: it may hear of alerts that this side does not.
+/// The hold if a peer is down: it may be receiving alerts that this side of a partition is not.
 const HOLD_LONG: Duration = Duration::from_secs(15 * 60);
 
 pub(super) struct Asker {
@@ -53,7 +53,7 @@ struct Waiting {
     answers: oneshot::Sender<Answers>,
 }
 
-/// One question on its way.
+/// A question that has been sent.
 struct Asked {
     key: KeyId,
     tells: u64,
@@ -81,11 +81,11 @@ impl Asker {
         let (answers, answered) = oneshot::channel();
         self.waiting.lock().push(Waiting { question, answers });
         self.queued.notify_one();
-        // The end of this node's coordinator: nobody answers.
+        // Fails only at shutdown.
         Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD_LONG }) })
     }
 
-    /// Asks with one message, and takes the answers in.
+    /// Sends one message and merges the answers.
     async fn ask_batch(self: Arc<Self>, batch: Vec<Waiting>) {
         let circle = self.membership.circle();
         let began = self.clock.monotonic();
@@ -101,12 +101,12 @@ impl Asker {
         }
         let now = self.clock.monotonic();
         if now.saturating_duration_since(began) > ASK_LIMIT + ASK_LIMIT {
-            // This node stood still meanwhile: the answers are old.
+            // The process was paused, so the answers are out of date.
             asked.iter().for_each(|one| self.claims.lock().distrust(one.key));
         }
         let hold = if self.membership.is_isolated(now) { HOLD_LONG } else { hold(&cluster.view(), &answered) };
         for one in asked {
-            // The attempt may be gone.
+            // The attempt may have been cancelled.
             let _ = one.answers.send(Answers { hold });
         }
     }
@@ -172,7 +172,7 @@ impl Asker {
     }
 }
 
-/// How long the end of what merely ran out is doubted.
+/// How long to hold back "resolved" for alerts that merely expired.
 fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
     let others = || view.members.iter().filter(|member| !member.is_self);
     if others().any(|member| !member.is_live()) {

@@ -1,4 +1,4 @@
-//! Questions about decisions on their way to the peers. What they mean is the decision log's business.
+//! Carries the decision log's queries between nodes, as opaque bytes.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
     })
 }
 
-/// The answer, if it is one to such a question.
+/// The payload, if the response matches the subject.
 fn about(subject: Subject, response: Response) -> Option<Bytes> {
     match (subject, response) {
         (Subject::Decisions, Response::Decisions(Blob(answer)))

@@ -1,5 +1,5 @@
-//! Before an alert runs out here the peers are asked whether they heard of it later. Where every sender posts to every
-//! node this never happens; behind a load balancer it is what keeps an alert firing.
+//! Shortly before an alert expires, asks the peers for a later end. Behind a load balancer, where each refresh reaches
+//! only one node, this keeps the alert firing on the others.
 
 use std::{sync::Arc, time::Duration};
 
@@ -19,13 +19,13 @@ use crate::{
 
 /// How long before its end an alert is asked for.
 const MARGIN: Duration = Duration::from_secs(5);
-/// Between two looks over all alerts.
+/// Time between scans of all alerts.
 const SCAN_MIN: Duration = Duration::from_secs(1);
 const SCAN_MAX: Duration = Duration::from_secs(10);
 const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// Alerts in one question; the rest has its turn with the next look.
+/// Alerts per request; the rest wait for the next scan.
 const ASKED_MAX: usize = 4096;
-/// A peer's end that is later by less is no news.
+/// Smaller differences between ends are ignored.
 const LATER_BY: Duration = Duration::from_millis(500);
 
 pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<Records>) {
@@ -40,7 +40,7 @@ pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<
     }
 }
 
-/// Firing alerts that are about to run out, and how long until the next one is.
+/// Firing alerts that are about to expire, and the time until the next one is.
 fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
     let margin = now + delta(MARGIN);
     let mut next = SCAN_MAX;
@@ -74,7 +74,7 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
     }
 }
 
-/// The records of those of which more is known here.
+/// The records of the listed alerts for which this node has newer information.
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
     let later_by = i64::try_from(LATER_BY.as_millis()).unwrap_or(0);
     let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {

@@ -1,5 +1,5 @@
-//! Alerts that seemed to have run out while this node was down or stood still, or run out just after. They count as firing for a while, in case their
-//! sender is only late, but that is a guess of this node: peers are not told, and what they said meanwhile is better.
+//! Alerts that expired while this node was down or paused, or just after, count as firing for a grace period in case
+//! their sender is only late. That is a local guess: it is not replicated, and peers' records override it.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use crate::{
     nflog::{AlertHash, LogEntry, Word},
 };
 
-/// See the module's head.
+/// The alerts that are in a grace period.
 #[derive(Debug, Default)]
 pub struct GracePeriods(HashMap<Fingerprint, Grace>);
 
@@ -22,7 +22,7 @@ struct Grace {
 }
 
 impl Grace {
-    /// The alert ended when it seemed to, unless a sender has been heard since.
+    /// Restores the original end, unless the alert has been refreshed.
     fn end(&self, alert: &mut Alert) {
         if alert.ends_at == Some(self.until) {
             alert.ends_at = Some(self.ended_at);
@@ -31,7 +31,7 @@ impl Grace {
 }
 
 impl GracePeriods {
-    /// Out of what the disk kept, at start (see [`Alerts::restore`]).
+    /// For the alerts loaded from disk (see [`Alerts::restore`]).
     #[must_use]
     pub fn of(restored: &[Alert], start: Time) -> Self {
         let mut grace_periods = GracePeriods::default();
@@ -39,7 +39,7 @@ impl GracePeriods {
         grace_periods
     }
 
-    /// These get a grace from `start` on.
+    /// Starts grace periods at `start`.
     pub fn add(&mut self, alerts: &[Alert], start: Time) {
         let grace = |alert: &Alert| {
             let until = grace_until(alert, start)?;
@@ -54,14 +54,14 @@ impl GracePeriods {
         self.0.is_empty()
     }
 
-    /// Whether the alert fires only because of its grace.
+    /// Whether the alert fires only because of its grace period.
     #[must_use]
     pub fn holds(&self, alert: Fingerprint, ends_at: Option<Time>) -> bool {
         !self.0.is_empty() && self.0.get(&alert).is_some_and(|grace| ends_at == Some(grace.until))
     }
 
-    /// A peer knows this firing of the alert, or a later one: its word takes the place of the guess. To be called
-    /// before the two are merged, since the guess would win by its late end.
+    /// Ends the grace period if a peer's record covers this firing or a later one. Call before merging, where the
+    /// extended end would win.
     pub fn end_for_record(&mut self, record: &Alert, alerts: &Alerts) {
         let fingerprint = record.fingerprint();
         let Some(grace) = self.0.get(&fingerprint) else { return };
@@ -75,7 +75,7 @@ impl GracePeriods {
         self.0.remove(&fingerprint);
     }
 
-    /// A receiver was told of ends: those alerts are over, also here.
+    /// Ends the grace periods of alerts that the log entry records as resolved.
     pub fn end_for_resolved(&mut self, logged: &LogEntry, alerts: &Alerts) {
         self.0.retain(|fingerprint, grace| {
             let Word::Resolved(end) = logged.word(grace.hash) else { return true };
@@ -88,7 +88,7 @@ impl GracePeriods {
         });
     }
 
-    /// GracePeriods that are over need no memory.
+    /// Drops grace periods that are over.
     pub fn expire(&mut self, now: Time) {
         self.0.retain(|_, grace| grace.until > now);
     }

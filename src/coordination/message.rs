@@ -1,5 +1,5 @@
-//! What rings say to each other about notifications: questions, answers and claims (docs/notifying.md).
-//! All of one moment travel together: thousands of groups may be due at once.
+//! The payloads of questions, answers and notices (docs/cluster-protocol.md). They are bincode, so the order of fields
+//! and variants is part of the protocol.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,28 +24,27 @@ const LISTED_MAX: usize = 16;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     Asks(Asks),
-    /// Alerts that are about to run out here: fingerprint, period, end in milliseconds.
+    /// Alerts that are about to expire: fingerprint, period, end in Unix milliseconds.
     Expiring(Vec<(u64, u64, i64)>),
-    /// Questions of a third node, passed on because the receiver got a "yes" that stands against them.
+    /// Questions of the named node, forwarded because they conflict with the receiver's claim.
     Forwarded(String, Asks),
     /// For the decision log.
     Decisions(Blob),
-    // A release that does not know one of these says that it has no answer.
-    /// Whom it reaches.
+    /// Which peers the receiver reaches.
     Reachability,
-    /// For the decision log: what silences have kept quiet.
+    /// For the decision log: when each silence last suppressed a notification.
     SilenceActivity(Blob),
 }
 
-/// "I am about to tell these; may I, and what do you know that I do not?"
+/// Asks for permission to notify, and for records that the asker lacks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Asks {
-    /// One number for all silences.
+    /// A hash of all silences.
     pub silences: u64,
     pub asks: Vec<Ask>,
 }
 
-/// One key of them.
+/// The question for one group and integration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Ask {
     pub claim: Claim,
@@ -56,12 +55,12 @@ pub(super) struct Ask {
     /// Where the group is, if the configurations are the same.
     pub route: u64,
     pub group: u64,
-    /// One number for the log entry; 0: none.
+    /// A hash of the log entry; 0 if there is none.
     pub log: u64,
     pub alerts: Alerts,
 }
 
-/// How the alerts of a group stand at the asker's.
+/// The asker's state of the group's alerts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Alerts {
     /// Fingerprint and number of the mark.
@@ -97,7 +96,7 @@ pub(super) struct Answer {
     pub alerts: Vec<Blob>,
 }
 
-/// ClaimUpdates: claims of the node that tells, or of the one that is named.
+/// Claims with their holders; `None` is the sender.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimUpdates {
     pub claims: Vec<(Option<String>, Claim)>,
@@ -119,7 +118,7 @@ pub(super) fn encode<T: Serialize>(message: &T) -> bytes::Bytes {
     codec::encode(&(VERSION, message)).into()
 }
 
-/// `None`: of another version, or no message.
+/// `None` if malformed or of another version.
 pub(super) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Option<T> {
     let (first, _) = bytes.split_first()?;
     if *first != VERSION {
@@ -137,7 +136,7 @@ impl Alerts {
         }
     }
 
-    /// What the asker should hear of these alerts here: those that it lacks, and those that it has wrong.
+    /// Selects the local alerts that the asker lacks or has in an older state.
     pub fn lacking<'a>(&'a self, mine: &'a [Mark]) -> Box<dyn Fn(&Mark) -> bool + 'a> {
         match self {
             Alerts::Listed(list) => Box::new(move |mark| match list.iter().find(|(alert, _)| *alert == mark.alert.0) {
@@ -156,7 +155,7 @@ fn digest(marks: &[Mark]) -> Digest {
     Digest::of_hashes(marks.iter().map(|mark| (mark.alert.0, number(mark))))
 }
 
-/// Period and state in one; a greater number knows better, as far as numbers can tell.
+/// Combines period and state so that a greater number is newer.
 pub(super) fn number(mark: &Mark) -> u64 {
     let state = match mark.state {
         Life::Expired => 0,
@@ -166,7 +165,7 @@ pub(super) fn number(mark: &Mark) -> u64 {
     mark.period.saturating_mul(4).saturating_add(state)
 }
 
-/// A firing counts against an end of the same period: it may have begun after it, which only the records tell.
+/// A firing alert is also sent against a resolved one of the same period: only the full records show which is later.
 fn is_better(mine: u64, theirs: u64) -> bool {
     let is_rival = mine % 4 == 1 && theirs == mine.saturating_add(1);
     mine > theirs || is_rival
@@ -205,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_another_version_are_none() {
+    fn messages_of_another_version_are_ignored() {
         let updates = ClaimUpdates { claims: Vec::new() };
         let mut bytes = encode(&updates).to_vec();
         assert!(decode::<ClaimUpdates>(&bytes).is_some());

@@ -1,6 +1,5 @@
-//! Own changes on their way to the peers. Silences and log entries leave at once. Alerts of most clusters are posted
-//! to every node, so that each would tell all others what they know already: the first in the order of names tells at
-//! once, the others wait a moment and keep silent about what a peer has shown meanwhile.
+//! Sends local changes to the peers. Silences and log entries go immediately. Alerts are usually posted to every node,
+//! so only the first node by name sends them immediately; the others wait briefly and skip those that a peer has sent.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -24,7 +23,7 @@ use crate::{
 
 /// Changes taken out of the outbox in one go.
 const DRAIN_MAX: usize = 1024;
-/// How long a node waits for each one that comes before it in the order.
+/// The delay per position.
 const WAIT_STEP: Duration = Duration::from_millis(40);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
@@ -39,11 +38,11 @@ pub(super) struct Publisher {
 #[derive(Debug, Default)]
 struct Waiting {
     order: VecDeque<(Instant, Arc<Entry>)>,
-    /// What each is about to say.
+    /// Delayed alerts that still have to be sent.
     alerts: HashMap<Fingerprint, Summary>,
 }
 
-/// What peers are told of an alert, in short. Ends of firing alerts and times of acceptance may differ.
+/// The fields in which two nodes' copies of an alert must agree. Expiry and acceptance times may differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Summary {
     period: u64,
@@ -91,7 +90,7 @@ impl Publisher {
         self.publish(true);
     }
 
-    /// A peer has shown this alert, and we have taken in what it said.
+    /// Cancels the delayed send of an alert that a peer has sent in the same state.
     pub fn on_received(&self, entry: &Entry) {
         let mut waiting = self.waiting.lock();
         let is_same = |known: &Summary| *known == Summary::of(entry);
@@ -108,7 +107,7 @@ impl Publisher {
         }
     }
 
-    /// Those whose time has come and that no peer has shown; and when the next is due.
+    /// The delayed alerts that are due, and when the next one is.
     fn take_due(&self, now: Instant, all: bool) -> (Vec<Arc<Entry>>, Option<Instant>) {
         let mut waiting = self.waiting.lock();
         let mut due = Vec::new();
@@ -120,13 +119,13 @@ impl Publisher {
         (due, waiting.order.front().map(|(at, _)| *at))
     }
 
-    /// Sends what has to leave now, or everything. Returns when there is more to do.
+    /// Sends what is due, or everything. Returns when to call again.
     fn publish(&self, all: bool) -> Option<Instant> {
         let now = self.clock.monotonic();
         loop {
             let (deltas, dropped) = self.outbox.drain(DRAIN_MAX);
             if dropped {
-                // Comparing states brings it.
+                // Anti-entropy repairs the loss.
                 self.metrics.limit_reached_total.with_label_values(&["outbox"]).inc();
             }
             if deltas.is_empty() {
@@ -158,7 +157,7 @@ impl Publisher {
 
     fn broadcast(&self, kind: Kind, key: &[u8], record: Vec<u8>) {
         let Some(cluster) = self.membership.cluster() else { return };
-        // The log entry is what releases a claim: the sooner it is everywhere, the better.
+        // A log entry releases a claim, so peers are waiting for it.
         let urgency = if kind == Kind::Log { Urgency::AtOnce } else { Urgency::Normal };
         let version = self.clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
         cluster.broadcast(kind_number(kind), key, version, record.into(), urgency);

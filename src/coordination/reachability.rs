@@ -1,4 +1,4 @@
-//! Who reaches whom: each node knows whom it hears itself, and tells it when somebody looks at the cluster.
+//! Collects each node's view of the others, for the cluster page.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use super::{
 };
 use crate::cluster::{Member, MemberState, View, codec::Blob};
 
-/// People wait for it. A node that is well answers within milliseconds.
+/// Short, because a user is waiting.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 /// More members than this are not taken from an answer.
 const MEMBERS_MAX: usize = 1_024;
 
-/// What one node says of the others.
+/// One node's view of the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reachability {
     pub node: String,
-    /// Itself left out. `None`: it is out of sight, did not answer in time, or is of a release that cannot be asked.
+    /// `None` if the node is down, did not answer in time, or does not support the request.
     pub sees: Option<Vec<SeenMember>>,
 }
 
@@ -114,7 +114,7 @@ fn write(seen_members: &[SeenMember]) -> Bytes {
     ReachabilityMessage { sees: seen_members.iter().map(message).collect() }.encode_to_vec().into()
 }
 
-/// `None`: it cannot be understood.
+/// `None` if malformed.
 fn read(bytes: &[u8], node: &str) -> Option<Vec<SeenMember>> {
     let message = ReachabilityMessage::decode(bytes).ok()?;
     let seen_members = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node);
@@ -124,7 +124,7 @@ fn read(bytes: &[u8], node: &str) -> Option<Vec<SeenMember>> {
                 state: match seen.state {
                     1 => MemberState::Alive,
                     3 => MemberState::Down,
-                    // Or of a later release's kind: neither well nor gone.
+                    // Also any state added by a later release.
                     _ => MemberState::Suspect,
                 },
                 name: seen.name,
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_view_comes_back_from_the_wire_and_other_bytes_are_none() {
+    fn a_view_round_trips_and_garbage_is_rejected() {
         let seen = |name: &str, state, udp: Option<bool>, tcp| SeenMember {
             name: name.to_owned(),
             state,

@@ -1,4 +1,4 @@
-//! The replicated maps as the cluster sees them: kinds, digests, what a peer lacks, and what its records do here.
+//! The replicated state as peers see it: digests, the records that they lack, and the effects of merging theirs.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -27,11 +27,11 @@ use crate::{
     silence::Silences,
 };
 
-/// Silences that were changed so lately may still be on their way to a peer.
+/// Silences changed within this time may not have reached all peers.
 const RECENT_SILENCE: Duration = Duration::from_secs(60);
-/// The clocks of two nodes, as far as they are left alone, and the way of a message.
+/// Allows for uncorrected clock skew and network delay.
 const CLOCKS_DIFFER: Duration = Duration::from_secs(1);
-/// Of them in one answer.
+/// The most silences in one answer.
 const SILENCES_MAX: usize = 256;
 
 pub(super) struct Records {
@@ -147,7 +147,8 @@ impl Records {
         }
     }
 
-    /// Takes in a peer's record, and sees to it that whoever is concerned hears of it. `None`: it is no record.
+    /// Merges a peer's record and informs the parts concerned. Returns whether it changed anything; `None` if
+    /// malformed.
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<bool> {
         if kind == Kind::Alert {
             self.end_grace_period(record);
@@ -169,7 +170,6 @@ impl Records {
         }
     }
 
-    /// Guesses of this node end where a peer knows.
     fn end_grace_period(&self, record: &[u8]) {
         let mut grace_periods = self.grace_periods.lock();
         if !grace_periods.is_empty()
@@ -180,7 +180,7 @@ impl Records {
     }
 
     fn on_log_entry(&self, key: &LogKey) {
-        // The log is looked at without the lock of the guesses.
+        // Do not hold this lock while reading the log.
         let has_grace_periods = !self.grace_periods.lock().is_empty();
         if let Some(entry) = self.replica.nflog.peek(key) {
             self.release_claims(key, &entry);
@@ -211,12 +211,12 @@ impl Records {
         self.replica.digest(kind, self.clock.now(), &|alert, ends_at| self.grace_periods.lock().holds(alert, ends_at))
     }
 
-    /// All silences in one number.
+    /// A hash of all silences.
     pub fn silences_sum(&self) -> u64 {
         self.digest_of(Kind::Silence).number()
     }
 
-    /// Silences that a peer may lack whose sum is another one.
+    /// The silences to send to a peer whose hash differs.
     pub fn recent_silences(&self) -> Vec<Bytes> {
         let horizon = self.clock.now() - delta(RECENT_SILENCE);
         let recent = self.replica.silences.all().into_iter().filter(|silence| silence.updated_at > horizon);
@@ -229,7 +229,7 @@ impl Records {
         let entries = self.entries_for(ask, key);
         let mut marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
         {
-            // Guesses of this node count for nothing.
+            // Grace periods are not replicated.
             let grace_periods = self.grace_periods.lock();
             if !grace_periods.is_empty() {
                 for (mark, entry) in marks.iter_mut().zip(&entries) {
@@ -244,7 +244,7 @@ impl Records {
         sent.map(|(_, entry)| Blob(encode_alert(&entry.alert()).into())).collect()
     }
 
-    /// The alerts of the group as it is here, and those that the asker lists.
+    /// The group's local alerts, and those that the asker lists.
     fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let group = Fingerprint(ask.group);
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);
@@ -263,7 +263,6 @@ impl Records {
     }
 }
 
-/// How an alert stands.
 pub(super) fn mark_of(entry: &Entry, now: Time) -> Mark {
     let alert = entry.lock();
     Mark { alert: entry.fingerprint(), period: alert.period, state: Life::of(alert.explicit, alert.ends_at, now) }

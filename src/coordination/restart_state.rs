@@ -1,11 +1,10 @@
-//! What a node knows of itself and of its peers over a restart, for the time in which it sees nobody.
+//! State that survives a restart, for the time until a peer is reached.
 //!
-//! *The clock's correction.* A node whose clock is ahead would take posts for ends whose time has long come: it goes on
-//! with what it knew of its clock before. Only a correction that makes the clock slower is kept. If the clock has been
-//! set right meanwhile, deadlines come later until a peer is seen, and nothing is called over that burns.
+//! *The clock correction.* A node whose clock is ahead would treat firing alerts as expired. Only a backward correction
+//! is saved: if the clock was fixed meanwhile, deadlines are late, but no firing alert is reported as resolved.
 //!
-//! *Its peers' names.* A node that is alone because it starts behind a split must not conclude that an alert is over
-//! because nobody posts it here (docs/notifying.md).
+//! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
+//! refreshes (docs/notifying.md).
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -20,18 +19,17 @@ const FILE: &str = "carillon.clock";
 const PEERS_FILE: &str = "carillon.peers";
 /// More names are not read.
 const PEERS_MAX: usize = 1000;
-/// Peers of before the start that were not met for so long are gone (`--cluster.reconnect-timeout`'s default).
+/// Saved peers are given up after this time (the default of `--cluster.reconnect-timeout`).
 const GONE_AFTER: Duration = Duration::from_secs(6 * 3600);
-/// A kept correction of more is damage.
+/// A larger saved correction means that the file is corrupt.
 const MAX: TimeDelta = TimeDelta::days(366);
 
-/// Corrects the clock as before the restart, and keeps what becomes of the correction. What cannot be read counts as
-/// none.
+/// Restores the saved clock correction and saves future changes. An unreadable file means no correction.
 pub fn recall_correction(correction: &Correction, disk: Arc<dyn SmallFiles>) {
     let saved = disk.read(FILE).ok().flatten().and_then(|bytes| parse(&bytes)).unwrap_or_default();
     if !saved.is_zero() {
         let correction_ms = saved.num_milliseconds();
-        tracing::info!(component = "cluster", correction_ms, "deadlines are judged as before the restart");
+        tracing::info!(component = "cluster", correction_ms, "restored the clock correction");
         correction.set(saved);
     }
     correction.keep_with(move |wanted| save(&*disk, wanted.min(TimeDelta::zero())));
@@ -50,11 +48,11 @@ fn save(disk: &dyn SmallFiles, correction: TimeDelta) {
 fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
     if let Err(error) = disk.replace(file, &mut |out| out.write_all(text.as_bytes())) {
         tracing::warn!(component = "cluster", err = %error, path = disk.path_of(file),
-            "what is known of the cluster cannot be saved for the next start");
+            "cannot save cluster state for the next start");
     }
 }
 
-/// The names of the peers that are known, on disk, and those of before the start as long as nobody was met.
+/// The peers' names on disk.
 pub(super) struct SavedPeers {
     disk: Arc<dyn SmallFiles>,
     saved: BTreeSet<String>,
@@ -71,7 +69,7 @@ impl SavedPeers {
         SavedPeers { disk, missing: saved.clone(), saved, since: now }
     }
 
-    /// Whoever is alive knows the members, also those that are out of sight: from then on the view says it all.
+    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names.
     pub fn on_view(&mut self, view: &View) {
         if view.live().any(|member| !member.is_self) {
             self.missing.clear();
@@ -87,12 +85,12 @@ impl SavedPeers {
         }
     }
 
-    /// Peers of before the start, as long as none of them was met.
+    /// The peers from before the restart, until any peer is reached.
     pub fn missing(&self, now: Instant) -> Vec<Arc<str>> {
         if self.are_missing(now) { self.missing.iter().map(|name| name.as_str().into()).collect() } else { Vec::new() }
     }
 
-    /// This node has met nobody since its start, and knew others before.
+    /// Whether this node had peers before the restart and has reached none since.
     pub fn are_missing(&self, now: Instant) -> bool {
         !self.missing.is_empty() && now.saturating_duration_since(self.since) < GONE_AFTER
     }
@@ -131,7 +129,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_that_meets_nobody_after_its_start_misses_those_it_knew() {
+    async fn a_node_that_restarts_alone_reports_its_saved_peers_missing() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
         let load = || SavedPeers::load(Arc::clone(&disk), now);
@@ -145,9 +143,9 @@ mod tests {
         assert!(again.are_missing(now));
         assert!(load().are_missing(now), "a second start forgets nothing");
         again.on_view(&view(&[("a", MemberState::Alive)]));
-        assert!(!again.are_missing(now), "from now on the view tells");
+        assert!(!again.are_missing(now), "the view has taken over");
         again.on_view(&view(&[]));
-        assert!(!load().are_missing(now), "all have left in good order");
+        assert!(!load().are_missing(now), "all have left");
     }
 
     #[tokio::test(start_paused = true)]
@@ -187,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_counts_as_nothing_known() {
+    fn a_corrupt_correction_is_ignored() {
         for damaged in ["", "x", "84000", "-99999999999999999999", "-9223372036854775808", "-31622400001"] {
             assert_eq!(parse(damaged.as_bytes()), None, "{damaged}");
         }

@@ -1,9 +1,7 @@
-//! What is held, in short, for comparing it with peers. It follows the records: a change costs as much as one record,
-//! and where nothing changed a comparison costs nothing, however much there is.
+//! Incrementally updated digests of this node's records, so that a comparison costs the same however many there are.
 //!
-//! Silences and log entries say what they are at each change. Alerts do not: a hundred thousand are refreshed each
-//! minute, and none of that is worth a word. Those that changed otherwise are noted, the others looked at when they
-//! would run out.
+//! Silences and log entries report every change. Alerts do not report refreshes, which are frequent and leave the
+//! digest as it is; they are rechecked when they would expire.
 
 use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
@@ -16,34 +14,34 @@ use crate::{
     cluster::{Digest, Tally},
 };
 
-/// The end of an alert that its sender gave none may come nearer unnoticed: it is looked at again after this time.
+/// Recheck interval for alerts posted without an end, whose end can move earlier without a reported change.
 const RECHECK: TimeDelta = TimeDelta::seconds(30);
-/// Changed alerts that wait for the next look, beyond as many as there are: then all are looked at.
+/// If the queue of changed alerts exceeds the number of alerts by this much, the digest is rebuilt instead.
 const NOTED_MAX: usize = 4096;
 
-/// A guess of this node, not to be told: decided by fingerprint and end.
+/// Whether the alert with this fingerprint and end is in a grace period, and so not replicated.
 pub type IsGuess<'a> = &'a dyn Fn(Fingerprint, Option<Time>) -> bool;
 
-/// See the module's head.
+/// One digest per kind of record.
 #[derive(Debug, Default)]
-pub(crate) struct Held(Mutex<Tallies>);
+pub(crate) struct Digests(Mutex<Tallies>);
 
 #[derive(Debug, Default)]
 struct Tallies {
     silences: Tally,
     log: Tally,
-    /// `None` until somebody asks.
+    /// Built on first use.
     alerts: Option<Tally>,
-    /// Fingerprints of alerts that changed since.
+    /// Fingerprints of alerts changed since the last digest.
     noted: Vec<u64>,
 }
 
-impl Held {
+impl Digests {
     fn tallies(&self) -> MutexGuard<'_, Tallies> {
         self.0.lock()
     }
 
-    /// A silence or log entry is this now, until its time is up.
+    /// Sets the content hash and expiry of a silence or log entry.
     pub fn set(&self, kind: Kind, key: &[u8], content: u64, until: Time) {
         let mut tallies = self.tallies();
         let tally = match kind {
@@ -65,7 +63,7 @@ impl Held {
         }
     }
 
-    /// Of silences or the log at `now`.
+    /// The digest of silences or of the log.
     pub fn digest(&self, kind: Kind, now: Time) -> Digest {
         let mut tallies = self.tallies();
         let tally = match kind {
@@ -79,12 +77,12 @@ impl Held {
         tally.digest()
     }
 
-    /// Of the alerts that peers need to know of.
+    /// The digest of the replicated alerts.
     pub fn alerts_digest(&self, alerts: &Alerts, now: Time, is_guess: IsGuess<'_>) -> Digest {
         self.tallies().alerts_at(alerts, now, is_guess).digest()
     }
 
-    /// The alerts of which the holder of another digest lacks something, or may.
+    /// Fingerprints of the alerts that a peer with the digest `theirs` may lack.
     pub fn alerts_lacking(&self, alerts: &Alerts, now: Time, is_guess: IsGuess<'_>, theirs: &Digest) -> Vec<u64> {
         let mut tallies = self.tallies();
         let tally = tallies.alerts_at(alerts, now, is_guess);
@@ -123,7 +121,7 @@ fn recount(tally: &mut Tally, entry: &Entry, now: Time, is_guess: IsGuess<'_>) {
     };
     let millis = |at: Time| at.timestamp_millis();
     if is_guess(entry.fingerprint(), ends_at) {
-        // Until then it is known what it is.
+        // Recheck at the next digest, since a grace period can end at any time.
         return tally.put(key, None, millis(now).saturating_add(1));
     }
     let (state, recheck_at) = match ends_at {
@@ -175,7 +173,7 @@ mod tests {
     #[test]
     fn the_digest_of_alerts_follows_what_changes_and_what_time_changes() {
         for seed in 0..20 {
-            let (random, alerts, held) = (Random::seeded(seed), alerts(), Held::default());
+            let (random, alerts, held) = (Random::seeded(seed), alerts(), Digests::default());
             let any = |below: u64| random.next_u64() % below;
             let mut period = 1;
             for step in 0..400 {
@@ -185,7 +183,7 @@ mod tests {
                 if let Some((entry, _)) = alerts.insert(&alert(any(60), now, length, period, &random), at(now)) {
                     held.note(entry.fingerprint());
                 }
-                // A refresh says nothing: the end of a known alert moves on.
+                // A refresh moves the end without reporting a change.
                 if let Some(entry) = alerts.get(alert(any(60), now, 1, 1, &random).fingerprint()) {
                     let mut alert = entry.lock();
                     if alert.ends_at.is_some_and(|end| end > at(now)) {
@@ -200,7 +198,7 @@ mod tests {
                     let followed = held.alerts_digest(&alerts, at(now), &is_guess);
                     assert_eq!(
                         followed,
-                        Held::default().alerts_digest(&alerts, at(now), &is_guess),
+                        Digests::default().alerts_digest(&alerts, at(now), &is_guess),
                         "seed {seed}, {now}"
                     );
                 }
@@ -209,8 +207,8 @@ mod tests {
     }
 
     #[test]
-    fn a_guess_counts_as_soon_as_it_is_none() {
-        let (alerts, held, random) = (alerts(), Held::default(), Random::seeded(1));
+    fn an_alert_counts_as_soon_as_its_grace_period_ends() {
+        let (alerts, held, random) = (alerts(), Digests::default(), Random::seeded(1));
         alerts.insert(&alert(1, 0, 500, 1, &random), at(0)).unwrap();
         assert!(held.alerts_digest(&alerts, at(1), &|_, _| true).is_empty());
         assert!(!held.alerts_digest(&alerts, at(2), &|_, _| false).is_empty());
@@ -218,7 +216,7 @@ mod tests {
 
     #[test]
     fn a_record_counts_until_its_time_is_up() {
-        let held = Held::default();
+        let held = Digests::default();
         held.set(Kind::Silence, b"a", 1, at(100));
         held.set(Kind::Silence, b"b", 1, at(50));
         held.set(Kind::Silence, b"a", 2, at(200));
@@ -229,8 +227,8 @@ mod tests {
     }
 
     #[test]
-    fn more_changes_than_are_worth_noting_cost_one_look_at_all() {
-        let (alerts, held, random) = (alerts(), Held::default(), Random::seeded(1));
+    fn too_many_changes_rebuild_the_digest() {
+        let (alerts, held, random) = (alerts(), Digests::default(), Random::seeded(1));
         held.alerts_digest(&alerts, at(0), &|_, _| false);
         let entries: Vec<Arc<Entry>> = (0..5000)
             .filter_map(|name| alerts.insert(&alert(name, 0, 500, 1, &random), at(0)).map(|(entry, _)| entry))

@@ -1,4 +1,4 @@
-//! Changes on their way to the peers: a bounded queue. And what is held, in short: see [`Held`].
+//! A bounded queue of local changes for the peers, and digests of all records that this node holds.
 
 mod digests;
 
@@ -7,17 +7,17 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-use self::digests::Held;
+use self::digests::Digests;
 pub use self::digests::IsGuess;
 use crate::{
     alert::{Entry, Fingerprint},
     clock::Time,
 };
 
-/// Alerts that ended longer ago are not shared any more: receivers have heard of it, or will from a node that knew.
+/// How long resolved alerts are still replicated.
 pub(crate) const OVER_SHARED: Duration = Duration::from_secs(15 * 60);
 
-/// What a record is.
+/// The kinds of replicated records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     Silence,
@@ -25,17 +25,16 @@ pub enum Kind {
     Alert,
 }
 
-/// One change of this node's own.
+/// A local change.
 #[derive(Clone, Debug)]
 pub enum Delta {
     /// A silence or a log entry, encoded.
     Record { kind: Kind, key: Box<[u8]>, bytes: Vec<u8> },
-    /// Encoded when it leaves, in the state it is in then.
+    /// Encoded only when sent, in its latest state.
     Alert(Arc<Entry>),
 }
 
-/// Changes that peers have not been sent yet: bounded, the oldest are dropped first and the loss is noted, so that
-/// whoever drains knows that only a full exchange helps. Clones are the same outbox.
+/// Changes not yet sent to the peers. When full it drops the oldest. Clones share the queue.
 #[derive(Clone, Default)]
 pub struct Outbox(Option<Arc<Queue>>);
 
@@ -44,7 +43,7 @@ struct Queue {
     waiting: Mutex<Waiting>,
     filled: Notify,
     limit: usize,
-    held: Held,
+    held: Digests,
 }
 
 #[derive(Default)]
@@ -54,7 +53,7 @@ struct Waiting {
 }
 
 impl Outbox {
-    /// For a node alone: takes nothing and costs nothing.
+    /// Discards everything; for a node without clustering.
     #[must_use]
     pub fn none() -> Self {
         Outbox(None)
@@ -80,8 +79,8 @@ impl Outbox {
         }
     }
 
-    /// A silence or log entry is held from now on, whoever made the change, and counts until then. `state` tells its key
-    /// and a number that differs for different content.
+    /// Updates the digest for a local or merged silence or log entry, which counts until `until`. `state` returns its
+    /// key and a hash of its content.
     pub fn hold<K: AsRef<[u8]>>(&self, kind: Kind, state: impl FnOnce() -> (K, u64), until: Time) {
         if let Some(queue) = &self.0 {
             let (key, content) = state();
@@ -89,19 +88,19 @@ impl Outbox {
         }
     }
 
-    /// An alert stands differently from now on, whoever made the change, or is gone.
+    /// Updates the digest for an alert that was changed, merged or removed.
     pub fn note(&self, alert: Fingerprint) {
         if let Some(queue) = &self.0 {
             queue.held.note(alert);
         }
     }
 
-    /// `None` for a node alone.
-    pub(crate) fn held(&self) -> Option<&Held> {
+    /// `None` without clustering.
+    pub(crate) fn held(&self) -> Option<&Digests> {
         self.0.as_ref().map(|queue| &queue.held)
     }
 
-    /// Takes up to `max` changes, oldest first, and tells whether any were dropped since the last time.
+    /// Takes up to `max` changes, oldest first. Also returns whether any were dropped since the last call.
     #[must_use]
     pub fn drain(&self, max: usize) -> (Vec<Delta>, bool) {
         let Some(queue) = &self.0 else { return (Vec::new(), false) };

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::{http, pass, wait_for};
 
-/// Of one node: what it is told, and the process, while there is one.
+/// One node's command line, and its process while it runs.
 pub struct Node {
     pub name: String,
     /// Web address, as its clients call it.
@@ -31,6 +31,11 @@ impl Node {
     /// `command` is the whole command line; nothing is started yet.
     pub fn new(name: &str, web: &str, dir: &Path, command: Vec<String>) -> Node {
         Node { name: name.to_owned(), web: web.to_owned(), dir: dir.to_owned(), command, child: Mutex::new(None) }
+    }
+
+    /// Uses another binary from the next start on.
+    pub fn set_program(&mut self, program: &str) {
+        self.command[0] = program.to_owned();
     }
 
     pub fn start(&self) {
@@ -112,7 +117,7 @@ impl Node {
         text.lines().find(|line| line.starts_with(series))?.rsplit(' ').next()?.parse().ok()
     }
 
-    /// Ready, and sees so many members.
+    /// Whether the node is ready and sees this many members.
     pub fn sees(&self, members: usize) -> bool {
         self.get("/api/v2/status").is_some_and(|status| {
             let cluster = &status["cluster"];
@@ -123,7 +128,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // A paused process dies of it too.
+        // SIGKILL also ends a paused process.
         self.kill();
     }
 }

@@ -1,4 +1,4 @@
-//! Deltas, state, questions and news.
+//! Deltas, state exchange, questions and notices.
 
 use std::time::Duration;
 
@@ -87,7 +87,7 @@ fn blocked_udp_costs_a_second_and_no_delta() {
 }
 
 #[test]
-fn who_leaves_goes_when_the_others_hold_its_last_change() {
+fn a_leaving_node_first_delivers_its_last_change() {
     with_seeds(0..20, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
@@ -125,7 +125,7 @@ fn seven_nodes_hold_a_delta_within_a_moment() {
 }
 
 #[test]
-fn who_was_cut_off_gets_what_it_missed() {
+fn a_node_that_was_cut_off_gets_what_it_missed() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
@@ -143,7 +143,7 @@ fn who_was_cut_off_gets_what_it_missed() {
 }
 
 #[test]
-fn two_nodes_without_a_path_hear_by_way_of_the_third() {
+fn two_nodes_without_a_path_replicate_through_the_third() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
@@ -220,7 +220,7 @@ fn a_question_goes_over_tcp_when_udp_does_not_work_and_is_handled_once() {
 }
 
 #[test]
-fn a_question_to_the_dead_ends_when_its_time_is_over() {
+fn a_question_to_a_dead_node_times_out() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
@@ -231,7 +231,7 @@ fn a_question_to_the_dead_ends_when_its_time_is_over() {
 }
 
 #[test]
-fn news_are_told_once_by_whatever_way() {
+fn a_notice_is_handled_once_over_either_transport() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;

@@ -1,4 +1,4 @@
-//! Names, records that come and go, and peers that are never there.
+//! Discovery through DNS, and peers that never answer.
 
 use std::time::Duration;
 
@@ -123,7 +123,7 @@ fn a_pod_that_knows_nobody_is_found_by_its_record() {
 }
 
 #[test]
-fn who_left_in_good_order_is_not_missed_and_may_come_back() {
+fn a_node_that_left_is_not_reported_down_and_may_come_back() {
     with_seeds(0..3, |mut lab| async move {
         lab.net.set_name("am", &[ip(1), ip(2), ip(3)]);
         let mut nodes = Vec::new();

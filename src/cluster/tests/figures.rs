@@ -16,7 +16,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const MILLI: Duration = Duration::from_millis(1);
 const RECORD_BYTES: usize = 300;
 
-/// How much of each is measured.
+/// Sample sizes for one cluster size.
 struct Effort {
     nodes: u8,
     seeds: u64,
@@ -45,7 +45,7 @@ struct Figures {
     burst_bytes: Vec<u64>,
 }
 
-/// Waits as `until` does, but looks more often.
+/// Like `until`, with a finer resolution.
 async fn took(limit: Duration, mut holds: impl FnMut() -> bool) -> Duration {
     let began = Instant::now();
     while !holds() {
@@ -55,7 +55,7 @@ async fn took(limit: Duration, mut holds: impl FnMut() -> bool) -> Duration {
     began.elapsed()
 }
 
-/// Bytes for each node, and packets for all, since then.
+/// Bytes per node and total packets since `before`.
 fn sent(lab: &Lab, before: &super::super::sim::Traffic, nodes: u8) -> (u64, u64) {
     let now = lab.net.traffic();
     let bytes = now.datagram_bytes + now.stream_bytes - before.datagram_bytes - before.stream_bytes;
@@ -114,7 +114,7 @@ async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
     all.burst_bytes.append(&mut found.burst_bytes);
 }
 
-/// One node less: until the last of the others has noticed.
+/// Removes a node and measures how long it takes all others to notice.
 async fn lose(lab: &Lab, nodes: &mut Vec<TestNode>, hangs: bool, number: usize) -> Duration {
     sleep(Duration::from_millis(1000 + 370 * u64::try_from(number).unwrap() + 37 * lab.seed)).await;
     let victim = nodes.remove(0);

@@ -1,4 +1,4 @@
-//! How a split ends.
+//! Recovery from partitions.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::lab::{TestNode, all_see, ip, until, with_seeds};
 
 const SECOND: Duration = Duration::from_secs(1);
-/// Members and state are whole again so long after the paths are.
+/// Time allowed for membership and state to converge after the network heals.
 const HEALED: Duration = Duration::from_secs(3);
 
 /// Splits a cluster, changes state on both sides, heals it.
@@ -30,7 +30,7 @@ async fn split_and_heal(nodes: &[TestNode], net: &super::super::sim::SimNet, gro
     assert!(all_see(&all), "whole after {took:?}, and then not");
 }
 
-/// From shorter than it takes to notice, to long after every growing interval has grown.
+/// From too short to be noticed to longer than the longest back-off.
 fn length(seed: u64) -> Duration {
     let lengths = [1, 3, 5, 8, 13, 20, 33, 60, 125, 400];
     let second = usize::try_from(seed).map_or(1, |seed| lengths[seed % lengths.len()]);

@@ -1,4 +1,4 @@
-//! Strangers, forgers and noise.
+//! Traffic from outside the cluster: wrong keys or labels, forged packets and noise.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -67,7 +67,6 @@ fn clusters_of_different_labels_do_not_mix() {
     });
 }
 
-/// Noise, packets of another life with bits turned, and repeats of packets that were seen.
 #[test]
 fn forged_and_repeated_packets_change_nothing_in_a_sealed_cluster() {
     with_seeds(0..3, |mut lab| async move {

@@ -1,4 +1,4 @@
-//! Nodes for tests: a state of records with versions, a handler that answers, and who was ever seen down.
+//! Test nodes with versioned records and an echoing handler.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -106,7 +106,7 @@ impl State for Records {
     }
 }
 
-/// Answers "name: question", and keeps what it is told.
+/// Answers "name: question" and records notices.
 #[derive(Default)]
 pub struct Echo {
     pub name: String,
@@ -126,11 +126,11 @@ impl Handler for Echo {
     }
 }
 
-/// A network and what outlives the processes on it.
+/// A simulated network, and the state that survives restarts.
 pub struct Lab {
     pub net: SimNet,
     pub seed: u64,
-    /// What the nodes that are started hold.
+    /// The record kinds of the nodes started next.
     pub kinds: Vec<Kind>,
     nodes: u64,
     /// The wall clocks of all nodes start from one moment.
@@ -145,7 +145,7 @@ pub struct TestNode {
     pub state: Arc<Records>,
     pub echo: Arc<Echo>,
     pub metrics: ClusterMetrics,
-    /// Who was ever seen down, and when first.
+    /// When each peer was first seen down.
     pub downs: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
 
@@ -216,14 +216,14 @@ impl Lab {
         nodes
     }
 
-    /// The process dies without a word.
+    /// Like SIGKILL.
     pub fn kill(&self, node: TestNode) {
         self.net.kill(node.ip);
         drop(node);
     }
 }
 
-/// Holds no handle: a node whose handles are gone has to end.
+/// Holds no handle, which would keep the node running.
 fn watched(cluster: &Cluster) -> impl Fn() -> Vec<Member> + Send + use<> {
     let view = cluster.view_source();
     move || view.load().members.clone()
@@ -266,7 +266,7 @@ impl TestNode {
     }
 }
 
-/// Waits until it holds, and says how long that took.
+/// Waits for the condition and returns how long that took.
 pub async fn until(what: &str, limit: Duration, mut holds: impl FnMut() -> bool) -> Duration {
     let start = Instant::now();
     while !holds() {

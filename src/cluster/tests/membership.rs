@@ -1,4 +1,4 @@
-//! Who is a member, and who is not any more.
+//! Joining, leaving and failure detection.
 
 use std::time::Duration;
 
@@ -181,7 +181,7 @@ fn of_two_nodes_of_a_name_that_start_at_once_one_remains() {
         let c = lab.start("c", 3, &[]).await;
         let d = lab.start("d", 4, &["10.0.0.3:9094"]).await;
         until("both see both", 5 * SECOND, || all_see(&[&c, &d])).await;
-        // Without a word between c and d for a moment, each takes another one in.
+        // While c and d are cut off from each other, each accepts a different "a".
         lab.net.cut(ip(3), ip(4));
         let first = lab.try_start(config("a", ip(1), &["10.0.0.3:9094"]), TimeDelta::zero(), None).await.ok();
         let second = lab.try_start(config("a", ip(2), &["10.0.0.4:9094"]), TimeDelta::zero(), None).await.ok();
@@ -196,7 +196,7 @@ fn of_two_nodes_of_a_name_that_start_at_once_one_remains() {
 }
 
 #[test]
-fn who_leaves_is_gone_at_once_and_not_missed() {
+fn a_leaving_node_is_removed_immediately() {
     with_seeds(0..10, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
@@ -212,13 +212,13 @@ fn who_leaves_is_gone_at_once_and_not_missed() {
 }
 
 #[test]
-fn a_node_that_stood_still_accuses_nobody_and_settles_again() {
+fn a_paused_node_declares_nobody_down_and_settles_again() {
     with_seeds(0..10, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         let all: Vec<_> = nodes.iter().collect();
         until("all see all", 5 * SECOND, || all_see(&all)).await;
         until("settled", 10 * SECOND, || nodes[0].cluster.is_settled()).await;
-        // The whole process stands still: nothing goes in or out.
+        // The whole process is paused.
         nodes[0].cluster.stall(30 * SECOND);
         lab.net.unplug(ip(1));
         sleep(20 * SECOND).await;
@@ -229,7 +229,7 @@ fn a_node_that_stood_still_accuses_nobody_and_settles_again() {
         while nodes[0].cluster.view().gaps == 0 {
             watch.changed().await.unwrap();
         }
-        // It knows what it missed when it calls itself settled.
+        // Once settled, it has the change that it missed.
         nodes[0].cluster.settled().await;
         assert_eq!(nodes[0].state.version("k"), Some(1));
         until("all see all again", 20 * SECOND, || all_see(&all)).await;
@@ -260,7 +260,7 @@ fn a_clock_two_minutes_ahead_is_outvoted() {
 }
 
 #[test]
-fn one_seed_gives_one_course_of_events() {
+fn a_seed_replays_exactly() {
     let course = || {
         let traffic = std::sync::Mutex::new(Vec::new());
         with_seeds(7..8, |mut lab| {
@@ -287,7 +287,7 @@ fn a_node_that_is_starting_is_seen_as_such_until_it_has_settled() {
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
         let all_settled = || nodes.iter().all(|node| node.cluster.members().iter().all(|member| member.settled));
         until("all know that all are settled", 6 * SECOND, all_settled).await;
-        // One peer of it is never there, for which it waits.
+        // It waits for a configured peer that does not exist.
         let slow = lab.start("A", 9, &["10.0.0.1:9094", "10.0.0.77:9094"]).await;
         until("it is seen", 3 * SECOND, || nodes.iter().all(|node| node.member("A").is_some())).await;
         let is_seen_settled = |settled: bool| nodes.iter().all(|node| node.member("A").unwrap().settled == settled);

@@ -9,5 +9,6 @@ mod hostile;
 mod lab;
 mod membership;
 mod real;
+pub mod recorded;
 mod transports;
 mod versions;

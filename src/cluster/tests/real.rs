@@ -1,4 +1,4 @@
-//! The same over sockets of this machine, in real time.
+//! Clusters on loopback sockets, in real time.
 
 use std::{sync::Arc, time::Duration};
 
@@ -116,7 +116,7 @@ async fn the_versions_of_both_sides_have_to_meet() {
 }
 
 #[test]
-fn a_tls_file_that_cannot_be_followed_says_why() {
+fn an_invalid_tls_file_gets_a_clear_error() {
     let directory = tempfile::tempdir().unwrap();
     certificates(directory.path());
     let path = directory.path().join("tls.yml");

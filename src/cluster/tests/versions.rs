@@ -1,5 +1,4 @@
-//! Nodes of neighbouring releases in one cluster: a rolling upgrade. The other release is one of ours behind a network
-//! that makes of each message what that release would: fields and kinds more, or fewer.
+//! Rolling upgrades. Another release is imitated by a network that adds or removes fields and kinds of messages.
 
 use std::{
     io,
@@ -34,13 +33,13 @@ const PACKET_BYTES: usize = 28;
 enum Release {
     /// Speaks this version and the next: more fields, more kinds of messages.
     Newer,
-    /// Knows nothing of settling, of knocking and of beats.
+    /// Lacks `Settling`, `Reconnect` and `Heartbeat`.
     Older,
 }
 
 impl Release {
     /// What it sends in place of a message of ours.
-    fn says(self, message: &[u8]) -> Vec<Vec<u8>> {
+    fn rewrite(self, message: &[u8]) -> Vec<Vec<u8>> {
         let kind = message.first().copied().unwrap_or(0);
         match (self, kind) {
             // foca's, which cannot change, and the end of a list.
@@ -105,7 +104,10 @@ struct ForeignUdp {
 impl Datagrams for ForeignUdp {
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
         let (head, message) = bytes.split_at(PACKET_BYTES);
-        self.release.says(message).into_iter().try_for_each(|message| self.socket.send(to, &[head, &message].concat()))
+        self.release
+            .rewrite(message)
+            .into_iter()
+            .try_for_each(|message| self.socket.send(to, &[head, &message].concat()))
     }
 
     fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>> {
@@ -142,29 +144,29 @@ impl Listener for ForeignListener {
     }
 }
 
-/// The end of a stream that the node holds, which speaks its release's words at the other.
+/// Wraps a stream so that the remote end sees the other release's messages.
 fn translated(stream: Box<dyn Stream>, release: Release) -> Box<dyn Stream> {
     let (near, far) = duplex(64 << 10);
-    let ((mut said, mut hears), (mut heard, mut says)) = (split(far), split(stream));
+    let ((mut from_node, mut to_node), (mut from_peer, mut to_peer)) = (split(far), split(stream));
     let outwards = async move {
         let mut preface = [0; PREFACE_BYTES];
-        said.read_exact(&mut preface).await?;
+        from_node.read_exact(&mut preface).await?;
         preface[3] = release.version_max();
-        says.write_all(&preface).await?;
+        to_peer.write_all(&preface).await?;
         loop {
-            for message in release.says(&frame(&mut said).await?) {
-                write_frame(&mut says, &message).await?;
+            for message in release.rewrite(&frame(&mut from_node).await?) {
+                write_frame(&mut to_peer, &message).await?;
             }
         }
     };
     let inwards = async move {
         let mut preface = [0; PREFACE_BYTES];
-        heard.read_exact(&mut preface).await?;
-        hears.write_all(&preface).await?;
+        from_peer.read_exact(&mut preface).await?;
+        to_node.write_all(&preface).await?;
         loop {
-            let message = frame(&mut heard).await?;
+            let message = frame(&mut from_peer).await?;
             if release.understands(&message) {
-                write_frame(&mut hears, &message).await?;
+                write_frame(&mut to_node, &message).await?;
             }
         }
     };
@@ -204,7 +206,7 @@ async fn cluster(lab: &mut Lab, release: Release, ours: u8) -> Vec<TestNode> {
     nodes
 }
 
-/// Records, small, large and many, travel from each to each, and nobody takes offence.
+/// Small, large and many records reach all nodes without errors.
 async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
     for node in nodes {
         node.put(&format!("small of {}", node.name), 1, 300);
@@ -242,8 +244,8 @@ async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
     assert_eq!(count, 2);
 }
 
-/// Each is stopped and started anew by the other release's side, killed, and missed.
-async fn comes_and_goes(nodes: &[TestNode]) {
+/// The last node leaves, and the others notice.
+async fn last_node_leaves(nodes: &[TestNode]) {
     let leaving = nodes[2].cluster.clone();
     tokio::spawn(async move { leaving.leave().await });
     until("c has left", SECOND, || nodes[0].member("c").is_none() && nodes[1].member("c").is_none()).await;
@@ -256,12 +258,12 @@ fn a_newer_node_among_ours_is_a_member_like_any_other() {
         nodes[2].put_of(LATER_KIND, "later");
         works_as_one(&lab, &nodes, 2).await;
         assert!(nodes[..2].iter().all(|node| node.state.version_of(LATER_KIND, "later").is_none()));
-        comes_and_goes(&nodes).await;
+        last_node_leaves(&nodes).await;
     });
 }
 
 #[test]
-fn one_of_ours_carries_what_it_does_not_know_between_newer_ones() {
+fn unknown_records_are_forwarded_between_newer_nodes() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = cluster(&mut lab, Release::Newer, 1).await;
         works_as_one(&lab, &nodes, 1).await;
@@ -282,7 +284,7 @@ fn older_nodes_and_ours_are_one_cluster() {
         for ours in [2, 1] {
             let nodes = cluster(&mut lab, Release::Older, ours).await;
             works_as_one(&lab, &nodes, ours).await;
-            comes_and_goes(&nodes).await;
+            last_node_leaves(&nodes).await;
         }
     });
 }

@@ -1,7 +1,8 @@
-//! Whole engines over a network in memory, in virtual time: three nodes, one receiver.
+//! Three whole nodes and one receiver, on a simulated network in virtual time.
 
-mod people;
-mod stories;
+mod faults;
+mod queries;
+mod upgrade;
 
 use std::{
     borrow::Cow,
@@ -40,32 +41,34 @@ use crate::{
 };
 
 const RETENTION: Duration = Duration::from_secs(432_000);
+/// Unix seconds.
+const START: i64 = 1_800_000_000;
 const PORT: u16 = 9094;
 
 /// What the receiver does with requests.
 #[derive(Clone, Copy, Debug)]
-enum Mood {
+enum Behaviour {
     Take,
     TakeAfter(f64),
     Refuse,
 }
 
-/// The one receiver that all nodes tell.
+/// The receiver that all nodes notify.
 struct Pager {
     began: Instant,
     clock: Clock,
-    mood: Mutex<Mood>,
-    heard: Mutex<Vec<String>>,
+    behaviour: Mutex<Behaviour>,
+    received: Mutex<Vec<String>>,
     attempts: Mutex<usize>,
 }
 
-/// One node's way to it.
-struct Line {
+/// One node's integration.
+struct PagerClient {
     node: usize,
     pager: Arc<Pager>,
 }
 
-impl Notifier for Line {
+impl Notifier for PagerClient {
     fn notify<'a>(&'a self, n: &'a Notification) -> NotifyFuture<'a> {
         let names = |resolved: bool| {
             let names = n.alerts.iter().filter(|alert| alert.resolved_at(n.now) == resolved);
@@ -73,13 +76,13 @@ impl Notifier for Line {
         };
         let at = self.pager.clock.monotonic().duration_since(self.pager.began).as_secs_f64();
         let line = format!("{at:.0} n{}: {}/{}", self.node, names(false), names(true));
-        let mood = *self.pager.mood.lock().unwrap();
+        let behaviour = *self.pager.behaviour.lock().unwrap();
         *self.pager.attempts.lock().unwrap() += 1;
         Box::pin(async move {
-            if let Mood::TakeAfter(seconds) = mood {
+            if let Behaviour::TakeAfter(seconds) = behaviour {
                 tokio::time::sleep(secs(seconds)).await;
             }
-            if matches!(mood, Mood::Refuse) {
+            if matches!(behaviour, Behaviour::Refuse) {
                 return Err(NotifyError {
                     message: "503".to_owned(),
                     retry: true,
@@ -89,7 +92,7 @@ impl Notifier for Line {
                     counts_at_once: false,
                 });
             }
-            self.pager.heard.lock().unwrap().push(line);
+            self.pager.received.lock().unwrap().push(line);
             Ok(Receipt::default())
         })
     }
@@ -131,13 +134,13 @@ fn ip(node: usize) -> IpAddr {
 impl World {
     /// Three nodes that are one cluster; `group_wait` 10 s, `group_interval` 30 s, one alert a group.
     async fn new(skews: [i64; 3]) -> Self {
-        let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
+        let clock = Clock::simulated(Time::from_timestamp(START, 0).unwrap());
         let began = clock.monotonic();
         let pager = Arc::new(Pager {
             began,
             clock: clock.clone(),
-            mood: Mutex::new(Mood::Take),
-            heard: Mutex::default(),
+            behaviour: Mutex::new(Behaviour::Take),
+            received: Mutex::default(),
             attempts: Mutex::default(),
         });
         let mut world = World {
@@ -159,14 +162,14 @@ impl World {
         world
     }
 
-    async fn boot(&self, place: usize) -> Option<Node> {
-        let own_clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[place]));
+    async fn boot(&self, index: usize) -> Option<Node> {
+        let own_clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[index]));
         let (correction, outbox) = (Correction::default(), Outbox::bounded(1000));
         let clock = own_clock.clone().corrected(correction.clone());
-        let random = Random::seeded(place as u64 + 1);
+        let random = Random::seeded(index as u64 + 1);
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &clock);
-        let store = Store::on(Arc::new(self.disks[place].clone()), metrics.clone(), WriterMode::Task).unwrap();
-        let name = format!("n{place}");
+        let store = Store::on(Arc::new(self.disks[index].clone()), metrics.clone(), WriterMode::Task).unwrap();
+        let name = format!("n{index}");
         let silences = Silences::open(
             SilencesConfig {
                 retention: RETENTION,
@@ -212,7 +215,7 @@ impl World {
             decisions: Reader::new(decisions.clone(), &name, None),
             peer_timeout: secs(15.0),
         });
-        let plan = self.plan(place);
+        let plan = self.plan(index);
         let parts = DispatcherParts {
             clock: clock.clone(),
             random: random.clone(),
@@ -228,28 +231,28 @@ impl World {
             start_at: clock.monotonic(),
         };
         let dispatcher = Dispatcher::new(parts, &plan);
-        let saved = self.generations[place].clone();
+        let saved = self.generations[index].clone();
         let keep = saved.clone();
         let generation = *saved.lock().unwrap();
         let config = ClusterConfig {
-            peers: (0..3).filter(|other| *other != place).map(|other| format!("{}:{PORT}", ip(other))).collect(),
-            advertise: Some(SocketAddr::new(ip(place), PORT)),
+            peers: (0..3).filter(|other| *other != index).map(|other| format!("{}:{PORT}", ip(other))).collect(),
+            advertise: Some(SocketAddr::new(ip(index), PORT)),
             generation,
             save_generation: Arc::new(move |generation| *keep.lock().unwrap() = generation),
-            ..ClusterConfig::new(name, format!("{}:{PORT}", ip(place)).parse().unwrap())
+            ..ClusterConfig::new(name, format!("{}:{PORT}", ip(index)).parse().unwrap())
         };
         let cluster_metrics = ClusterMetrics::new(metrics.registry());
         let parts =
-            ClusterParts { network: self.net.host(ip(place)), clock: own_clock, random, metrics: cluster_metrics };
+            ClusterParts { network: self.net.host(ip(index)), clock: own_clock, random, metrics: cluster_metrics };
         coordinator.join(config, parts, &dispatcher).await.unwrap();
         let all = alerts.clone();
         dispatcher.start(&move || all.snapshot());
-        let reader = Reader::new(decisions, &format!("n{place}"), Some(coordinator.ask_peers()));
+        let reader = Reader::new(decisions, &format!("n{index}"), Some(coordinator.ask_peers()));
         Some(Node { clock, alerts, silences, nflog, keeper, dispatcher, coordinator, store, saved, reader })
     }
 
-    fn plan(&self, place: usize) -> Plan {
-        let line = Arc::new(Line { node: place, pager: self.pager.clone() });
+    fn plan(&self, index: usize) -> Plan {
+        let line = Arc::new(PagerClient { node: index, pager: self.pager.clone() });
         let integration = Integration { kind: "webhook", index: 0, send_resolved: true, notifier: line };
         let labels = [("name", "team")].into_iter().collect();
         Plan {
@@ -266,32 +269,32 @@ impl World {
         self.nodes.iter().flatten()
     }
 
-    fn node(&self, place: usize) -> &Node {
-        self.nodes[place].as_ref().unwrap()
+    fn node(&self, index: usize) -> &Node {
+        self.nodes[index].as_ref().unwrap()
     }
 
     /// `kill -9`.
-    async fn kill(&mut self, place: usize) {
-        let node = self.nodes[place].take().unwrap();
+    async fn kill(&mut self, index: usize) {
+        let node = self.nodes[index].take().unwrap();
         node.coordinator.stop();
-        self.net.kill(ip(place));
+        self.net.kill(ip(index));
         node.dispatcher.shutdown(Duration::ZERO).await;
         node.store.flush().await.unwrap();
         node.store.close().await.unwrap();
         assert!(*node.saved.lock().unwrap() > 0);
     }
 
-    async fn restart(&mut self, place: usize) {
-        self.nodes[place] = self.boot(place).await;
+    async fn restart(&mut self, index: usize) {
+        self.nodes[index] = self.boot(index).await;
     }
 
     /// SIGTERM.
-    async fn end(&mut self, place: usize, grace: Duration) {
-        let node = self.nodes[place].take().unwrap();
+    async fn end(&mut self, index: usize, grace: Duration) {
+        let node = self.nodes[index].take().unwrap();
         node.dispatcher.shutdown(grace).await;
         node.coordinator.leave().await;
         node.store.close().await.unwrap();
-        self.net.kill(ip(place));
+        self.net.kill(ip(index));
     }
 
     async fn pass(&self, seconds: f64) {
@@ -299,7 +302,7 @@ impl World {
     }
 
     /// Silences the alert for an hour, on one node.
-    async fn silence(&self, place: usize, name: &str) {
+    async fn silence(&self, index: usize, name: &str) {
         let draft = Draft {
             id: None,
             matchers: vec![MatcherText {
@@ -313,21 +316,21 @@ impl World {
             comment: String::new(),
             annotations: BTreeMap::default(),
         };
-        self.node(place).silences.set(draft).await.unwrap();
+        self.node(index).silences.set(draft).await.unwrap();
     }
 
     /// Posts to these nodes that the alert fires, for a minute unless it is posted again.
-    fn fire(&self, places: &[usize], name: &str) {
+    fn fire(&self, indexes: &[usize], name: &str) {
         let now = self.clock.now();
-        self.post(places, name, now, now + delta(secs(60.0)));
+        self.post(indexes, name, now, now + delta(secs(60.0)));
     }
 
-    fn resolve(&self, places: &[usize], name: &str) {
+    fn resolve(&self, indexes: &[usize], name: &str) {
         let now = self.clock.now();
-        self.post(places, name, now - delta(secs(20.0)), now);
+        self.post(indexes, name, now - delta(secs(20.0)), now);
     }
 
-    fn post(&self, places: &[usize], name: &str, starts_at: Time, ends_at: Time) {
+    fn post(&self, indexes: &[usize], name: &str, starts_at: Time, ends_at: Time) {
         let mut labels: Vec<(Cow<'_, str>, Cow<'_, str>)> = vec![("alertname".into(), name.into())];
         sort_pairs(&mut labels);
         let posted = Posted {
@@ -340,25 +343,28 @@ impl World {
             timeout: false,
             start_given: true,
         };
-        for place in places {
-            let Some(node) = &self.nodes[*place] else { continue };
+        for index in indexes {
+            let Some(node) = &self.nodes[*index] else { continue };
             let outcome = node.alerts.put(std::slice::from_ref(&posted), node.clock.now());
             node.keeper.persist_changes(&outcome.changes);
             node.dispatcher.observe(&outcome.changes);
         }
     }
 
-    fn set(&self, mood: Mood) {
-        *self.pager.mood.lock().unwrap() = mood;
+    fn set(&self, behaviour: Behaviour) {
+        *self.pager.behaviour.lock().unwrap() = behaviour;
     }
 
-    fn heard(&self) -> Vec<String> {
-        self.pager.heard.lock().unwrap().clone()
+    fn received(&self) -> Vec<String> {
+        self.pager.received.lock().unwrap().clone()
     }
 
-    /// What was heard, without when and by whom.
-    fn words(&self) -> Vec<String> {
-        self.heard().iter().filter_map(|line| line.split_once(": ").map(|(_, words)| words.to_owned())).collect()
+    /// The notifications as `firing/resolved`, without time and node.
+    fn messages(&self) -> Vec<String> {
+        self.received()
+            .iter()
+            .filter_map(|line| line.split_once(": ").map(|(_, messages)| messages.to_owned()))
+            .collect()
     }
 
     fn elapsed(&self) -> f64 {

@@ -1,4 +1,4 @@
-//! Three nodes in virtual time on a network in memory, one of which is overheard, and a stranger's host.
+//! Three nodes and an outside host on a simulated network. One node's traffic is captured.
 
 use std::{
     collections::BTreeMap,
@@ -37,7 +37,7 @@ const STREAMS_MAX: usize = 60;
 const STREAM_BYTES_MAX: usize = 8 << 10;
 /// No cluster is that large; forged members must not make it so.
 const MEMBERS_MAX: usize = 2049;
-/// The record that shows that records still travel.
+/// The key used to check that replication still works.
 const LAST_KEY: u8 = 200;
 
 pub fn ip(host: u8) -> IpAddr {
@@ -87,9 +87,9 @@ impl State for Records {
     }
 }
 
-struct Parrot;
+struct Echo;
 
-impl Handler for Parrot {
+impl Handler for Echo {
     fn call(&self, _: String, payload: bytes::Bytes) -> BoxFuture<'static, Option<bytes::Bytes>> {
         Box::pin(async move { Some(payload) })
     }
@@ -99,26 +99,26 @@ impl Handler for Parrot {
 
 /// What one host has sent.
 #[derive(Default)]
-pub struct Overheard {
+pub struct Captured {
     pub packets: Vec<(SocketAddr, Vec<u8>)>,
     /// From the connecting side.
     pub streams: Vec<Vec<u8>>,
 }
 
-/// A network that is overheard.
+/// A network that captures what is sent.
 struct Tap {
     net: Arc<dyn Network>,
-    heard: Arc<Mutex<Overheard>>,
+    captured: Arc<Mutex<Captured>>,
 }
 
 struct TapUdp {
     socket: Box<dyn Datagrams>,
-    heard: Arc<Mutex<Overheard>>,
+    captured: Arc<Mutex<Captured>>,
 }
 
 struct TapStream {
     stream: Box<dyn Stream>,
-    heard: Arc<Mutex<Overheard>>,
+    captured: Arc<Mutex<Captured>>,
     number: usize,
 }
 
@@ -126,7 +126,7 @@ impl Network for Tap {
     fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>> {
         Box::pin(async move {
             let socket = self.net.bind(at).await?;
-            Ok(Box::new(TapUdp { socket, heard: Arc::clone(&self.heard) }) as Box<dyn Datagrams>)
+            Ok(Box::new(TapUdp { socket, captured: Arc::clone(&self.captured) }) as Box<dyn Datagrams>)
         })
     }
 
@@ -137,12 +137,12 @@ impl Network for Tap {
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
             let stream = self.net.connect(to).await?;
-            let mut heard = self.heard.lock().expect("nothing panics with it");
-            let number = heard.streams.len();
+            let mut captured = self.captured.lock().expect("nothing panics with it");
+            let number = captured.streams.len();
             if number < STREAMS_MAX {
-                heard.streams.push(Vec::new());
+                captured.streams.push(Vec::new());
             }
-            Ok(Box::new(TapStream { stream, heard: Arc::clone(&self.heard), number }) as Box<dyn Stream>)
+            Ok(Box::new(TapStream { stream, captured: Arc::clone(&self.captured), number }) as Box<dyn Stream>)
         })
     }
 
@@ -157,11 +157,11 @@ impl Network for Tap {
 
 impl Datagrams for TapUdp {
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
-        let mut heard = self.heard.lock().expect("nothing panics with it");
-        if heard.packets.len() < PACKETS_MAX {
-            heard.packets.push((to, bytes.to_vec()));
+        let mut captured = self.captured.lock().expect("nothing panics with it");
+        if captured.packets.len() < PACKETS_MAX {
+            captured.packets.push((to, bytes.to_vec()));
         }
-        drop(heard);
+        drop(captured);
         self.socket.send(to, bytes)
     }
 
@@ -184,7 +184,7 @@ impl AsyncWrite for TapStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(cx, bytes);
         if let Poll::Ready(Ok(length)) = &written
-            && let Some(stream) = self.heard.lock().expect("nothing panics with it").streams.get_mut(self.number)
+            && let Some(stream) = self.captured.lock().expect("nothing panics with it").streams.get_mut(self.number)
             && stream.len() < STREAM_BYTES_MAX
         {
             stream.extend_from_slice(&bytes[..*length]);
@@ -216,11 +216,11 @@ pub struct Lab {
     nodes: Vec<Node>,
     pub attacker: Arc<dyn Network>,
     pub socket: Box<dyn Datagrams>,
-    pub heard: Overheard,
-    /// Processes, as their packets name them.
+    pub captured: Captured,
+    /// The instance ids seen in the captured packets.
     pub instances: Vec<u64>,
     is_sealed: bool,
-    /// As it was before any attack: names and generations, and records of each.
+    /// Each node's view before the first input.
     before: Vec<View>,
 }
 
@@ -229,22 +229,22 @@ impl Lab {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("it needs nothing");
         let net = SimNet::new(1);
-        let (nodes, heard) = runtime.block_on(cluster(&net, is_sealed));
+        let (nodes, captured) = runtime.block_on(cluster(&net, is_sealed));
         let attacker = net.host(ip(66));
         let socket = runtime.block_on(attacker.bind(SocketAddr::new(ip(66), PORT))).expect("it is free");
-        let heard = std::mem::take(&mut *heard.lock().expect("nothing panics with it"));
+        let captured = std::mem::take(&mut *captured.lock().expect("nothing panics with it"));
         let instance =
             |packet: &[u8]| packet.get(12..20).and_then(|b| b.first_chunk::<8>()).map(|b| u64::from_le_bytes(*b));
-        let mut instances: Vec<u64> = heard.packets.iter().filter_map(|(_, packet)| instance(packet)).collect();
+        let mut instances: Vec<u64> = captured.packets.iter().filter_map(|(_, packet)| instance(packet)).collect();
         instances.sort_unstable();
         instances.dedup();
         instances.truncate(8);
-        let mut lab = Lab { runtime, nodes, attacker, socket, heard, instances, is_sealed, before: Vec::new() };
-        lab.before = lab.picture();
+        let mut lab = Lab { runtime, nodes, attacker, socket, captured, instances, is_sealed, before: Vec::new() };
+        lab.before = lab.views();
         lab
     }
 
-    /// Lets the nodes do what they have to.
+    /// Advances virtual time.
     pub fn advance(&self, time: Duration) {
         self.runtime.block_on(async { sleep(time).await });
     }
@@ -253,7 +253,7 @@ impl Lab {
         self.runtime.block_on(work)
     }
 
-    /// Strangers and nonsense counted by all nodes so far.
+    /// Rejected and malformed messages, summed over all nodes.
     pub fn counted(&self) -> u64 {
         self.nodes.iter().map(|node| self.strangers(&node.metrics) + node.metrics.malformed_total.get()).sum()
     }
@@ -263,12 +263,12 @@ impl Lab {
         reasons.iter().map(|reason| metrics.strangers_total.with_label_values(&[reason]).get()).sum()
     }
 
-    /// Packets that did not get through all of the head and the seal.
+    /// Packets rejected for their header or seal.
     pub fn strangers_total(&self) -> u64 {
         self.nodes.iter().map(|node| self.strangers(&node.metrics)).sum()
     }
 
-    fn picture(&self) -> Vec<View> {
+    fn views(&self) -> Vec<View> {
         let of = |node: &Node| {
             let members = node.cluster.members().into_iter();
             let members = members.map(|member| (member.name.clone(), member.generation, member.is_live()));
@@ -277,18 +277,18 @@ impl Lab {
         self.nodes.iter().map(of).collect()
     }
 
-    /// What has to hold whatever came.
+    /// Checks the invariants that hold after any input.
     pub fn check(&self) {
         for node in &self.nodes {
             assert!(node.watch.has_changed().is_ok(), "a node's task has ended");
             assert!(node.cluster.view().members.len() <= MEMBERS_MAX, "a node has too many members");
         }
         if self.is_sealed {
-            assert_eq!(self.picture(), self.before, "strangers have changed something");
+            assert_eq!(self.views(), self.before, "strangers have changed something");
         }
     }
 
-    /// The nodes still do what they are for.
+    /// Checks that replication still works.
     pub fn check_work(&self, round: u64) {
         self.runtime.block_on(async {
             let record = [&[LAST_KEY][..], &round.to_be_bytes()].concat();
@@ -300,7 +300,7 @@ impl Lab {
         });
     }
 
-    /// The nodes can still be stopped in good order, however confused they are.
+    /// Checks that every node can still leave.
     pub fn check_leave(&self) {
         self.runtime.block_on(async {
             for node in &self.nodes {
@@ -311,8 +311,8 @@ impl Lab {
     }
 }
 
-async fn cluster(net: &SimNet, is_sealed: bool) -> (Vec<Node>, Arc<Mutex<Overheard>>) {
-    let heard: Arc<Mutex<Overheard>> = Arc::default();
+async fn cluster(net: &SimNet, is_sealed: bool) -> (Vec<Node>, Arc<Mutex<Captured>>) {
+    let captured: Arc<Mutex<Captured>> = Arc::default();
     let peers: Vec<String> = (1..=3).map(|host| SocketAddr::new(ip(host), PORT).to_string()).collect();
     let mut nodes = Vec::new();
     for (host, name) in [(1, "a"), (2, "b"), (3, "c")] {
@@ -322,14 +322,14 @@ async fn cluster(net: &SimNet, is_sealed: bool) -> (Vec<Node>, Arc<Mutex<Overhea
             config.keys = vec![SecretKey::new(SECRET).expect("long enough")];
         }
         let network: Arc<dyn Network> = match host {
-            3 => Arc::new(Tap { net: net.host(ip(3)), heard: Arc::clone(&heard) }),
+            3 => Arc::new(Tap { net: net.host(ip(3)), captured: Arc::clone(&captured) }),
             _ => net.host(ip(host)),
         };
         let (state, metrics) = (Arc::new(Records::default()), ClusterMetrics::new(&Registry::new()));
         let clock = Clock::simulated(chrono::DateTime::UNIX_EPOCH + chrono::TimeDelta::days(20_000));
         let random = Random::seeded(u64::from(host));
         let parts = ClusterParts { network, clock, random, metrics: metrics.clone() };
-        let cluster = Cluster::start(config, parts, state.clone(), Arc::new(Parrot)).await;
+        let cluster = Cluster::start(config, parts, state.clone(), Arc::new(Echo)).await;
         let cluster = cluster.expect("it starts");
         nodes.push(Node { watch: cluster.watch(), cluster, state, metrics });
     }
@@ -341,5 +341,5 @@ async fn cluster(net: &SimNet, is_sealed: bool) -> (Vec<Node>, Arc<Mutex<Overhea
         sleep(Duration::from_millis(200)).await;
     }
     sleep(Duration::from_secs(10)).await;
-    (nodes, heard)
+    (nodes, captured)
 }

@@ -1,6 +1,5 @@
-//! What comes in at the port of the cluster: datagrams and streams, made by the grammar, overheard and spoiled, repeated,
-//! and plain noise; of a cluster with a secret and of one without. Nobody may panic, nothing may grow without bound; and
-//! where there is a secret a stranger changes nothing, and is counted.
+//! Fuzzes the cluster port, with and without a secret: generated, mutated, replayed and random datagrams and streams.
+//! No node may panic or grow without bound. With a secret, every input must be rejected and change nothing.
 
 mod lab;
 mod wire;
@@ -21,11 +20,10 @@ use crate::{
 
 const MAGIC: [u8; 2] = [0xCA, 0x52];
 const PREFACE_BYTES: usize = 29;
-/// After so many inputs the nodes of a cluster with a secret have to show that they still work.
+/// With a secret: inputs between checks that replication works.
 const ROUND: u64 = 500;
-/// Those without a secret believe a lot: after so many inputs they have to show that they can be stopped, and are made
-/// anew.
-const LIFE: u64 = 2_000;
+/// Without a secret nodes accept forged state. After this many inputs they must be able to leave, and are replaced.
+const RESTART_AFTER: u64 = 2_000;
 /// Streams that are held open.
 const OPEN_MAX: usize = 40;
 
@@ -45,17 +43,17 @@ struct Attack {
 }
 
 fn case(rng: &mut Rng) -> Case {
-    let kind = ["made", "made", "made", "overheard and spoiled", "repeated", "noise"][rng.below(6)];
+    let kind = ["made", "made", "made", "captured and mutated", "repeated", "noise"][rng.below(6)];
     Case { kind, bytes: rng.next().to_le_bytes().to_vec() }
 }
 
-/// The numbers that the input is made of.
+/// The random generator for this input.
 fn numbers(case: &Case) -> Rng {
     let seed = case.bytes.first_chunk::<8>().map_or(0, |bytes| u64::from_le_bytes(*bytes));
     Rng::of_case(seed, 0)
 }
 
-fn spoil(rng: &mut Rng, bytes: &mut Vec<u8>, from: usize) {
+fn mutate(rng: &mut Rng, bytes: &mut Vec<u8>, from: usize) {
     for _ in 0..rng.between(1, 4) {
         let length = bytes.len();
         if length <= from {
@@ -77,9 +75,9 @@ impl Attack {
         Attack { lab: Lab::new(is_sealed), inputs: 0, is_sealed }
     }
 
-    /// The id of the cluster, as its packets show it to anybody.
+    /// The cluster id, which packets carry in the clear.
     fn cluster_id(&self) -> &[u8] {
-        &self.lab.heard.packets[0].1[4..12]
+        &self.lab.captured.packets[0].1[4..12]
     }
 
     fn message(&self, rng: &mut Rng) -> Vec<u8> {
@@ -89,11 +87,11 @@ impl Attack {
         writer.out
     }
 
-    /// A datagram, and to whom.
+    /// A datagram and its destination.
     fn packet(&self, case: &Case) -> (SocketAddr, Vec<u8>) {
         let mut rng = numbers(case);
-        let overheard = rng.below(self.lab.heard.packets.len());
-        let (to, packet) = &self.lab.heard.packets[overheard];
+        let captured = rng.below(self.lab.captured.packets.len());
+        let (to, packet) = &self.lab.captured.packets[captured];
         match case.kind {
             "made" => {
                 let to = SocketAddr::new(ip(1 + rng.below(3) as u8), PORT);
@@ -104,7 +102,7 @@ impl Attack {
             _ => {
                 let mut packet = packet.clone();
                 let from = if rng.one_in(6) { 0 } else { 12 };
-                spoil(&mut rng, &mut packet, from);
+                mutate(&mut rng, &mut packet, from);
                 (*to, packet)
             }
         }
@@ -124,15 +122,15 @@ impl Attack {
     /// The bytes of a stream.
     fn stream(&self, case: &Case) -> Vec<u8> {
         let mut rng = numbers(case);
-        let overheard = &self.lab.heard.streams[rng.below(self.lab.heard.streams.len())];
+        let captured = &self.lab.captured.streams[rng.below(self.lab.captured.streams.len())];
         match case.kind {
             "made" => self.made_stream(&mut rng),
-            "repeated" => overheard.clone(),
+            "repeated" => captured.clone(),
             "noise" => (0..rng.below(600)).map(|_| rng.next() as u8).collect(),
             _ => {
-                let mut bytes = overheard.clone();
+                let mut bytes = captured.clone();
                 let from = if rng.one_in(6) { 0 } else { PREFACE_BYTES };
-                spoil(&mut rng, &mut bytes, from);
+                mutate(&mut rng, &mut bytes, from);
                 bytes
             }
         }
@@ -144,7 +142,7 @@ impl Attack {
         bytes.extend_from_slice(&[1, highest, u8::from(self.is_sealed)]);
         bytes.extend_from_slice(self.cluster_id());
         bytes.extend_from_slice(&[7; 16]);
-        // A greeting first, as a rule, for what the stream shall be.
+        // Usually start with a `Hello`.
         if !rng.one_in(5) {
             let purpose = rng.below(4) as u64;
             let mut writer = Writer { rng, instances: &self.lab.instances, out: vec![11] };
@@ -159,7 +157,7 @@ impl Attack {
         bytes
     }
 
-    /// After each input: what has to hold now, and from time to time what takes time to see.
+    /// Runs the cheap checks after each input, and the slow ones periodically.
     fn check(&mut self, panics: u64) {
         assert_eq!(panics_here(), panics, "a task of a node has panicked, see above");
         self.inputs += 1;
@@ -167,14 +165,14 @@ impl Attack {
         if self.is_sealed && self.inputs.is_multiple_of(ROUND) {
             self.lab.check_work(self.inputs);
         }
-        if !self.is_sealed && self.inputs.is_multiple_of(LIFE) {
+        if !self.is_sealed && self.inputs.is_multiple_of(RESTART_AFTER) {
             self.lab.check_leave();
             *self = Attack::new(false);
         }
     }
 }
 
-/// With its length, or another one.
+/// Appends a frame, sometimes with a wrong length.
 fn frame(rng: &mut Rng, bytes: &mut Vec<u8>, message: &[u8]) {
     let length = if rng.one_in(25) { rng.number() as u32 } else { message.len() as u32 };
     bytes.extend_from_slice(&length.to_le_bytes());
@@ -226,14 +224,14 @@ impl<const SEALED: bool> Target for Streams<SEALED> {
         let (counted, panics) = (attack.lab.counted(), panics_here());
         let stream = attack.lab.inside(async {
             let mut stream = attack.lab.attacker.connect(to).await.ok()?;
-            // It may be closed half-way, which is what strangers deserve.
+            // The node may close the stream halfway.
             let _ = stream.write_all(&bytes).await;
             let mut answer = [0; 64];
             let _ = tokio::time::timeout(Duration::from_millis(8), stream.read(&mut answer)).await;
             Some(stream)
         });
         attack.lab.advance(Duration::from_millis(4));
-        // Some are left open, without another word.
+        // Leave some streams open and idle.
         if let Some(stream) = stream.filter(|_| rng.one_in(3)) {
             open.push(stream);
         }

@@ -1,4 +1,4 @@
-//! What people ask of all nodes, through any of them.
+//! Queries that one node answers for the whole cluster.
 
 use super::{
     super::{
@@ -21,7 +21,7 @@ fn seen<'o>(reachability: &'o [Reachability], from: &str, to: &str) -> Option<&'
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_node_says_whom_it_reaches_and_who_is_gone_says_nothing() {
+async fn every_node_that_is_up_reports_which_peers_it_reaches() {
     let mut world = World::new([0; 3]).await;
     world.pass(60.0).await;
     let reachability = world.node(2).coordinator.reachability().await;
@@ -63,7 +63,7 @@ async fn a_node_that_hangs_is_waited_for_a_second_at_most() {
 
 #[test]
 fn a_release_that_does_not_know_a_question_has_no_answer_to_it() {
-    /// As it was before there were these questions.
+    /// `Request` before the last two variants were added.
     #[derive(Debug, serde::Serialize, serde::Deserialize)]
     enum Earlier {
         Asks,
@@ -77,8 +77,8 @@ fn a_release_that_does_not_know_a_question_has_no_answer_to_it() {
     }
     let known = message::decode::<Earlier>(&message::encode(&Request::Decisions(blob())));
     assert!(matches!(known, Some(Earlier::Decisions(found)) if found == blob()));
-    let places = [Earlier::Asks, Earlier::Expiring, Earlier::Forwarded].map(|kind| message::encode(&kind)[1]);
-    assert_eq!(places, [0, 1, 2]);
+    let indexes = [Earlier::Asks, Earlier::Expiring, Earlier::Forwarded].map(|kind| message::encode(&kind)[1]);
+    assert_eq!(indexes, [0, 1, 2]);
 }
 
 fn seconds_ago(world: &World, found: &SilenceActivity, id: &str) -> Option<(i64, u32)> {
@@ -86,7 +86,7 @@ fn seconds_ago(world: &World, found: &SilenceActivity, id: &str) -> Option<(i64,
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_silence_kept_quiet_last_is_asked_of_all_nodes() {
+async fn silence_activity_is_collected_from_all_nodes() {
     let mut world = World::new([0; 3]).await;
     world.silence(2, "a").await;
     world.pass(1.0).await;
@@ -96,14 +96,14 @@ async fn what_a_silence_kept_quiet_last_is_asked_of_all_nodes() {
     };
     let ids = [id.clone(), "none".into()];
     assert_eq!(world.node(1).reader.silence_activity(&ids).await.get(&id), None, "nothing was there to keep quiet");
-    // It fires for a minute: looks at 10 and 40 s, and one that finds it resolved.
+    // It fires for a minute: flushes at 10 and 40 s, and one that finds it resolved.
     world.fire(&ALL, "a");
     world.pass(45.0).await;
     let found = world.node(1).reader.silence_activity(&ids).await;
     assert_eq!((seconds_ago(&world, &found, &id), found.get("none")), (Some((5, 1)), None));
     assert!(found.unanswered.is_empty() && found.since.is_some());
 
-    // Who joined later learns it from the others.
+    // A node that joins later gets it from its peers.
     world.kill(2).await;
     world.disks[2] = MemoryDisk::new();
     world.pass(600.0).await;
@@ -117,7 +117,7 @@ async fn what_a_silence_kept_quiet_last_is_asked_of_all_nodes() {
         Some(1)
     );
 
-    // And says whom it could not ask.
+    // Peers that did not answer are listed.
     world.kill(0).await;
     world.pass(10.0).await;
     let found = world.node(2).reader.silence_activity(&ids).await;

@@ -1,0 +1,100 @@
+//! Traffic of the first release, recorded by `tests/stored/record-traffic`. A message that decodes and encodes to the
+//! same bytes shows that each release reads what the other writes.
+
+use std::collections::BTreeSet;
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+
+use super::super::{
+    SecretKey,
+    codec::SwimCodec,
+    frames::Binding,
+    seal::Seal,
+    wire::{BODY_HEAD_BYTES, Message, PACKET_HEAD_BYTES, cluster_id, identity_hash},
+};
+use crate::random::Random;
+
+const PLAIN: &str = include_str!("../../../tests/stored/traffic-1/plain.txt");
+const SEALED: &str = include_str!("../../../tests/stored/traffic-1/sealed.txt");
+
+/// A datagram, a preface or a frame.
+pub struct Sent {
+    pub section: &'static str,
+    pub channel: &'static str,
+    pub sender: &'static str,
+    pub is_preface: bool,
+    pub bytes: Bytes,
+}
+
+impl Sent {
+    /// The message in an unsealed datagram or frame.
+    pub fn message(&self) -> Option<Bytes> {
+        let start = if self.channel == "udp" { PACKET_HEAD_BYTES + BODY_HEAD_BYTES - 1 } else { 0 };
+        (!self.is_preface).then(|| self.bytes.slice(start..))
+    }
+}
+
+fn parse(recording: &'static str) -> Vec<Sent> {
+    let mut open = BTreeSet::new();
+    let line = |line: &'static str| {
+        let [section, channel, sender, bytes] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let is_preface = channel != "udp" && open.insert((channel, sender));
+        Sent { section, channel, sender, is_preface, bytes: STANDARD.decode(bytes).unwrap().into() }
+    };
+    recording.lines().map(line).collect()
+}
+
+pub fn traffic() -> Vec<Sent> {
+    parse(PLAIN)
+}
+
+fn messages() -> impl Iterator<Item = (Bytes, Message)> {
+    traffic()
+        .into_iter()
+        .filter_map(|sent| sent.message())
+        .map(|bytes| (bytes.clone(), Message::decode(&bytes).unwrap()))
+}
+
+/// When the recording was made, in Unix seconds.
+pub fn time() -> i64 {
+    let wall =
+        messages().find_map(|(_, message)| if let Message::Hello(hello) = message { Some(hello.wall) } else { None });
+    wall.unwrap() / 1_000_000_000
+}
+
+#[test]
+fn messages_of_the_first_release_are_read_and_written_unchanged() {
+    let (mut kinds, mut identities) = (BTreeSet::new(), BTreeSet::new());
+    for (bytes, message) in messages() {
+        assert_eq!(message.encode(), bytes, "{message:?}");
+        kinds.insert(bytes[0]);
+        match message {
+            Message::Hello(hello) => identities.extend([identity_hash(&hello.identity)]),
+            Message::Swim(packet) => identities.extend([identity_hash(&SwimCodec::header(&packet).unwrap().src)]),
+            Message::Heartbeat(heartbeat) => assert!(identities.contains(&heartbeat.from)),
+            _ => {}
+        }
+    }
+    assert_eq!(kinds, (1..=17).filter(|kind| *kind != 12).collect(), "all kinds but Refused were recorded");
+}
+
+#[test]
+fn sealed_datagrams_and_frames_of_the_first_release_are_opened() {
+    let seal = Seal::new(vec![SecretKey::new(b"0123456789abcdef").unwrap()], Random::seeded(1));
+    let traffic = parse(SEALED);
+    let sent = |channel, sender| -> Vec<&[u8]> {
+        traffic
+            .iter()
+            .filter(|sent| (sent.channel, sent.sender) == (channel, sender))
+            .map(|sent| &sent.bytes[..])
+            .collect()
+    };
+    let (head, body) = sent("udp", "a")[0].split_at(PACKET_HEAD_BYTES);
+    assert!(head.ends_with(&cluster_id("")) && seal.open(head, body).is_some());
+    let (client, server) = (sent("0", "client-a"), sent("0", "server-b"));
+    for (frames, from_client) in [(&client, true), (&server, false)] {
+        let mut binding = Binding::new(client[0].try_into().unwrap(), server[0].try_into().unwrap(), from_client);
+        assert!(frames.len() > 2 && frames[1..].iter().all(|frame| seal.open(binding.next(), frame).is_some()));
+    }
+}

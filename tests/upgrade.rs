@@ -1,0 +1,78 @@
+//! A node of an earlier release and one of this build form one cluster. Runs if `CARILLON_PREVIOUS` names the earlier
+//! binary; `coordination::tests::upgrade` checks the same from recorded traffic.
+
+#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
+
+mod support;
+
+use std::{collections::BTreeSet, time::Duration};
+
+use serde_json::json;
+use support::{
+    cluster::{LocalCluster, Node},
+    hook::Hook,
+    pass, wait_for,
+};
+
+/// Longer than the second node would take to send a duplicate.
+const DUPLICATE_WINDOW: Duration = Duration::from_secs(5);
+
+fn silence(node: &Node) -> String {
+    let at = |hours| (chrono::Utc::now() + chrono::TimeDelta::hours(hours)).to_rfc3339();
+    let silence = json!({
+        "matchers": [{"name": "instance", "value": node.name, "isRegex": false}],
+        "startsAt": at(0), "endsAt": at(1), "createdBy": "ops", "comment": "upgrade",
+    });
+    node.post_silence(&silence).expect("the silence is accepted")
+}
+
+/// `old` is the index, and so the position, of the node that runs the earlier release.
+fn mixed_cluster(old: usize) {
+    let Ok(previous) = std::env::var("CARILLON_PREVIOUS") else {
+        return eprintln!("skipped: CARILLON_PREVIOUS is not set");
+    };
+    let hook = Hook::start();
+    let config = json!({
+        "route": {"receiver": "team", "group_wait": "1s", "group_interval": "1s"},
+        "receivers": [{"name": "team", "webhook_configs": [{"url": hook.url()}]}],
+    });
+    let mut cluster = LocalCluster::new(2, &config.to_string(), &[]);
+    cluster.nodes[old].set_program(&previous);
+    cluster.start();
+
+    let silences: Option<BTreeSet<String>> = Some(cluster.nodes.iter().map(silence).collect());
+    wait_for("both nodes have both silences", Duration::from_secs(10), || {
+        cluster.nodes.iter().all(|node| node.silences() == silences).then_some(())
+    });
+
+    let alerts = json!([{"labels": {"alertname": "Upgrade"}}]);
+    assert!(cluster.nodes.iter().all(|node| node.post_alerts(&alerts)));
+    let notifications = || hook.wait("a notification", |all| (!all.is_empty()).then_some(all.len()));
+    notifications();
+    pass(DUPLICATE_WINDOW);
+    assert_eq!(notifications(), 1);
+    for node in &cluster.nodes {
+        assert_eq!(node.metric("alertmanager_cluster_malformed_total"), Some(0.0), "{}", node.log());
+    }
+
+    // Upgraded and alone, the old node has only its own data directory to go by.
+    cluster.nodes.iter().for_each(|node| assert_eq!(node.stop(), Some(0)));
+    let node = &mut cluster.nodes[old];
+    node.set_program(env!("CARGO_BIN_EXE_carillon"));
+    node.start();
+    wait_for("the upgraded node settles", Duration::from_secs(30), || node.sees(1).then_some(()));
+    assert_eq!(node.silences(), silences);
+    assert_eq!(node.get("/api/v2/alerts").unwrap()[0]["labels"], alerts[0]["labels"]);
+    pass(DUPLICATE_WINDOW);
+    assert_eq!(notifications(), 1);
+}
+
+#[test]
+fn the_earlier_release_notifies_and_this_build_does_not_repeat_it() {
+    mixed_cluster(0);
+}
+
+#[test]
+fn this_build_notifies_and_the_earlier_release_does_not_repeat_it() {
+    mixed_cluster(1);
+}
