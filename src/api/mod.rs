@@ -12,7 +12,6 @@ mod alerts;
 mod alerts_body;
 mod answer;
 mod body;
-mod cors;
 mod decisions;
 mod filter;
 mod gotime;
@@ -247,9 +246,6 @@ impl Api {
         B: HttpBody<Data = Bytes>,
     {
         let (parts, body) = request.into_parts();
-        if let Some(answer) = cors::preflight(&parts.method, &parts.headers) {
-            return answer;
-        }
         let endpoint = if self.tracer.is_on() { Endpoint::of(path) } else { None };
         let span = endpoint.map_or_else(Default::default, |endpoint| trace::child(endpoint.handler(&parts.method)));
         let answer = span.enter(self.answer(path, full_path, &parts, body)).await;
@@ -258,7 +254,7 @@ impl Api {
             fault.answer()
         });
         answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-        cors::add_headers(&mut answer, &parts.method, cors::has_origin(&parts.headers));
+        answer.headers_mut().insert(header::VARY, HeaderValue::from_static("Origin"));
         answer
     }
 

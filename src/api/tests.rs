@@ -252,15 +252,12 @@ async fn paths_methods_and_media_types_are_checked_in_that_order() {
 }
 
 #[tokio::test]
-async fn all_responses_forbid_caching_and_allow_any_origin_to_read() {
+async fn all_responses_forbid_caching() {
     let api = api(CONFIG);
     for path in ["alerts", "nosuch", "status"] {
-        let mut asked = request("GET", &format!("/api/v2/{path}"), "");
-        asked.headers_mut().insert(header::ORIGIN, header::HeaderValue::from_static("http://ui.example"));
-        let answered = answer(&api, asked).await;
-        let header = |name| answered.headers().get(name).and_then(|value| value.to_str().ok());
-        assert_eq!((header(header::CACHE_CONTROL), header(header::VARY)), (Some("no-store"), Some("Origin")));
-        assert_eq!(header(header::ACCESS_CONTROL_ALLOW_ORIGIN), Some("*"));
+        let answered = answer(&api, request("GET", &format!("/api/v2/{path}"), "")).await;
+        assert_eq!(answered.headers()[header::CACHE_CONTROL], "no-store");
+        assert_eq!(answered.headers()[header::VARY], "Origin");
     }
 }
 

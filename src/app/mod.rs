@@ -346,6 +346,7 @@ fn web_options(options: &Options, open_files_max: Option<u64>) -> Result<web::We
         systemd_socket: given.systemd_socket,
         config_file: given.config_file.clone(),
         route_prefix,
+        cors_origin: given.cors_origin.clone(),
         get_concurrency: given.get_concurrency,
         timeout: Some(given.timeout).filter(|timeout| !timeout.is_zero()),
         open_files_max,

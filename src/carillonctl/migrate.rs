@@ -28,8 +28,10 @@ use crate::{
 const SAME: &str = "as in Alertmanager";
 
 /// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
-const FLAG_NOTES: [(&str, &str); 15] = [
+const FLAG_NOTES: [(&str, &str); 17] = [
     ("web.ui-path", "without effect: the pages are part of the program"),
+    ("auto-gomemlimit", "without effect: there is no garbage collector"),
+    ("auto-gomemlimit.refresh-interval", "without effect: there is no garbage collector"),
     ("auto-gomemlimit.ratio", "without effect: there is no garbage collector"),
     ("dispatch.maintenance-interval", "only frees memory: empty groups are removed at once"),
     (

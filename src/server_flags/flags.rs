@@ -26,6 +26,8 @@ const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'sta
 
 use Kind::{Bool, Duration, Number, Repeated, Text};
 
+const NO_COLLECTOR: &str = "Accepted for compatibility; without effect, since there is no garbage collector.";
+
 /// In the order of `--help`.
 pub(super) const FLAGS: &[Flag] = &[
     flag("config.file", Text, "alertmanager.yml", "Configuration file."),
@@ -53,7 +55,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "decisions.max-size",
         Text,
         "64MB",
-        "Size of the decision log on disk: what was told to whom, or not, and why. 0: none.",
+        "Size of the decision log on disk: which notifications were sent or not, and why. 0: none.",
     ),
     flag("decisions.max-age", Duration, "120h", "How long decisions are kept. 0: none."),
     flag("web.systemd-socket", Bool("no-web.systemd-socket"), "", "Take listening sockets from systemd (Linux only)."),
@@ -66,6 +68,12 @@ pub(super) const FLAGS: &[Flag] = &[
         "URL under which people reach this server: links in notifications start with it, and its path is the default route prefix.",
     ),
     flag("web.route-prefix", Text, "", "Prefix of all paths served; by default the path of --web.external-url."),
+    flag(
+        "web.cors.origin",
+        Text,
+        "",
+        "Regular expression, fully anchored, for the origins whose pages may use /api/v2; empty: none. Cookies and stored logins are allowed only if it has no wildcards (escape the dots).",
+    ),
     flag(
         "web.get-concurrency",
         Number,
@@ -80,12 +88,9 @@ pub(super) const FLAGS: &[Flag] = &[
         "Let everybody who reaches the API send test notifications; without it only users of basic_auth_users may.",
     ),
     flag("web.ui-path", Text, "", "Accepted for distributions that pass it; without effect."),
-    flag(
-        "auto-gomemlimit.ratio",
-        Text,
-        "0.9",
-        "Accepted with the feature auto-gomemlimit; without effect, since there is no garbage collector.",
-    ),
+    flag("auto-gomemlimit", Bool("no-auto-gomemlimit"), "", NO_COLLECTOR),
+    flag("auto-gomemlimit.refresh-interval", Duration, "0s", NO_COLLECTOR),
+    flag("auto-gomemlimit.ratio", Text, "0.9", NO_COLLECTOR),
     flag("cluster.listen-address", Text, "0.0.0.0:9094", "Address of the cluster protocol; empty: no cluster."),
     flag("cluster.advertise-address", Text, "", "Address that peers shall use, <ip>:<port>."),
     flag("cluster.peer-name", Text, "", "Name of this node."),
@@ -105,7 +110,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "cluster.secret-file",
         Text,
         "",
-        "File with the secret that nodes share: who has it not can neither read nor join. One secret a line, at least 16 bytes; with two the first seals and both are accepted, so that it can be changed node by node.",
+        "File with the secret that nodes share; it is needed to join and to read their traffic. One secret a line, at least 16 bytes; with two the first encrypts and both are accepted, so that it can be changed node by node.",
     ),
     flag(
         "cluster.allow-insecure-public-advertise-address-discovery",

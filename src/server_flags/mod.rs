@@ -1,6 +1,5 @@
 //! The server's command line: Alertmanager's flags with its values, defaults and error texts, and some of Carillon's
-//! own
-//! (docs/alertmanager/server.md, docs/alertmanager/deployers.md).
+//! own (docs/alertmanager/server.md, docs/alertmanager/deployers.md).
 //!
 //! [`parse`] turns arguments into a [`Command`]: run with checked [`Options`], or print a text and exit. The table of
 //! flags is in `flags`. `clap` splits the arguments, and this module gives its errors the texts that operators and
@@ -14,7 +13,7 @@ use clap::{Arg, ArgAction, ArgMatches, error::ErrorKind};
 use flags::{FLAGS, Flag, Kind};
 
 use crate::{
-    alert::{matcher::ParseMode, text::parse_flag_duration},
+    alert::{matcher::ParseMode, re2::Anchored, text::parse_flag_duration},
     decision_log::DecisionsConfig,
     host_port::HostPort,
 };
@@ -70,6 +69,8 @@ pub struct WebOptions {
     pub config_file: Option<PathBuf>,
     pub external_url: Option<String>,
     pub route_prefix: Option<String>,
+    /// Origins whose pages may use the API.
+    pub cors_origin: Option<Anchored>,
     /// 0: the number of CPUs, at least 8.
     pub get_concurrency: usize,
     /// Zero: no limit.
@@ -322,6 +323,12 @@ impl Values<'_> {
         self.0.get_flag(name)
     }
 
+    /// `None` if the value is empty.
+    fn regex(&self, name: &str) -> Result<Option<Anchored>, CliError> {
+        let regex = self.optional(name).map(|pattern| Anchored::new(&pattern)).transpose();
+        regex.map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
+    }
+
     fn duration(&self, name: &str) -> Result<Duration, CliError> {
         let text = self.text(name);
         let duration = parse_flag_duration(&text).map_err(|error| CliError(error.to_string()))?;
@@ -363,17 +370,25 @@ impl Values<'_> {
     }
 }
 
+/// The flags for Go's memory limit have no effect, but values that Alertmanager rejects are rejected.
+fn check_memory_limit(values: &Values<'_>, features: &Features) -> Result<(), CliError> {
+    let ratio = values.text("auto-gomemlimit.ratio");
+    let ratio: f64 =
+        ratio.parse().map_err(|_| CliError(format!("strconv.ParseFloat: parsing \"{ratio}\": invalid syntax")))?;
+    if (features.auto_gomemlimit || values.bool("auto-gomemlimit")) && !(ratio > 0.0 && ratio <= 1.0) {
+        return Err(CliError("--auto-gomemlimit.ratio must be greater than 0 and less than or equal to 1.".to_owned()));
+    }
+    let interval = parse_flag_duration(&values.text("auto-gomemlimit.refresh-interval"));
+    if interval.map_err(|error| CliError(error.to_string()))? < chrono::TimeDelta::zero() {
+        return Err(CliError("--auto-gomemlimit.refresh-interval must not be negative".to_owned()));
+    }
+    Ok(())
+}
+
 impl Options {
     fn from_matches(values: &Values<'_>) -> Result<Self, CliError> {
         let features = Features::parse(&values.text("enable-feature"))?;
-        let ratio = values.text("auto-gomemlimit.ratio");
-        let ratio: f64 =
-            ratio.parse().map_err(|_| CliError(format!("strconv.ParseFloat: parsing \"{ratio}\": invalid syntax")))?;
-        if features.auto_gomemlimit && !(ratio > 0.0 && ratio <= 1.0) {
-            return Err(CliError(
-                "--auto-gomemlimit.ratio must be greater than 0 and less than or equal to 1.".to_owned(),
-            ));
-        }
+        check_memory_limit(values, &features)?;
         Ok(Options {
             config_file: values.text("config.file").into(),
             storage_path: values.text("storage.path").into(),
@@ -397,6 +412,7 @@ impl Options {
                 config_file: values.optional("web.config.file").map(PathBuf::from),
                 external_url: values.optional("web.external-url"),
                 route_prefix: values.optional("web.route-prefix"),
+                cors_origin: values.regex("web.cors.origin")?,
                 get_concurrency: values.limit("web.get-concurrency")?,
                 timeout: values.duration("web.timeout")?,
             },
@@ -547,6 +563,22 @@ mod tests {
         ] {
             assert_eq!(run(args).unwrap_err(), text, "{args:?}");
         }
+    }
+
+    #[test]
+    fn memory_limit_flags_are_checked() {
+        assert!(run(&["--auto-gomemlimit", "--auto-gomemlimit.refresh-interval=1m"]).is_ok());
+        assert!(run(&["--no-auto-gomemlimit", "--auto-gomemlimit.ratio=2"]).is_ok());
+        for switch in ["--auto-gomemlimit", "--enable-feature=auto-gomemlimit"] {
+            assert!(run(&[switch, "--auto-gomemlimit.ratio=2"]).unwrap_err().contains("less than or equal to 1"));
+        }
+        assert!(run(&["--auto-gomemlimit.refresh-interval=-1s"]).unwrap_err().contains("must not be negative"));
+    }
+
+    #[test]
+    fn the_cors_origin_is_empty_or_a_regular_expression() {
+        assert!(run(&["--web.cors.origin="]).unwrap().web.cors_origin.is_none());
+        assert!(run(&["--web.cors.origin=*"]).unwrap_err().starts_with("invalid value for --web.cors.origin: "));
     }
 
     #[test]

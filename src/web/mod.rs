@@ -8,6 +8,7 @@
 
 mod auth;
 mod client_stream;
+mod cors;
 mod framing;
 mod limits;
 mod listen;
@@ -36,6 +37,7 @@ use self::{
     service::{OpenFile, Service},
 };
 use crate::{
+    alert::re2::Anchored,
     api::Api,
     ui::Ui,
     web_config::{Acceptor, WebFileError},
@@ -51,6 +53,8 @@ pub struct WebOptions {
     pub config_file: Option<PathBuf>,
     /// `--web.route-prefix`, or the path of the external URL.
     pub route_prefix: String,
+    /// Origins whose pages may use the API. `None`: no other origin.
+    pub cors_origin: Option<Anchored>,
     /// Limit of concurrent GET requests. 0: the number of CPUs, at least 8.
     pub get_concurrency: usize,
     /// Limit of the time for one request. `None` or zero: unlimited.

@@ -14,12 +14,13 @@ use tokio::{
 use super::{
     ReloadRequest, WebOptions,
     auth::{self, Passwords},
+    cors::{self, Permission},
     limits::{GetLimit, GetPermit, RateLimit},
     pages,
     routes::{Page, Routes, Target},
 };
 use crate::{
-    alert::text::format_go_duration,
+    alert::{re2::Anchored, text::format_go_duration},
     api::{self, Answer, Api, Body},
     clock::{Clock, delta},
     metrics::Metrics,
@@ -34,6 +35,7 @@ pub(super) struct Service {
     clock: Clock,
     metrics: Arc<Metrics>,
     routes: Routes,
+    cors_origin: Option<Anchored>,
     gets: GetLimit,
     timeout: Option<Duration>,
     guard: Option<Guard>,
@@ -63,6 +65,7 @@ impl Service {
         });
         Service {
             routes: Routes::new(&options.route_prefix),
+            cors_origin: options.cors_origin.clone(),
             gets: GetLimit::new(options.get_concurrency, &metrics),
             timeout: options.timeout.filter(|timeout| !timeout.is_zero()),
             guard,
@@ -94,11 +97,30 @@ impl Service {
         B: HttpBody<Data = Bytes>,
     {
         let span = self.api.tracer.incoming(&request, || self.routes.label(request.method(), request.uri().path()));
-        let mut answer = span.enter(self.admitted(request)).await;
+        let is_api = || matches!(self.routes.target(request.method(), request.uri().path()), Target::Api(_));
+        let mut answer = match &self.cors_origin {
+            Some(allowed) if is_api() => span.enter(Box::pin(self.with_cors(allowed, request))).await,
+            _ => span.enter(self.admitted(request)).await,
+        };
         span.answered(answer.status());
         if span.is_recording() && answer.body().is_generated() {
             answer.body_mut().hold(span);
         }
+        answer
+    }
+
+    /// Applies `--web.cors.origin`. This comes before the login, because browsers send preflights without one.
+    async fn with_cors<B>(&self, allowed: &Anchored, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let permission = Permission::of(allowed, request.headers());
+        let preflight = permission.as_ref().and_then(|_| cors::preflight(&request));
+        let mut answer = match preflight {
+            Some(answer) => answer,
+            None => self.admitted(request).await,
+        };
+        cors::add_headers(&mut answer, permission);
         answer
     }
 
@@ -237,6 +259,9 @@ impl Service {
             }
             Page::Healthy | Page::Ready => pages::ok(method),
             Page::V1Gone => pages::v1_gone(),
+            Page::Reload if cors::is_cross_origin(headers) => {
+                pages::error(StatusCode::FORBIDDEN, "Pages of other origins may not reload the configuration.")
+            }
             Page::Reload => return None,
         };
         Some(self.observed_with_size(label, method, started, answer))

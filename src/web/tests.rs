@@ -19,6 +19,7 @@ use super::{
     service::{self, Service},
 };
 use crate::{
+    alert::re2::Anchored,
     api::{
         Answer, Api,
         testing::{api, api_on, text},
@@ -456,4 +457,59 @@ async fn an_invalid_file_is_an_error_at_start() {
 #[test]
 fn unknown_methods_share_a_label() {
     assert_eq!(service::method_label(&Method::from_bytes(b"FOO").unwrap()), "unknown");
+}
+
+fn from_origin(method: &str, path: &str, origin: &str) -> Request<Full<Bytes>> {
+    let request = Request::builder().method(method).uri(path).header("host", "am.example").header("origin", origin);
+    request.header("access-control-request-method", "POST").body(Full::default()).unwrap()
+}
+
+#[tokio::test]
+async fn only_matching_origins_may_use_the_api_and_only_literal_ones_get_credentials() {
+    let literal = Some(r"https://(karma|grafana)\.example");
+    for (pattern, path, origin, allowed, credentials) in [
+        (None, "/am/api/v2/alerts", "https://karma.example", false, false),
+        (literal, "/am/api/v2/alerts", "https://karma.example", true, true),
+        (literal, "/am/api/v2/carillon/decisions", "https://grafana.example", true, true),
+        (literal, "/am/api/v2/alerts", "https://karma.example.other.example", false, false),
+        (literal, "/am/api/v2/alerts", "http://karma.example", false, false),
+        (literal, "/am/metrics", "https://karma.example", false, false),
+        (literal, "/am/-/reload", "https://karma.example", false, false),
+        (Some(".*"), "/am/api/v2/alerts", "https://karma.example", true, false),
+        (Some("null"), "/am/api/v2/alerts", "null", true, false),
+    ] {
+        let cors_origin = pattern.map(|pattern| Anchored::new(pattern).unwrap());
+        let (service, _reload) =
+            service(&WebOptions { cors_origin, route_prefix: "/am".into(), ..WebOptions::default() });
+        for method in ["GET", "OPTIONS"] {
+            let answer = service.answer(from_origin(method, path, origin)).await;
+            let got = [header::ACCESS_CONTROL_ALLOW_ORIGIN, header::ACCESS_CONTROL_ALLOW_CREDENTIALS]
+                .map(|name| header_of(&answer, name));
+            assert_eq!(got, [allowed.then_some(origin), credentials.then_some("true")], "{method} {path} {origin}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_the_preflight_of_an_allowed_origin_needs_no_login() {
+    let dir = tempfile::tempdir().unwrap();
+    let users = format!("basic_auth_users: {{u: '{}'}}", bcrypt::hash("p", 4).unwrap());
+    let cors_origin = Anchored::new("http://karma").ok();
+    let (service, _reload) = service(&WebOptions { cors_origin, ..with_file(dir.path(), &users) });
+    for (method, origin, status) in
+        [("OPTIONS", "http://karma", 204), ("GET", "http://karma", 401), ("OPTIONS", "http://other", 401)]
+    {
+        assert_eq!(service.answer(from_origin(method, "/api/v2/alerts", origin)).await.status(), status);
+    }
+}
+
+#[tokio::test]
+async fn a_page_of_another_origin_cannot_reload() {
+    let (service, mut reload) = service(&WebOptions::default());
+    for origin in ["http://other.example", "http://am.example:81", "null"] {
+        assert_eq!(service.answer(from_origin("POST", "/-/reload", origin)).await.status(), 403);
+    }
+    assert!(reload.try_recv().is_err());
+    tokio::spawn(async move { reload.recv().await.unwrap().send(Ok(())) });
+    assert_eq!(service.answer(from_origin("POST", "/-/reload", "http://am.example")).await.status(), 200);
 }

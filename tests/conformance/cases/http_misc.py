@@ -54,17 +54,30 @@ def cache_headers(t):
         t.eq((r.header("Cache-Control"), r.header("Vary")), ("no-store", "Origin"), "headers of /api/v2/" + p)
 
 
-@case("CORS: any origin may read, and may POST with a content type")
+def cors_headers(am, method, path, origin):
+    """The CORS headers of the response, by the last word of their names."""
+    r = am.req(method, path, headers={"Origin": origin, "Access-Control-Request-Method": "POST",
+                                      "Access-Control-Request-Headers": "content-type"})
+    return {name.lower().rsplit("-")[-1]: value for name, value in r.headers if name.lower().startswith("access-control-")}
+
+
+@case("CORS: by default no other origin is allowed", improves="before 0.34.2 every origin is allowed")
 def cors(t):
     am = t.am(conf())
-    o = {"Origin": "http://ui.example"}
-    t.eq(am.req("GET", "/api/v2/alerts", headers=o).header("Access-Control-Allow-Origin"), "*", "allowed origin")
-    t.eq(am.get("/api/v2/alerts").header("Access-Control-Allow-Origin"), None, "without Origin")
-    r = am.req("OPTIONS", "/api/v2/alerts", headers=dict(o, **{"Access-Control-Request-Method": "POST",
-                                                               "Access-Control-Request-Headers": "content-type"}))
-    t.code(r, 204)
-    t.eq((r.header("Access-Control-Allow-Origin"), r.header("Access-Control-Allow-Methods"),
-          r.header("Access-Control-Allow-Headers")), ("*", "POST", "content-type"), "preflight answer")
+    for method in ("GET", "OPTIONS"):
+        t.eq(cors_headers(am, method, "/api/v2/alerts", "http://ui.example"), {}, method)
+
+
+@case("CORS: --web.cors.origin lets matching origins use the API", improves="before 0.34.2 the flag is unknown")
+def cors_origin(t):
+    am = t.am(conf(), r"--web.cors.origin=http://ui\.example")
+    origin = "http://ui.example"
+    t.eq(cors_headers(am, "GET", "/api/v2/alerts", origin).get("origin"), origin, "allowed origin")
+    got = cors_headers(am, "OPTIONS", "/api/v2/alerts", origin)
+    t.eq((got.get("origin"), "POST" in got.get("methods", ""), "content-type" in got.get("headers", "")),
+         (origin, True, True), "preflight")
+    t.eq(cors_headers(am, "GET", "/api/v2/alerts", origin + ".other.example"), {}, "a longer origin")
+    t.eq(cors_headers(am, "GET", "/metrics", origin), {}, "outside the API")
 
 
 @case("status has cluster, config, uptime and versionInfo with their fields")
