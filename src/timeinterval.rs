@@ -1,8 +1,7 @@
 //! Time intervals: recurring windows of wall-clock time that mute a route or make it active.
 //!
-//! It parses the fields of `time_intervals` and tells whether a moment is inside. Names of intervals, routes and muting
-//! are not known here. Semantics:
-//! docs/alertmanager/matchers-and-time.md, with the fixed count of days in a month.
+//! Parses the fields of `time_intervals` and checks whether a time is inside (docs/alertmanager/matchers-and-time.md).
+//! Names of intervals, routes and muting are not known here.
 
 use std::fmt;
 
@@ -24,9 +23,6 @@ pub enum TimeIntervalError {
     Range(String),
     #[error("{0} is not a valid weekday")]
     Weekday(String),
-    /// Alertmanager's text, although it means that the end is before the start.
-    #[error("start day cannot be before end day")]
-    WeekdaysReversed,
     #[error("strconv.Atoi: parsing {}: {reason}", quote(.text))]
     Number { text: String, reason: &'static str },
     #[error("{0} is not a valid day of the month: out of range")]
@@ -78,7 +74,7 @@ impl Spec {
         let local = self.location.unwrap_or_default().local(time);
         let minute = i64::from(local.hour() * 60 + local.minute());
         let within = |ranges: &Option<Vec<Range>>, value: i64| {
-            ranges.as_ref().is_none_or(|ranges| ranges.iter().any(|r| r.begin <= value && value <= r.end))
+            ranges.as_ref().is_none_or(|ranges| ranges.iter().any(|range| range.contains(value)))
         };
         self.times.as_ref().is_none_or(|times| times.iter().any(|t| t.start <= minute && minute < t.end))
             && within(&self.weekdays, i64::from(local.weekday().num_days_from_sunday()))
@@ -153,14 +149,22 @@ pub struct Range {
     pub end: i64,
 }
 
+impl Range {
+    /// A range that ends before it begins wraps around. Only weekdays can be given so.
+    fn contains(self, value: i64) -> bool {
+        let Range { begin, end } = self;
+        if begin <= end { (begin..=end).contains(&value) } else { begin <= value || value <= end }
+    }
+}
+
 /// The fields that are lists of ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
-    /// Sunday is 0.
+    /// Sunday is 0. Ranges may wrap: `friday:monday`.
     Weekdays,
     /// Negative days count from the end of the month: -1 is its last.
     DaysOfMonth,
-    /// January is 1. Other numbers are accepted and never match.
+    /// January is 1. Other numbers are accepted with a [warning](Field::warning) and never match.
     Months,
     Years,
 }
@@ -210,7 +214,6 @@ impl Field {
     fn check(self, range: Range) -> Result<(), TimeIntervalError> {
         let Range { begin, end } = range;
         match self {
-            Field::Weekdays if begin > end => Err(TimeIntervalError::WeekdaysReversed),
             Field::Months if begin > end => {
                 Err(TimeIntervalError::MonthsReversed { begin: month_name(begin), end: month_name(end) })
             }
@@ -218,6 +221,15 @@ impl Field {
             Field::DaysOfMonth => check_days(range),
             _ => Ok(()),
         }
+    }
+
+    /// A warning for months outside 1 to 12. Alertmanager 0.35 rejects them, but earlier releases of both programs
+    /// load such a file, and an upgrade must not keep the server from starting.
+    #[must_use]
+    pub fn warning(self, range: Range) -> Option<String> {
+        (self == Field::Months && (range.begin < 1 || range.end > 12)).then(|| {
+            format!("months: {}: numbers outside 1 to 12 never match; Alertmanager 0.35 rejects them", self.show(range))
+        })
     }
 
     /// A range as the API shows it in the configuration: names for weekdays, numbers for the rest.
@@ -233,7 +245,7 @@ impl Field {
 
 /// Empty if there is no such month: months given as numbers are not checked.
 fn month_name(month: i64) -> &'static str {
-    usize::try_from(month - 1).ok().and_then(|index| MONTHS.get(index)).copied().unwrap_or("")
+    usize::try_from(month.saturating_sub(1)).ok().and_then(|index| MONTHS.get(index)).copied().unwrap_or("")
 }
 
 /// Rejects ranges that no month can contain. As in Alertmanager, day -n counts as 28 - n when it is compared here.
@@ -334,6 +346,7 @@ mod tests {
     fn elements_are_read_and_shown() {
         for (field, text, begin, end, shown) in [
             (Field::Weekdays, "Monday:friday", 1, 5, "monday:friday"),
+            (Field::Weekdays, "friday:monday", 5, 1, "friday:monday"),
             (Field::Weekdays, "SUNDAY", 0, 0, "sunday"),
             (Field::DaysOfMonth, "1:-1", 1, -1, "1:-1"),
             (Field::DaysOfMonth, "+5", 5, 5, "5"),
@@ -352,11 +365,10 @@ mod tests {
 
     #[test]
     fn invalid_elements_are_rejected_with_alertmanagers_text() {
-        for (field, text, words) in [
+        for (field, text, message) in [
             (Field::Weekdays, "mon", "mon is not a valid weekday"),
             (Field::Weekdays, "1", "1 is not a valid weekday"),
             (Field::Weekdays, "monday : friday", "monday  is not a valid weekday"),
-            (Field::Weekdays, "saturday:sunday", "start day cannot be before end day"),
             (Field::Weekdays, "monday:tuesday:friday", "couldn't parse range monday:tuesday:friday, invalid format"),
             (Field::DaysOfMonth, "0", "0 is not a valid day of the month: out of range"),
             (Field::DaysOfMonth, "-32", "-32 is not a valid day of the month: out of range"),
@@ -373,7 +385,29 @@ mod tests {
             (Field::Months, "jan", "jan is not a valid month"),
             (Field::Months, "5:january", "end month january is before start month may"),
         ] {
-            assert_eq!(error(field, text), words);
+            assert_eq!(error(field, text), message);
+        }
+    }
+
+    #[test]
+    fn weekday_ranges_may_wrap() {
+        // 2024-04-01 is a Monday.
+        for (text, days) in [
+            ("friday:monday", &[1, 5, 6, 7][..]),
+            ("saturday:sunday", &[6, 7]),
+            ("monday:sunday", &[1, 2, 3, 4, 5, 6, 7]),
+            ("tuesday:wednesday", &[2, 3]),
+        ] {
+            let spec = Spec { weekdays: ranges(Field::Weekdays, &[text]), ..Spec::default() };
+            let inside: Vec<_> = (1..=7).filter(|day| spec.contains(time(&format!("2024-04-0{day}")))).collect();
+            assert_eq!(inside, days, "{text}");
+        }
+    }
+
+    #[test]
+    fn months_that_do_not_exist_get_a_warning() {
+        for (text, warns) in [("0", true), ("11:13", true), ("1:12", false)] {
+            assert_eq!(Field::Months.warning(Field::Months.parse(text).unwrap()).is_some(), warns, "{text}");
         }
     }
 
@@ -385,14 +419,14 @@ mod tests {
             read("09:05", "23:59").map(|t| (t.start_text(), t.end_text())),
             Ok(("09:05".into(), "23:59".into()))
         );
-        for (start, end, words) in [
+        for (start, end, message) in [
             ("9:00", "17:00", "couldn't parse timestamp 9:00, invalid format"),
             ("08:60", "17:00", "couldn't parse timestamp 08:60, invalid format"),
             ("24:01", "17:00", "couldn't parse timestamp 24:01, invalid format"),
             ("17:00", "17:00", "start time cannot be equal or greater than end time"),
             ("17:00", "", "both start and end times must be provided"),
         ] {
-            assert_eq!(read(start, end), Err(words.to_owned()));
+            assert_eq!(read(start, end), Err(message.to_owned()));
         }
     }
 
@@ -406,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_ends_before_its_last_minute_is_over_unless_midnight_is_given() {
+    fn the_end_time_is_exclusive() {
         let spec = |start, end| Spec { times: Some(vec![TimeRange::parse(start, end).unwrap()]), ..Spec::default() };
         assert!(spec("09:00", "17:00").contains(time("2024-05-06T09:00:00Z")));
         assert!(spec("09:00", "17:00").contains(time("2024-05-06T16:59:59Z")));
@@ -465,7 +499,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn reading_and_asking_never_panic(text in any::<String>(), near in "-?[0-9]{1,20}(:-?[a-z0-9]{1,9}){0,2}", seconds in any::<i64>()) {
+        fn parsing_and_matching_never_panic(text in any::<String>(), near in "-?[0-9]{1,20}(:-?[a-z0-9]{1,9}){0,2}", seconds in any::<i64>()) {
             for text in [&text, &near] {
                 for field in [Field::Weekdays, Field::DaysOfMonth, Field::Months, Field::Years] {
                     let range = field.parse(text).unwrap_or_default();

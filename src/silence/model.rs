@@ -148,10 +148,10 @@ impl Silence {
         }
     }
 
-    /// Whether it silences at `now`: to the very end, other than [`Silence::state`] has it.
+    /// Whether it silences at `now`. Its end is exclusive.
     #[must_use]
     pub fn silences_at(&self, now: Time) -> bool {
-        self.has_begun(now) && now <= self.ends_at
+        self.state(now) == State::Active
     }
 
     /// A silence that was active when created is active on every node, even one whose clock is behind.

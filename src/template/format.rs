@@ -75,6 +75,21 @@ pub fn sprintln(args: &[Value], max: usize) -> Result<String, String> {
     out.finish()
 }
 
+/// The items as `fmt.Sprint` prints them, with `separator` between them.
+pub fn join(items: &[Value], separator: &str, max: usize) -> Result<String, String> {
+    let mut out = Out::new(max);
+    for (i, item) in items.iter().enumerate() {
+        if i > 0 {
+            out.push_str(separator);
+        }
+        match item.as_text() {
+            Some(text) => out.push_str(text),
+            None => print_argument(&mut out, item, &Spec::new('v')),
+        }
+    }
+    out.finish()
+}
+
 /// How an action prints its value.
 pub fn print_value(value: &Value, max: usize) -> Result<String, String> {
     match value {

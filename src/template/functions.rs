@@ -8,16 +8,15 @@ use regex::{Captures, Regex};
 use super::{
     builtins, casing,
     exec::Environment,
-    floats,
+    floats, format,
     gotime::{self, Moment, Zone},
     json, layout,
     limits::TEXT_BYTES_MAX,
-    members::strings_of,
     numbers::parse_float,
     params::{Param, Signature},
     value::{IntType, List, ListKind, Map, Mark, Value},
 };
-use crate::go_url;
+use crate::{alert::text::parse_go_duration, go_url};
 
 /// Whether a template of the full set may call `name`.
 pub fn is_known(name: &str) -> bool {
@@ -25,11 +24,12 @@ pub fn is_known(name: &str) -> bool {
 }
 
 pub fn signature(name: &str) -> Option<Signature> {
-    use Param::{Any, AnyList, Strings, Text, Time};
+    use Param::{Any, AnyList, Text, Time};
     let (fixed, variadic): (&'static [Param], _) = match name {
         "toUpper" | "toLower" | "title" | "trimSpace" | "safeHtml" | "safeUrl" | "urlUnescape" | "base64encode"
         | "base64decode" | "routeLabels" => (&[Text], None),
-        "join" => (&[Text, Strings], None),
+        "join" => (&[Text, Any], None),
+        "addDuration" => (&[Any, Any], None),
         "match" | "toDate" | "mustToDate" => (&[Text, Text], None),
         "reReplaceAll" => (&[Text, Text, Text], None),
         "stringSlice" => (&[], Some(Text)),
@@ -56,7 +56,7 @@ pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Re
         "toLower" => Value::text(casing::lower(text(0))),
         "title" => Value::text(casing::title(text(0))),
         "trimSpace" => Value::text(text(0).trim()),
-        "join" => Value::text(args.get(1).map(strings_of).unwrap_or_default().join(text(0))),
+        "join" => join(text(0), args.get(1).unwrap_or(&Value::Nil))?,
         "match" => Value::Bool(environment.regex(text(0))?.is_match(text(1))),
         "reReplaceAll" => {
             let regex = environment
@@ -74,6 +74,7 @@ pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Re
         "tz" => Value::Time(moment(1).in_zone(Zone::load(text(0))?)),
         "now" => Value::Time(Moment { at: environment.now(), zone: Zone::local() }),
         "since" => Value::Int(Moment::utc(environment.now()).since(&moment(0)), IntType::Duration),
+        "addDuration" => add_duration(args)?,
         "toDate" => Value::Time(layout::parse(text(0), text(1)).unwrap_or_else(|_| Moment::utc(gotime::zero_time()))),
         "mustToDate" => Value::Time(layout::parse(text(0), text(1))?),
         "humanizeDuration" => Value::text(humanize_duration(args.first().unwrap_or(&Value::Nil))?),
@@ -84,6 +85,26 @@ pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Re
         "routeLabels" => Value::text(environment.route_label(text(0))?),
         _ => return Err(format!("function {name} is not known")),
     })
+}
+
+/// Joins the elements of any list, each printed as by `print`.
+pub fn join(separator: &str, list: &Value) -> Result<Value, String> {
+    match list {
+        Value::List(list) => format::join(&list.items, separator, TEXT_BYTES_MAX).map(Value::text),
+        Value::Nil | Value::NilAny => Ok(Value::text("")),
+        other => Err(format!("expected a list; got {}", other.type_name())),
+    }
+}
+
+/// A time plus a duration such as `-30m`, as Unix milliseconds. The two may come in either order.
+fn add_duration(args: &[Value]) -> Result<Value, String> {
+    let ([Value::Text(duration), Value::Time(time)] | [Value::Time(time), Value::Text(duration)]) = args else {
+        let types: Vec<_> = args.iter().map(Value::type_name).collect();
+        return Err(format!("expected string and time.Time; got {}", types.join(" and ")));
+    };
+    let duration = parse_go_duration(duration).map_err(|error| error.to_string())?;
+    let sum = time.at.checked_add_signed(duration).ok_or("time out of range")?;
+    Ok(Value::Int(sum.timestamp_millis(), IntType::Int64))
 }
 
 fn append(args: &[Value]) -> Result<Value, String> {

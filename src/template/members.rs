@@ -64,9 +64,7 @@ fn method(value: &Value, name: &str) -> Option<Method> {
         Value::List(list) => match list.kind {
             ListKind::Alerts => alerts_method(name),
             ListKind::Pairs => pairs_method(name),
-            ListKind::JoinableStrings if name == "Join" => {
-                Some(Method { params: &[Param::Text], call: |list, args| Ok(join(list, args)) })
-            }
+            ListKind::JoinableStrings if name == "Join" => Some(Method { params: &[Param::Text], call: join }),
             _ => None,
         },
         Value::Time(_) => time_method(name),
@@ -82,13 +80,13 @@ fn text_of(value: &Value, _: &[Value]) -> Result<Value, String> {
     Ok(Value::text(own_text(value).unwrap_or_default()))
 }
 
-fn join(list: &Value, args: &[Value]) -> Value {
+fn join(list: &Value, args: &[Value]) -> Result<Value, String> {
     let separator = args.first().and_then(Value::as_text).map_or("", |text| text);
-    Value::text(strings_of(list).join(separator))
+    super::functions::join(separator, list)
 }
 
 /// The texts of a list of strings.
-pub fn strings_of(list: &Value) -> Vec<&str> {
+fn strings_of(list: &Value) -> Vec<&str> {
     match list {
         Value::List(list) => list.items.iter().filter_map(Value::as_text).map(|text| &**text).collect(),
         _ => Vec::new(),

@@ -64,6 +64,15 @@ impl TemplateError {
         TemplateError { message: message.into() }
     }
 
+    /// Replaces the source text in a parse error by `<secret>`. The parser always quotes or brackets such text, or
+    /// gives it as a code point.
+    fn without_source(self) -> Self {
+        let starts = [self.message.find(['"', '\'', '`', '<']), self.message.find("U+")];
+        let Some(head) = starts.into_iter().flatten().min().and_then(|at| self.message.get(..at)) else { return self };
+        let tail = if head.ends_with("function ") { " not defined" } else { "" };
+        TemplateError::new(format!("{head}<secret>{tail}"))
+    }
+
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
@@ -188,8 +197,12 @@ impl Templates {
     }
 }
 
-/// Whether `source` parses when only Go's own functions are known: the check that configured webhook URLs
-/// get at load (docs/alertmanager/receivers.md).
+/// Checks that `source` parses with only Go's own functions, as a webhook's URL must at load
+/// (docs/alertmanager/receivers.md).
+///
+/// # Errors
+/// The syntax error. It quotes nothing of `source`, which may be a secret, except names of Alertmanager's functions.
 pub fn check_builtin_syntax(source: &str) -> Result<(), TemplateError> {
+    parse::parse("", source, &functions::is_known).map_err(TemplateError::without_source)?;
     parse::parse("", source, &builtins::is_builtin).map(drop)
 }

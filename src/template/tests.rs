@@ -435,3 +435,42 @@ fn a_million_templates_do_not_panic() {
     }
     println!("{count} templates in both engines in {:?}", start.elapsed());
 }
+
+#[test]
+fn join_takes_any_list() {
+    assert_eq!(text(r#"{{ list "a" 1 2.5 true nil (list 1 2) | join "," }}"#).unwrap(), "a,1,2.5,true,<nil>,[1 2]");
+    assert_eq!(text(r#"{{ join "," nil }}|{{ join "," list }}"#).unwrap(), "|");
+    assert!(text(r#"{{ join "," "ab" }}"#).unwrap_err().ends_with("expected a list; got string"));
+}
+
+#[test]
+fn add_duration_gives_unix_milliseconds_for_either_order_of_arguments() {
+    let of_alert = |action: &str| text(&format!("{{{{ with index .Alerts 0 }}}}{{{{ {action} }}}}{{{{ end }}}}"));
+    for action in
+        [r#"addDuration "-30m" .StartsAt"#, r#"addDuration .StartsAt "-30m""#, r#".StartsAt | addDuration "-0.5h""#]
+    {
+        assert_eq!(of_alert(action).unwrap(), "1714977489123");
+    }
+    assert!(of_alert(r#"addDuration "1d" .StartsAt"#).unwrap_err().contains("unknown unit"));
+    assert!(of_alert("addDuration 5 .StartsAt").unwrap_err().ends_with("got int and time.Time"));
+}
+
+#[test]
+fn a_syntax_error_does_not_quote_a_secret_url() {
+    let error = |action: &str| check_builtin_syntax(&format!("http://h/{{{{ {action} }}}}")).unwrap_err().to_string();
+    assert_eq!(error("zq7"), "template: :1: function <secret> not defined");
+    assert_eq!(error("toUpper .Status"), "template: :1: function \"toUpper\" not defined");
+    for action in [
+        "$zq7",
+        "7zq",
+        "'zq7'",
+        "zq7-x",
+        "\"zq7\".A",
+        "template .zq7",
+        "end zq7",
+        "77777777777777777777777",
+        "\"\\zq7\"",
+    ] {
+        assert!(!error(action).contains(['z', '7']), "{}", error(action));
+    }
+}

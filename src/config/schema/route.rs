@@ -287,6 +287,9 @@ macro_rules! range_of {
                 self.0 = Field::$name
                     .parse(&text)
                     .map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
+                if let Some(warning) = Field::$name.warning(self.0) {
+                    decoder.warnings.push(format!("line {}: {warning}", decoder.line(id)));
+                }
                 Ok(true)
             }
         }
