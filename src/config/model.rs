@@ -110,14 +110,23 @@ pub enum TracingClient {
 /// `event_recorder`: where events are written.
 #[derive(Clone, Debug, Default)]
 pub struct EventRecorderConfig {
-    pub files: Vec<PathBuf>,
+    pub files: Vec<EventFileOutput>,
     pub webhooks: Vec<EventWebhookOutput>,
     pub kafkas: Vec<EventKafkaOutput>,
-    pub stdouts: usize,
+    /// The name of each output.
+    pub stdouts: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct EventFileOutput {
+    /// Empty if none is given, as for all outputs.
+    pub name: String,
+    pub path: PathBuf,
 }
 
 #[derive(Clone, Debug)]
 pub struct EventWebhookOutput {
+    pub name: String,
     pub url: Secret,
     pub http: HttpConfig,
     pub timeout: Duration,
@@ -137,6 +146,7 @@ pub struct EventBatch {
 
 #[derive(Clone, Debug)]
 pub struct EventKafkaOutput {
+    pub name: String,
     pub brokers: Vec<String>,
     pub topic: String,
     pub client_id: String,

@@ -1,21 +1,24 @@
-//! Alertmanager's event recorder: writes events as JSON to the outputs of the section `event_recorder`
-//! (docs/alertmanager/configuration.md).
+//! Alertmanager's event recorder: writes events to the outputs of the section `event_recorder`
+//! (docs/event-recorder.md).
 //!
 //! Other modules call [`Events::record`]. That costs nothing without outputs, and never waits: an event that does not
 //! fit into the queue is dropped and counted. One task encodes events and passes them to the outputs: files and
-//! standard output take lines, webhooks have workers of their own. Nothing reads the events back, and nothing depends
-//! on them.
+//! standard output take lines, webhooks and Kafka have queues and workers of their own. Nothing reads the events back,
+//! and nothing depends on them.
 
-mod json;
+mod encoder;
+mod kafka;
+mod lines;
 mod model;
 mod outputs;
+mod schema;
 mod webhook;
 
 #[cfg(test)]
 mod tests;
 
 use std::{
-    fmt, io,
+    fmt,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
@@ -29,16 +32,12 @@ use tokio::{
     task::JoinHandle,
 };
 
-pub use self::model::{Event, Group, Notification, Reason};
-use self::{
-    outputs::{FileOutput, LineOutput},
-    webhook::WebhookOutput,
+pub use self::{
+    model::{Event, Group, Notification, Reason},
+    outputs::OutputError,
 };
-use crate::{
-    clock::{Clock, Time},
-    config::model::EventRecorderConfig,
-    http_client::{ClientOptions, HttpConfigError},
-};
+use self::{outputs::Outputs, schema::Record};
+use crate::{clock::Clock, config::model::EventRecorderConfig, http_client::ClientOptions};
 
 /// Length of the queue; further events are dropped.
 const QUEUE_MAX: usize = 8192;
@@ -55,6 +54,7 @@ pub type Position = Arc<dyn Fn() -> u32 + Send + Sync>;
 pub struct Events(Option<Arc<Inner>>);
 
 struct Inner {
+    instance: String,
     clock: Clock,
     metrics: EventMetrics,
     queue: mpsc::Sender<Item>,
@@ -65,37 +65,9 @@ struct Inner {
 
 /// An item of the writer's queue.
 enum Item {
-    Event(Box<Event>, Time, u32),
+    Event(Box<Record>),
     /// Replaces the outputs. The old ones are sent back when all earlier events are written.
     Outputs(Outputs, oneshot::Sender<Outputs>),
-}
-
-#[derive(Default)]
-struct Outputs {
-    lines: Vec<LineOutput>,
-    webhooks: Vec<WebhookOutput>,
-}
-
-/// Why an output cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum OutputError {
-    #[error("file {path}: {source}")]
-    File { path: String, source: io::Error },
-    #[error("webhook: {0}")]
-    Webhook(#[from] HttpConfigError),
-    #[error("kafka outputs are not supported by this program")]
-    Kafka,
-}
-
-impl OutputError {
-    /// The type of the output, as in the configuration.
-    fn output_type(&self) -> &'static str {
-        match self {
-            OutputError::File { .. } => "file",
-            OutputError::Webhook(_) => "webhook",
-            OutputError::Kafka => "kafka",
-        }
-    }
 }
 
 /// The recorder's metrics, with Alertmanager's names.
@@ -104,7 +76,7 @@ pub struct EventMetrics {
     recorded: IntCounterVec,
     bytes: IntCounterVec,
     dropped: IntCounterVec,
-    serialize_errors: IntCounterVec,
+    kafka_errors: IntCounterVec,
     output_drops: IntCounterVec,
     queue_length: IntGauge,
 }
@@ -132,10 +104,10 @@ impl EventMetrics {
             ),
             bytes: counter("event_recorder_bytes_written_total", "Bytes of events written.", of_output),
             dropped: counter("events_dropped_total", "Events dropped because too many waited.", &["event_type"]),
-            serialize_errors: counter(
-                "event_serialize_errors_total",
-                "Events that could not be written as JSON.",
-                &["event_type"],
+            kafka_errors: counter(
+                "event_kafka_produce_errors_total",
+                "Failed attempts to produce events to Kafka.",
+                &["output", "error_type"],
             ),
             output_drops: counter(
                 "event_output_drops_total",
@@ -165,6 +137,7 @@ impl Events {
     pub fn start(instance: &str, clock: &Clock, metrics: EventMetrics) -> Self {
         let (queue, items) = mpsc::channel(QUEUE_MAX);
         let inner = Arc::new(Inner {
+            instance: instance.to_owned(),
             clock: clock.clone(),
             metrics: metrics.clone(),
             queue,
@@ -172,8 +145,7 @@ impl Events {
             position: OnceLock::new(),
             writer: Mutex::default(),
         });
-        let writer = Writer { instance: instance.to_owned(), metrics, outputs: Outputs::default() };
-        let handle = tokio::spawn(writer.run(items));
+        let handle = tokio::spawn(write_events(items, instance.to_owned(), metrics));
         if let Ok(mut slot) = inner.writer.try_lock() {
             *slot = Some(handle);
         }
@@ -198,7 +170,7 @@ impl Events {
         let Some(inner) = self.0.as_ref().filter(|_| self.is_recording()) else { return };
         let event = make();
         let (kind, position) = (event.kind(), inner.position.get().map_or(0, |position| position()));
-        if inner.queue.try_send(Item::Event(Box::new(event), inner.clock.now(), position)).is_err() {
+        if inner.queue.try_send(Item::Event(Box::new(Record { event, at: inner.clock.now(), position }))).is_err() {
             inner.metrics.dropped.with_label_values(&[kind]).inc();
         }
         inner.show_length();
@@ -207,7 +179,7 @@ impl Events {
     /// Sets the outputs at the start. One that cannot be used is left out and logged.
     pub async fn begin(&self, config: Option<&EventRecorderConfig>, options: &ClientOptions) {
         let Some(inner) = &self.0 else { return };
-        let (outputs, errors) = Outputs::open(config, options, &inner.metrics);
+        let (outputs, errors) = Outputs::open(config, &inner.instance, options, &inner.metrics);
         for error in errors {
             tracing::error!(
                 component = "eventrecorder",
@@ -230,7 +202,7 @@ impl Events {
         options: &ClientOptions,
     ) -> Result<(), OutputError> {
         let Some(inner) = &self.0 else { return Ok(()) };
-        let (outputs, errors) = Outputs::open(config, options, &inner.metrics);
+        let (outputs, errors) = Outputs::open(config, &inner.instance, options, &inner.metrics);
         match errors.into_iter().next() {
             Some(error) => Err(error),
             None => {
@@ -240,7 +212,7 @@ impl Events {
         }
     }
 
-    /// Writes the queued events, and waits for webhooks at most for `limit`. Later events are dropped.
+    /// Writes the queued events, and waits for webhooks and Kafka at most for `limit`. Later events are dropped.
     pub async fn close(&self, limit: Duration) {
         let Some(inner) = &self.0 else { return };
         inner.has_outputs.store(false, Ordering::Relaxed);
@@ -258,7 +230,7 @@ impl Events {
 
 impl Inner {
     async fn replace(&self, outputs: Outputs) {
-        let has_outputs = !outputs.lines.is_empty() || !outputs.webhooks.is_empty();
+        let has_outputs = !outputs.is_empty();
         let (done, replaced) = oneshot::channel();
         // An error means that the writer has ended, which it does only when the program stops.
         if self.queue.send(Item::Outputs(outputs, done)).await.is_ok()
@@ -275,129 +247,35 @@ impl Inner {
     }
 }
 
-impl Outputs {
-    /// Returns the outputs that can be used, and an error for each other one.
-    fn open(
-        config: Option<&EventRecorderConfig>,
-        options: &ClientOptions,
-        metrics: &EventMetrics,
-    ) -> (Self, Vec<OutputError>) {
-        let (mut outputs, mut errors) = (Outputs::default(), Vec::new());
-        let Some(config) = config else { return (outputs, errors) };
-        for path in &config.files {
-            match FileOutput::open(path) {
-                Ok(file) => outputs.lines.push(LineOutput::File(file)),
-                Err(source) => errors.push(OutputError::File { path: path.display().to_string(), source }),
-            }
-        }
-        outputs.lines.extend((0..config.stdouts).map(|_| LineOutput::Stdout));
-        for webhook in &config.webhooks {
-            let drops = |name: &str| metrics.output_drops.with_label_values(&[name]);
-            match WebhookOutput::start(webhook, options, drops) {
-                Ok(webhook) => outputs.webhooks.push(webhook),
-                Err(error) => errors.push(error.into()),
-            }
-        }
-        errors.extend(config.kafkas.iter().map(|_| OutputError::Kafka));
-        (outputs, errors)
-    }
-
-    async fn close(self, limit: Duration) {
-        futures_util::future::join_all(self.webhooks.into_iter().map(|webhook| webhook.close(limit))).await;
-    }
-}
-
-/// The task that encodes and writes events.
-struct Writer {
-    instance: String,
-    metrics: EventMetrics,
-    outputs: Outputs,
-}
-
-/// An event as JSON.
-struct Line {
-    kind: &'static str,
-    text: bytes::Bytes,
-}
-
-impl Writer {
-    async fn run(mut self, mut items: mpsc::Receiver<Item>) {
-        let mut batch = Vec::with_capacity(BATCH_MAX);
-        while items.recv_many(&mut batch, BATCH_MAX).await > 0 {
-            self.metrics.queue_length.set(i64::try_from(items.len()).unwrap_or(i64::MAX));
-            let mut lines = Vec::new();
-            for item in batch.drain(..) {
-                match item {
-                    Item::Event(event, at, position) => lines.extend(self.line(&event, at, position)),
-                    Item::Outputs(outputs, done) => {
-                        self.write(std::mem::take(&mut lines)).await;
-                        // If the caller no longer waits, the old outputs are dropped here.
-                        let _ = done.send(std::mem::replace(&mut self.outputs, outputs));
-                    }
+/// The task that passes events to the current outputs.
+async fn write_events(mut items: mpsc::Receiver<Item>, instance: String, metrics: EventMetrics) {
+    let mut outputs = Outputs::default();
+    let mut batch = Vec::with_capacity(BATCH_MAX);
+    while items.recv_many(&mut batch, BATCH_MAX).await > 0 {
+        metrics.queue_length.set(i64::try_from(items.len()).unwrap_or(i64::MAX));
+        let mut records = Vec::new();
+        for item in batch.drain(..) {
+            match item {
+                Item::Event(record) => records.push(*record),
+                Item::Outputs(new, done) => {
+                    outputs.write(std::mem::take(&mut records), &instance, &metrics).await;
+                    // If the caller no longer waits, the old outputs are dropped here.
+                    let _ = done.send(std::mem::replace(&mut outputs, new));
                 }
             }
-            self.write(lines).await;
         }
-    }
-
-    fn line(&self, event: &Event, at: Time, position: u32) -> Option<Line> {
-        let kind = event.kind();
-        match json::line(event, at, &self.instance, position) {
-            Ok(text) => Some(Line { kind, text: text.into() }),
-            Err(error) => {
-                self.metrics.serialize_errors.with_label_values(&[kind]).inc();
-                tracing::error!(component = "eventrecorder", event_type = kind, err = %error, "Failed to marshal event");
-                None
-            }
-        }
-    }
-
-    async fn write(&mut self, lines: Vec<Line>) {
-        if lines.is_empty() {
-            return;
-        }
-        for webhook in &self.outputs.webhooks {
-            for line in &lines {
-                webhook.send(line.text.clone());
-                self.metrics.count(line, webhook.name(), true, line.text.len());
-            }
-        }
-        if self.outputs.lines.is_empty() {
-            return;
-        }
-        // Disks block.
-        let (mut outputs, metrics) = (std::mem::take(&mut self.outputs.lines), self.metrics.clone());
-        let written = tokio::task::spawn_blocking(move || {
-            outputs.iter_mut().for_each(|output| write_lines(output, &lines, &metrics));
-            outputs
-        });
-        // An error means that the runtime is shutting down.
-        self.outputs.lines = written.await.unwrap_or_default();
-    }
-}
-
-fn write_lines(output: &mut LineOutput, lines: &[Line], metrics: &EventMetrics) {
-    let mut text = Vec::with_capacity(lines.iter().map(|line| line.text.len() + 1).sum());
-    for line in lines {
-        text.extend_from_slice(&line.text);
-        text.push(b'\n');
-    }
-    let written = output.write(&text);
-    let name = output.name();
-    for line in lines {
-        metrics.count(line, &name, written.is_ok(), line.text.len() + 1);
-    }
-    if let Err(error) = written {
-        tracing::error!(component = "eventrecorder", output = name, err = %error, "Failed to write event");
+        outputs.write(records, &instance, &metrics).await;
+        // Let the outputs' workers run, or a burst would overflow their queues.
+        tokio::task::yield_now().await;
     }
 }
 
 impl EventMetrics {
-    fn count(&self, line: &Line, output: &str, is_written: bool, bytes: usize) {
+    fn count(&self, event_type: &str, output: &str, is_written: bool, bytes: usize) {
         let result = if is_written { "success" } else { "error" };
-        self.recorded.with_label_values(&[line.kind, output, result]).inc();
+        self.recorded.with_label_values(&[event_type, output, result]).inc();
         if is_written {
-            self.bytes.with_label_values(&[line.kind, output]).inc_by(bytes as u64);
+            self.bytes.with_label_values(&[event_type, output]).inc_by(bytes as u64);
         }
     }
 }

@@ -85,7 +85,8 @@ pub struct Notification {
     pub alerts: Vec<Alert>,
     pub firing: Vec<AlertHash>,
     pub resolved: Vec<AlertHash>,
-    pub muted: Vec<AlertHash>,
+    /// Alerts of the group that were silenced, inhibited or muted.
+    pub muted: Vec<Alert>,
     pub repeat_interval: Duration,
     /// `notification_reason` of payloads.
     pub reason: Reason,

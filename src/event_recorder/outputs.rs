@@ -1,97 +1,217 @@
-//! Outputs that write lines: files and standard output. A file that was renamed or removed, as by a rotation, is
-//! reopened.
+//! The outputs of one configuration: opens them, and passes events to each in the form that it takes.
 
-use std::{
-    fs::{File, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::MetadataExt as _,
-    path::{Path, PathBuf},
+use std::{collections::HashMap, io, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use prometheus::IntCounter;
+use tokio::{sync::mpsc, task::JoinSet, time::timeout};
+
+use super::{
+    EventMetrics, kafka,
+    lines::{FileOutput, LineOutput},
+    schema::{Encoding, Record, Schema},
+    webhook,
+};
+use crate::{
+    config::model::EventRecorderConfig,
+    host_port::HostPortError,
+    http_client::{ClientOptions, HttpConfigError},
 };
 
-#[derive(Debug)]
-pub enum LineOutput {
-    File(FileOutput),
-    Stdout,
+/// Why an output cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum OutputError {
+    #[error("file {path}: {source}")]
+    File { path: String, source: io::Error },
+    #[error("webhook: {0}")]
+    Webhook(HttpConfigError),
+    #[error("kafka: brokers: {0}")]
+    KafkaBroker(HostPortError),
+    #[error("kafka: tls_config: {0}")]
+    KafkaTls(HttpConfigError),
+    #[error("kafka: {0} is too long")]
+    KafkaTooLong(&'static str),
 }
 
-#[derive(Debug)]
-pub struct FileOutput {
-    path: PathBuf,
-    /// `None` if it could not be reopened after a rotation.
-    file: Option<File>,
-}
-
-impl LineOutput {
-    /// The label `output` of the metrics.
-    pub fn name(&self) -> String {
+impl OutputError {
+    /// The type of the output, as in the configuration.
+    pub(super) fn output_type(&self) -> &'static str {
         match self {
-            LineOutput::File(output) => format!("file:{}", output.path.display()),
-            LineOutput::Stdout => "stdout".to_owned(),
+            OutputError::File { .. } => "file",
+            OutputError::Webhook(_) => "webhook",
+            OutputError::KafkaBroker(_) | OutputError::KafkaTls(_) | OutputError::KafkaTooLong(_) => "kafka",
         }
     }
+}
 
-    /// Writes whole lines.
-    pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
-        match self {
-            LineOutput::File(output) => output.write(lines),
-            LineOutput::Stdout => {
-                let mut out = io::stdout().lock();
-                out.write_all(lines)?;
-                out.flush()
+#[derive(Default)]
+pub struct Outputs {
+    local: Vec<(Identity, LineOutput)>,
+    remote: Vec<Remote>,
+}
+
+/// What follows from an output's `name`.
+struct Identity {
+    kind: &'static str,
+    /// The label `output` of metrics and log lines.
+    label: String,
+    schema: Schema,
+}
+
+impl Identity {
+    /// Alertmanager 0.35 requires a name and earlier releases reject it, so it shows which schema the reader expects.
+    fn new(kind: &'static str, name: &str, target: &str) -> Self {
+        let (schema, suffix) = if name.is_empty() { (Schema::V1, target) } else { (Schema::V2, name) };
+        let label = if suffix.is_empty() { kind.to_owned() } else { format!("{kind}:{suffix}") };
+        Identity { kind, label, schema }
+    }
+}
+
+/// The tasks that send an output's events over the network. They end when the queue is closed and empty.
+pub struct Workers {
+    pub queue: mpsc::Sender<Bytes>,
+    pub tasks: JoinSet<()>,
+}
+
+/// A webhook or a Kafka topic.
+struct Remote {
+    identity: Identity,
+    encoding: Encoding,
+    workers: Workers,
+    drops: IntCounter,
+}
+
+impl Outputs {
+    /// Returns the outputs that can be used, and an error for each other one.
+    pub fn open(
+        config: Option<&EventRecorderConfig>,
+        instance: &str,
+        options: &ClientOptions,
+        metrics: &EventMetrics,
+    ) -> (Self, Vec<OutputError>) {
+        let (mut outputs, mut errors) = (Outputs::default(), Vec::new());
+        let Some(config) = config else { return (outputs, errors) };
+        for output in &config.files {
+            let path = output.path.display().to_string();
+            match FileOutput::open(&output.path) {
+                Ok(file) => outputs.local.push((Identity::new("file", &output.name, &path), LineOutput::File(file))),
+                Err(source) => errors.push(OutputError::File { path, source }),
             }
         }
-    }
-}
-
-impl FileOutput {
-    pub fn open(path: &Path) -> io::Result<Self> {
-        Ok(FileOutput { path: path.to_owned(), file: Some(append(path)?) })
-    }
-
-    fn write(&mut self, lines: &[u8]) -> io::Result<()> {
-        if !self.is_in_place() {
-            self.file = None;
-        }
-        let file = match &mut self.file {
-            Some(file) => file,
-            none => none.insert(append(&self.path)?),
+        outputs.local.extend(config.stdouts.iter().map(|name| (Identity::new("stdout", name, ""), LineOutput::Stdout)));
+        let mut add_remote = |identity: Identity, encoding, started| match started {
+            Ok(workers) => {
+                let drops = metrics.output_drops.with_label_values(&[&identity.label]);
+                outputs.remote.push(Remote { identity, encoding, workers, drops });
+            }
+            Err(error) => errors.push(error),
         };
-        file.write_all(lines)
+        for output in &config.webhooks {
+            let identity = Identity::new("webhook", &output.name, &webhook::without_secrets(&output.url.0));
+            let started = webhook::start(output, &identity.label, options).map_err(OutputError::Webhook);
+            add_remote(identity, Encoding::Json, started);
+        }
+        for output in &config.kafkas {
+            let identity = Identity::new("kafka", &output.name, &kafka::target(output));
+            let started = kafka::start(output, &identity.label, instance, &options.clock, &metrics.kafka_errors);
+            add_remote(
+                identity,
+                if output.format == "protobuf" { Encoding::Protobuf } else { Encoding::Json },
+                started,
+            );
+        }
+        (outputs, errors)
     }
 
-    fn is_in_place(&self) -> bool {
-        let Some(file) = &self.file else { return false };
-        let (Ok(own), Ok(there)) = (file.metadata(), std::fs::metadata(&self.path)) else { return false };
-        (own.dev(), own.ino()) == (there.dev(), there.ino())
+    pub fn is_empty(&self) -> bool {
+        self.local.is_empty() && self.remote.is_empty()
+    }
+
+    /// Writes or queues the events. They are encoded once for each form in use.
+    pub async fn write(&mut self, records: Vec<Record>, instance: &str, metrics: &EventMetrics) {
+        if records.is_empty() {
+            return;
+        }
+        let mut batch = Batch { records, instance: instance.to_owned(), encoded: HashMap::new() };
+        for remote in &self.remote {
+            remote.enqueue(batch.encoded(remote.identity.schema, remote.encoding), metrics);
+        }
+        if self.local.is_empty() {
+            return;
+        }
+        let (mut local, metrics) = (std::mem::take(&mut self.local), metrics.clone());
+        let written = tokio::task::spawn_blocking(move || {
+            for (identity, output) in &mut local {
+                write_lines(output, &identity.label, batch.encoded(identity.schema, Encoding::Json), &metrics);
+            }
+            local
+        });
+        // An error means that the runtime is shutting down.
+        self.local = written.await.unwrap_or_default();
+    }
+
+    /// Waits at most for `limit` until the queued events are sent.
+    pub async fn close(self, limit: Duration) {
+        join_all(self.remote.into_iter().map(|remote| remote.close(limit))).await;
     }
 }
 
-fn append(path: &Path) -> io::Result<File> {
-    OpenOptions::new().append(true).create(true).open(path)
+/// An event's type and its bytes.
+type Encoded = (&'static str, Bytes);
+
+struct Batch {
+    records: Vec<Record>,
+    instance: String,
+    encoded: HashMap<(Schema, Encoding), Vec<Encoded>>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl Batch {
+    fn encoded(&mut self, schema: Schema, encoding: Encoding) -> &[Encoded] {
+        let encode = |record: &Record| (record.event.kind(), record.encode(&self.instance, schema, encoding).into());
+        self.encoded.entry((schema, encoding)).or_insert_with(|| self.records.iter().map(encode).collect())
+    }
+}
 
-    #[test]
-    fn a_rotated_file_is_reopened() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("events.jsonl");
-        let mut output = LineOutput::File(FileOutput::open(&path).unwrap());
-        output.write(b"1\n").unwrap();
-        std::fs::rename(&path, directory.path().join("old")).unwrap();
-        output.write(b"2\n").unwrap();
-        output.write(b"3\n").unwrap();
-        std::fs::remove_file(&path).unwrap();
-        output.write(b"4\n").unwrap();
-        let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
-        assert_eq!((read("old").as_str(), read("events.jsonl").as_str()), ("1\n", "4\n"));
-        assert!(output.name().starts_with("file:/") && LineOutput::Stdout.name() == "stdout");
+impl Remote {
+    fn enqueue(&self, events: &[Encoded], metrics: &EventMetrics) {
+        let Identity { kind, label, .. } = &self.identity;
+        let mut dropped = 0;
+        for (event_type, bytes) in events {
+            dropped += u64::from(self.workers.queue.try_send(bytes.clone()).is_err());
+            metrics.count(event_type, label, true, bytes.len());
+        }
+        if dropped > 0 {
+            self.drops.inc_by(dropped);
+            let queue = if *kind == "kafka" { "Kafka event recorder buffer" } else { "Event recorder webhook queue" };
+            tracing::warn!(component = "eventrecorder", output = label, dropped, "{queue} full, dropping event");
+        }
     }
 
-    #[test]
-    fn a_missing_directory_is_an_error() {
-        assert!(FileOutput::open(Path::new("/nowhere/events.jsonl")).is_err());
+    async fn close(self, limit: Duration) {
+        let (Identity { kind, label, .. }, Workers { queue, mut tasks }) = (self.identity, self.workers);
+        drop(queue);
+        if timeout(limit, async { while tasks.join_next().await.is_some() {} }).await.is_err() {
+            tracing::warn!(
+                component = "eventrecorder",
+                output = label,
+                "Event recorder {kind} shutdown timed out, dropping events"
+            );
+        }
+    }
+}
+
+fn write_lines(output: &mut LineOutput, label: &str, events: &[Encoded], metrics: &EventMetrics) {
+    let mut text = Vec::with_capacity(events.iter().map(|(_, line)| line.len() + 1).sum());
+    for (_, line) in events {
+        text.extend_from_slice(line);
+        text.push(b'\n');
+    }
+    let written = output.write(&text);
+    for (event_type, line) in events {
+        metrics.count(event_type, label, written.is_ok(), line.len() + 1);
+    }
+    if let Err(error) = written {
+        tracing::error!(component = "eventrecorder", output = label, err = %error, "Failed to write event");
     }
 }

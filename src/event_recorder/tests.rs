@@ -6,15 +6,21 @@ use std::{
     time::Duration,
 };
 
-use super::*;
+use serde_json::{Value, json};
+
+use super::{
+    schema::{Encoding, Schema},
+    *,
+};
 use crate::{
     alert::{
         Alert, Labels,
         matcher::{MatchOp, Matcher, Matchers, ParseMode, parse_matchers},
     },
+    clock::Time,
     config::{
         InhibitRule,
-        model::{EventBatch, EventKafkaOutput, EventWebhookOutput},
+        model::{EventBatch, EventFileOutput, EventWebhookOutput},
     },
     http_client::tests::support::{self, Answer, Server},
     settings::Secret,
@@ -63,9 +69,13 @@ fn silence() -> Silence {
     )
 }
 
-/// The value of `data`.
+fn record(event: Event) -> Record {
+    Record { event, at: time("2026-11-24T13:07:57Z"), position: 0 }
+}
+
+/// The value of `data` in the schema of 0.34.
 fn data(event: &Event) -> String {
-    let line = json::line(event, time("2026-11-24T13:07:57Z"), "vm", 0).unwrap();
+    let line = record(event.clone()).encode("vm", Schema::V1, Encoding::Json);
     let line = String::from_utf8(line).unwrap();
     let head = "{\"@timestamp\":\"2026-11-24T13:07:57Z\",\"instance\":\"vm\",\"data\":";
     line.strip_prefix(head).and_then(|rest| rest.strip_suffix('}')).unwrap_or_else(|| panic!("{line}")).to_owned()
@@ -140,11 +150,108 @@ fn inhibitions_notifications_startup_and_shutdown_are_written_as_by_alertmanager
     let startup = Event::Startup { version: "0.34.0", build_context: "(x)".to_owned() };
     assert_eq!(data(&startup), r#"{"alertmanagerStartupEvent":{"version":"0.34.0","buildContext":"(x)"}}"#);
     assert_eq!(data(&Event::Shutdown), r#"{"alertmanagerShutdownEvent":{}}"#);
-    let line = json::line(&Event::Shutdown, time("2026-11-24T13:07:57.5Z"), "", 2).unwrap();
+    let line = Record { event: Event::Shutdown, at: time("2026-11-24T13:07:57.5Z"), position: 2 }.encode(
+        "",
+        Schema::V1,
+        Encoding::Json,
+    );
     assert_eq!(
         String::from_utf8(line).unwrap(),
         r#"{"@timestamp":"2026-11-24T13:07:57.500Z","data":{"alertmanagerShutdownEvent":{}},"clusterPosition":2}"#
     );
+}
+
+fn data_v2(event: Event) -> Value {
+    serde_json::from_slice::<Value>(&record(event).encode("vm", Schema::V2, Encoding::Json)).unwrap()["data"].take()
+}
+
+#[test]
+fn the_new_schema_has_maps_fingerprints_and_the_details_of_muted_alerts() {
+    let sent = alert(None);
+    let muted =
+        Alert { labels: Labels::from_pairs([("alertname", "Q")]), annotations: Labels::default(), ..alert(None) };
+    let data = data_v2(Event::Notification(Box::new(Notification {
+        group: group(),
+        matchers: vec![],
+        group_uuid: String::new(),
+        firing: vec![crate::nflog::AlertHash::of(&sent.labels)],
+        alerts: vec![sent],
+        resolved: vec![],
+        muted: vec![muted],
+        repeat_interval: Duration::from_secs(60),
+        reason: Reason::Repeat,
+        flush: 2,
+        integration: ("slack", 1),
+    })));
+    let (data, sent, muted) = (&data["notification"], "11583389509607969619", "15172890767718971831");
+    assert_eq!(data["alerts"][0]["details"]["annotations"], json!({"summary": "s <x>"}));
+    let details = json!({
+        "fingerprint": muted, "name": "Q", "labels": {"alertname": "Q"},
+        "startsAt": "2026-11-24T13:07:55.725248373Z", "endsAt": "0001-01-01T00:00:00Z",
+    });
+    assert_eq!(data["alerts"][1], json!({"fingerprint": muted, "details": details}));
+    assert_eq!(data["firingAlerts"], json!([{"fingerprint": sent}]));
+    assert_eq!(data["mutedAlerts"], json!([{"fingerprint": muted}]));
+    assert_eq!(data["groupInfo"]["groupLabels"], json!({"alertname": "A"}));
+
+    let annotations =
+        |silence| data_v2(Event::SilenceCreated(silence))["silenceCreated"]["silence"]["annotations"].take();
+    let mut annotated = silence();
+    annotated.annotations.insert("ticket".into(), "7".into());
+    assert_eq!((annotations(silence()), annotations(annotated)), (Value::Null, json!({"ticket": "7"})));
+}
+
+#[test]
+fn protobuf_has_the_field_numbers_of_each_schema() {
+    let nested = |number: u8, body: &[u8]| [&[(number << 3) | 2, body.len() as u8], body].concat();
+    let rule =
+        InhibitRule { name: "r".into(), source: matchers("{}"), target: matchers("{}"), equal: vec!["e".into()] };
+    let (alert, source) = (crate::alert::Fingerprint(5), crate::alert::Fingerprint(6));
+    let labels = Labels::from_pairs([("k", "v")]);
+    let event = Event::InhibitionMutedAlert { rule: Arc::new(rule), alert, labels, source };
+    let record = Record { event, at: time("1970-01-01T00:00:09.000000003Z"), position: 2 };
+    let pair = [nested(1, b"k"), nested(2, b"v")].concat();
+    for (schema, labels) in [(Schema::V1, nested(1, &nested(1, &pair))), (Schema::V2, nested(1, &pair))] {
+        let rule = nested(1, &[nested(3, b"e"), nested(4, b"r")].concat());
+        let event = [rule, nested(2, &[labels, vec![0x10, 5]].concat()), nested(3, &[6])].concat();
+        let expected =
+            [nested(1, &[0x08, 9, 0x10, 3]), nested(2, b"vm"), nested(3, &nested(10, &event)), vec![0x20, 2]];
+        assert_eq!(record.encode("vm", schema, Encoding::Protobuf), expected.concat());
+    }
+}
+
+fn load(section: &str, directory: &std::path::Path) -> Result<crate::config::Loaded, String> {
+    let text = format!("route: {{receiver: r}}\nreceivers: [{{name: r}}]\nevent_recorder: {{{section}}}");
+    let options = crate::config::LoadOptions { mode: ParseMode::Fallback };
+    crate::config::parse(&text, directory, &options).map_err(|error| error.to_string())
+}
+
+#[test]
+fn names_are_optional_well_formed_and_unique_within_their_kind() {
+    let load = |section: &str| load(section, ".".as_ref()).map(drop);
+    assert_eq!(load("stdout_outputs: [{}, null, {name: a-1_.B}], file_outputs: [{name: a-1_.B, path: p}]"), Ok(()));
+    for (section, problem) in [
+        ("stdout_outputs: [{name: a}, {name: a}]", "is not unique"),
+        ("webhook_outputs: [{name: 'a b', url: 'http://h'}]", "only letters"),
+        ("kafka_outputs: [{name: 'a:b', brokers: [b], topic: t}]", "only letters"),
+        (&format!("file_outputs: [{{name: {}, path: p}}]", "a".repeat(129)), "longer than 128"),
+    ] {
+        assert!(load(section).unwrap_err().contains(problem), "{section}");
+    }
+}
+
+#[tokio::test]
+async fn the_name_of_an_output_selects_its_schema_and_its_label() {
+    let directory = tempfile::tempdir().unwrap();
+    let loaded = load("file_outputs: [{path: old}, {name: audit, path: new}]", directory.path()).unwrap();
+    let (events, metrics) = recorder();
+    events.begin(loaded.config.event_recorder.as_ref(), &support::options()).await;
+    events.record(|| Event::AlertCreated(alert(None)));
+    events.close(Duration::from_secs(5)).await;
+    let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
+    assert!(read("old").contains(r#""labels":{"labels":[{"key":"alertname","value":"A"},"#));
+    assert!(read("new").contains(r#""labels":{"alertname":"A","team":"a"}"#));
+    assert_eq!(metrics.recorded.with_label_values(&["alert_created", "file:audit", "success"]).get(), 1);
 }
 
 fn recorder() -> (Events, EventMetrics) {
@@ -153,7 +260,8 @@ fn recorder() -> (Events, EventMetrics) {
 }
 
 fn files(paths: &[PathBuf]) -> EventRecorderConfig {
-    EventRecorderConfig { files: paths.to_vec(), ..EventRecorderConfig::default() }
+    let files = paths.iter().map(|path| EventFileOutput { name: String::new(), path: path.clone() }).collect();
+    EventRecorderConfig { files, ..EventRecorderConfig::default() }
 }
 
 #[tokio::test]
@@ -172,18 +280,6 @@ async fn a_reload_replaces_outputs_and_without_any_no_event_is_created() {
     events.record(|| Event::Shutdown);
     let refused = events.apply(Some(&files(&[path("d"), "/nowhere/b".into()])), &options).await.unwrap_err();
     assert!(refused.to_string().starts_with("file /nowhere/b: "), "{refused}");
-    let kafka = EventKafkaOutput {
-        brokers: vec!["b:1".into()],
-        topic: "t".into(),
-        client_id: String::new(),
-        format: "json".into(),
-        acks: "leader".into(),
-        compression: "none".into(),
-        buffer_size: 1,
-        tls: None,
-    };
-    let kafka = EventRecorderConfig { kafkas: vec![kafka], ..EventRecorderConfig::default() };
-    assert!(matches!(events.apply(Some(&kafka), &options).await, Err(OutputError::Kafka)));
     events.record(|| Event::Shutdown);
     events.close(Duration::from_secs(5)).await;
     assert_eq!((read("a"), read("c")), (2, 2));
@@ -195,6 +291,7 @@ async fn a_reload_replaces_outputs_and_without_any_no_event_is_created() {
 
 fn webhook(url: &str, batch: Option<EventBatch>) -> EventRecorderConfig {
     let webhook = EventWebhookOutput {
+        name: String::new(),
         url: Secret(url.into()),
         http: support::plain(),
         timeout: Duration::from_secs(5),

@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use prometheus::IntCounter;
 use tokio::{
     sync::{Mutex, mpsc},
     task::JoinSet,
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, timeout_at},
 };
 
+use super::outputs::Workers;
 use crate::{
     clock::Clock,
     config::model::{EventBatch, EventWebhookOutput},
@@ -19,14 +19,6 @@ use crate::{
 /// Length of the queue for the workers; further events are dropped.
 const QUEUE_MAX: usize = 1024;
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
-
-/// One webhook with its workers. They end when it is dropped.
-pub struct WebhookOutput {
-    name: String,
-    drops: IntCounter,
-    queue: mpsc::Sender<Bytes>,
-    workers: JoinSet<()>,
-}
 
 /// How a worker posts.
 struct Post {
@@ -40,66 +32,32 @@ struct Post {
 
 type Work = Arc<Mutex<mpsc::Receiver<Bytes>>>;
 
-impl WebhookOutput {
-    pub fn start(
-        config: &EventWebhookOutput,
-        options: &ClientOptions,
-        drops: impl FnOnce(&str) -> IntCounter,
-    ) -> Result<Self, HttpConfigError> {
-        let name = format!("webhook:{}", without_secrets(&config.url.0));
-        let post = Arc::new(Post {
-            name: name.clone(),
-            client: Client::new(&config.http, "eventrecorder", options)?,
-            url: config.url.0.to_string(),
-            timeout: config.timeout,
-            attempts: config.max_retries.max(1),
-            backoff: config.retry_backoff,
-        });
-        let (queue, events) = mpsc::channel(QUEUE_MAX);
-        let mut workers = JoinSet::new();
-        let work = match config.batch {
-            None => events,
-            Some(batch) => {
-                let (bodies, work) = mpsc::channel(config.workers.max(1));
-                workers.spawn(batch_events(batch, events, bodies, options.clock.clone()));
-                work
-            }
-        };
-        let work: Work = Arc::new(Mutex::new(work));
-        for _ in 0..config.workers.max(1) {
-            workers.spawn(deliver(Arc::clone(&post), Arc::clone(&work)));
+/// Starts the workers of one webhook. `name` is for the log.
+pub fn start(config: &EventWebhookOutput, name: &str, options: &ClientOptions) -> Result<Workers, HttpConfigError> {
+    let count = config.workers.clamp(1, QUEUE_MAX);
+    let post = Arc::new(Post {
+        name: name.to_owned(),
+        client: Client::new(&config.http, "eventrecorder", options)?,
+        url: config.url.0.to_string(),
+        timeout: config.timeout,
+        attempts: config.max_retries.max(1),
+        backoff: config.retry_backoff,
+    });
+    let (queue, events) = mpsc::channel(QUEUE_MAX);
+    let mut workers = JoinSet::new();
+    let work = match config.batch {
+        None => events,
+        Some(batch) => {
+            let (bodies, work) = mpsc::channel(count);
+            workers.spawn(batch_events(batch, events, bodies, options.clock.clone()));
+            work
         }
-        Ok(WebhookOutput { drops: drops(&name), name, queue, workers })
+    };
+    let work: Work = Arc::new(Mutex::new(work));
+    for _ in 0..count {
+        workers.spawn(deliver(Arc::clone(&post), Arc::clone(&work)));
     }
-
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    pub fn send(&self, event: Bytes) {
-        if self.queue.try_send(event).is_err() {
-            self.drops.inc();
-            tracing::warn!(
-                component = "eventrecorder",
-                output = self.name,
-                "Event recorder webhook queue full, dropping event"
-            );
-        }
-    }
-
-    /// Waits at most for `limit` until the queued events are posted.
-    pub async fn close(self, limit: Duration) {
-        let WebhookOutput { name, queue, mut workers, .. } = self;
-        drop(queue);
-        let rest = async { while workers.join_next().await.is_some() {} };
-        if timeout(limit, rest).await.is_err() {
-            tracing::warn!(
-                component = "eventrecorder",
-                output = name,
-                "Event recorder webhook shutdown timed out, dropping events"
-            );
-        }
-    }
+    Ok(Workers { queue, tasks: workers })
 }
 
 async fn deliver(post: Arc<Post>, work: Work) {
@@ -211,7 +169,7 @@ impl Array {
 }
 
 /// Keeps scheme, host and port only, since the path is a secret for many services.
-fn without_secrets(url: &str) -> String {
+pub fn without_secrets(url: &str) -> String {
     let Ok(mut url) = url::Url::parse(url) else { return "<invalid>".to_owned() };
     // Fails only for URLs without a host, which have neither.
     let _ = (url.set_username(""), url.set_password(None));

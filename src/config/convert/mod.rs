@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use super::{
     model::{
-        Config, EventBatch, EventKafkaOutput, EventRecorderConfig, EventWebhookOutput, Global, InhibitRule, Receiver,
-        Route, TracingClient, TracingConfig,
+        Config, EventBatch, EventFileOutput, EventKafkaOutput, EventRecorderConfig, EventWebhookOutput, Global,
+        InhibitRule, Receiver, Route, TracingClient, TracingConfig,
     },
     schema::{
         observe, route as file_route,
@@ -189,10 +189,14 @@ fn tracing(file: &observe::Tracing) -> TracingConfig {
 
 fn event_recorder(file: &observe::EventRecorder) -> EventRecorderConfig {
     EventRecorderConfig {
-        files: file.file_outputs.iter().map(|output| PathBuf::from(&output.path)).collect(),
+        files: file
+            .file_outputs
+            .iter()
+            .map(|output| EventFileOutput { name: output.name.clone(), path: PathBuf::from(&output.path) })
+            .collect(),
         webhooks: file.webhook_outputs.iter().map(event_webhook).collect(),
         kafkas: file.kafka_outputs.iter().map(event_kafka).collect(),
-        stdouts: file.stdout_outputs.len(),
+        stdouts: file.stdout_outputs.iter().map(|output| output.name.clone()).collect(),
     }
 }
 
@@ -207,6 +211,7 @@ fn interval(given: Duration, default: Duration) -> Duration {
 
 fn event_webhook(file: &observe::WebhookOutput) -> EventWebhookOutput {
     EventWebhookOutput {
+        name: file.name.clone(),
         url: Secret(file.url.as_ref().map(|url| url.0.to_string()).unwrap_or_default().into()),
         http: http_config(file.http_config.as_deref().unwrap_or(&Http::initial())),
         timeout: interval(file.timeout.0, Duration::from_secs(10)),
@@ -224,6 +229,7 @@ fn event_webhook(file: &observe::WebhookOutput) -> EventWebhookOutput {
 fn event_kafka(file: &observe::KafkaOutput) -> EventKafkaOutput {
     let or = |given: &str, default: &str| if given.is_empty() { default.to_owned() } else { given.to_owned() };
     EventKafkaOutput {
+        name: file.name.clone(),
         brokers: file.brokers.clone(),
         topic: file.topic.clone(),
         client_id: or(&file.client_id, "alertmanager"),

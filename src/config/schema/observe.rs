@@ -1,4 +1,6 @@
-//! What the program tells of itself: `tracing` and `event_recorder`.
+//! The sections `tracing` and `event_recorder`.
+
+use std::collections::HashSet;
 
 use super::{
     http::{Headers, Http, Tls},
@@ -7,9 +9,7 @@ use super::{
 use crate::{
     settings::values::{PromDuration, SecretUrl},
     yaml::{
-        NodeId,
-        decode::{Decode, Decoder, Dump, Stop, Structure},
-        emit::Doc,
+        decode::{Decoder, Dump as _, Stop},
         structure::structure,
     },
 };
@@ -47,7 +47,7 @@ impl Tracing {
 }
 
 structure! {
-    EventRecorder "event_recorder" {
+    EventRecorder "event_recorder" checked {
         file_outputs: Vec<FileOutput>;
         webhook_outputs: Vec<WebhookOutput>;
         kafka_outputs: Vec<KafkaOutput>;
@@ -55,8 +55,36 @@ structure! {
     }
 }
 
+impl EventRecorder {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        check_names("file", self.file_outputs.iter().map(|output| &output.name))?;
+        check_names("webhook", self.webhook_outputs.iter().map(|output| &output.name))?;
+        check_names("kafka", self.kafka_outputs.iter().map(|output| &output.name))?;
+        check_names("stdout", self.stdout_outputs.iter().map(|output| &output.name))
+    }
+}
+
+/// Checks the names of one kind of output. Names are optional, so that files written for Alertmanager 0.34 load.
+fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
+    let mut seen = HashSet::new();
+    for name in names.filter(|name| !name.is_empty()) {
+        let problem = if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
+            "may contain only letters, digits, '-', '_' and '.'"
+        } else if name.len() > 128 {
+            "is longer than 128 characters"
+        } else if !seen.insert(name) {
+            "is not unique"
+        } else {
+            continue;
+        };
+        return Err(Stop::because(format!("event_recorder {kind} output name {name:?} {problem}")));
+    }
+    Ok(())
+}
+
 structure! {
     FileOutput "file_outputs" checked {
+        name: String;
         path: String, always;
     }
 }
@@ -69,6 +97,7 @@ impl FileOutput {
 
 structure! {
     WebhookOutput "webhook_outputs" checked {
+        name: String;
         url: Option<SecretUrl>;
         http_config: Option<Box<Http>>;
         timeout: PromDuration;
@@ -98,6 +127,7 @@ impl WebhookOutput {
 
 structure! {
     KafkaOutput "kafka_outputs" checked {
+        name: String;
         brokers: Vec<String>, always;
         topic: String, always;
         client_id: String;
@@ -128,40 +158,8 @@ impl KafkaOutput {
     }
 }
 
-/// A map without keys.
-#[derive(Clone, Debug, Default)]
-pub struct StdoutOutput;
-
-impl Structure for StdoutOutput {
-    const LABEL: &'static str = "stdout_outputs";
-    const KEYS: &'static [&'static str] = &[];
-
-    fn initial() -> Self {
-        StdoutOutput
-    }
-
-    fn decode_field(&mut self, _: usize, _: &mut Decoder<'_>, _: NodeId) -> Result<bool, Stop> {
-        Ok(false)
-    }
-}
-
-impl Decode for StdoutOutput {
-    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
-        decoder.enter(
-            id,
-            |decoder, view, line| {
-                if view.is_null() { Ok(true) } else { decoder.structure(&view, line, self) }
-            },
-        )
-    }
-}
-
-impl Dump for StdoutOutput {
-    fn dump(&self) -> Doc {
-        Doc::Map(Vec::new())
-    }
-
-    fn is_zero(&self) -> bool {
-        true
+structure! {
+    StdoutOutput "stdout_outputs" {
+        name: String;
     }
 }

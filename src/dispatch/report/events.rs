@@ -5,7 +5,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::{
-    alert::Entry,
+    alert::{Alert, Entry},
     clock::Time,
     dispatch::{
         DispatcherParts,
@@ -91,7 +91,7 @@ impl EventWriter {
             alerts: content.notification.alerts.clone(),
             firing,
             resolved,
-            muted: state.members.iter().filter(|member| member.muted).map(|member| member.hash).collect(),
+            muted: muted_alerts(&state, content.notification.now),
             repeat_interval: route.route.repeat_interval,
             reason: reason(content.notification.reason),
             flush: state.flushes,
@@ -115,6 +115,12 @@ fn named(group: &Group, route: &RouteInfo) -> Arc<event_recorder::Group> {
         labels: group.labels.clone(),
         receiver: route.receiver.name.clone(),
     })
+}
+
+/// The group's muted alerts as a notification would have them: firing ones have no end.
+fn muted_alerts(state: &GroupState, now: Time) -> Vec<Alert> {
+    let alerts = state.members.iter().filter(|member| member.muted).map(|member| member.entry.alert());
+    alerts.map(|alert| Alert { ends_at: alert.ends_at.filter(|_| alert.resolved_at(now)), ..alert }).collect()
 }
 
 fn reason(reason: Reason) -> event_recorder::Reason {
