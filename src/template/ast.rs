@@ -9,7 +9,7 @@ pub type Pos = usize;
 #[derive(Debug)]
 pub struct Tree {
     pub name: Arc<str>,
-    /// The file (or nothing) it was parsed from, and that file's whole text: for error positions.
+    /// The name (possibly empty) and text of the file it was parsed from, for error positions.
     pub parse_name: Arc<str>,
     pub source: Arc<str>,
     pub root: Vec<Node>,
@@ -92,18 +92,18 @@ pub enum OperandKind {
     Chain(Box<Operand>, Vec<Arc<str>>),
 }
 
-/// A constant keeps its text: whether `1e3` is an integer depends on who asks.
+/// A numeric constant. Its type depends on where it is used: `1e3` may be an integer.
 #[derive(Debug)]
 pub struct Number {
     pub text: Arc<str>,
     pub int: Option<i64>,
-    /// Too large for an `int`, but not for 64 bits without sign.
+    /// Too large for an `int`, but fits a `uint64`.
     pub unsigned_only: bool,
     pub float: Option<f64>,
     pub complex: Option<(f64, f64)>,
 }
 
-/// What Go writes for a Go string literal in messages, without surprises for plain text.
+/// A Go string literal, for error messages.
 pub fn quoted(text: &str) -> String {
     crate::alert::text::quote(text)
 }

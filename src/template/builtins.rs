@@ -32,7 +32,7 @@ pub fn signature(name: &str) -> Option<Signature> {
     Some(Signature { fixed, variadic })
 }
 
-/// Calls a built-in with as many arguments as its signature wants.
+/// Calls a built-in function. The number of arguments has been checked.
 pub fn call(name: &str, args: &[Value]) -> Result<Value, String> {
     let text = |result: Result<String, String>| result.map(Value::text);
     match (name, args) {
@@ -152,7 +152,7 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
     }
 }
 
-/// What the escaping functions escape: one string as it is, anything else as `print` shows it.
+/// The input of the escaping functions: a single string unchanged, anything else as `print` formats it.
 pub fn joined_arguments(args: &[Value]) -> Result<String, String> {
     match args {
         [Value::Text(text)] => Ok(text.to_string()),
@@ -169,7 +169,7 @@ pub fn joined_arguments(args: &[Value]) -> Result<String, String> {
     }
 }
 
-/// As Go escapes text for HTML.
+/// Escapes text for HTML as Go does.
 pub fn html_escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 8);
     for c in text.chars() {

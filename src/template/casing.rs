@@ -52,7 +52,7 @@ pub fn title(text: &str) -> String {
     out
 }
 
-/// Letters, digits, underscores and what joins letters inside a word.
+/// Letters, digits, underscores, and punctuation that may occur inside a word.
 fn word_end(chars: &[char], start: usize) -> usize {
     let mut at = start;
     while let Some(c) = chars.get(at).copied() {
@@ -100,7 +100,7 @@ fn push_titled(out: &mut String, word: &str) {
         return;
     };
     push_title_letter(out, letter);
-    // Lowered with its word around it: a sigma at the end becomes final.
+    // Lowercased as a whole word, so that a sigma at its end becomes a final sigma.
     let lowered = rest.to_lowercase();
     let skipped: usize = letter.to_lowercase().map(char::len_utf8).sum();
     out.push_str(lowered.get(skipped..).unwrap_or(""));

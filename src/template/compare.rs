@@ -57,7 +57,7 @@ fn as_int(value: &Value) -> Option<i64> {
     }
 }
 
-/// Reflection's shapes: values of different ones cannot be compared at all.
+/// Go's `reflect.Kind`: values of different kinds cannot be compared.
 #[derive(PartialEq)]
 enum Shape {
     Nil,
@@ -95,14 +95,14 @@ fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
     match (a, b) {
         (Value::Pair(name, text), Value::Pair(other_name, other_text)) => Ok(name == other_name && text == other_text),
         (Value::Zone(x), Value::Zone(y)) => Ok(x == y),
-        // Go compares the insides: the same moment in another zone differs.
+        // Go compares the struct's fields, so the same instant in another zone is not equal.
         (Value::Time(x), Value::Time(y)) => Ok(x.at == y.at && x.zone == y.zone),
         (Value::Time(_) | Value::Pair(..), Value::Time(_) | Value::Pair(..)) => Ok(false),
         _ => Err(format!("non-comparable type {}: {}", as_text(b)?, b.type_name())),
     }
 }
 
-/// Whether the first orders before the second; `None` for what no order knows (NaN).
+/// Whether the first is less than the second; `None` if they are unordered (NaN).
 pub fn order(a: &Value, b: &Value) -> Result<Option<Ordering>, String> {
     let basic = a.basic();
     if basic == Basic::Other || b.basic() == Basic::Other {

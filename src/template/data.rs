@@ -1,4 +1,4 @@
-//! What a notification shows to its templates: the value of `.` at the top.
+//! The data of a notification: the initial value of `.` in its templates.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub struct Data {
     pub external_url: Arc<str>,
 }
 
-/// What [`Data`] is made from.
+/// The input for [`Data`].
 #[derive(Clone, Copy, Debug)]
 pub struct DataSource<'a> {
     /// As configured.
@@ -45,7 +45,7 @@ pub struct DataSource<'a> {
     /// Only those that the notification is about.
     pub alerts: &'a [Alert],
     pub external_url: &'a Arc<str>,
-    /// Alerts that end later than this fire.
+    /// Alerts that end after this time are firing.
     pub now: Time,
 }
 
@@ -80,8 +80,8 @@ impl Data {
         }
     }
 
-    /// The same, as if there were only `count` alerts: the first that fire, then the first of the others. What all alerts
-    /// have alike stays.
+    /// A copy with at most `count` alerts, preferring firing ones. The common labels and annotations are not
+    /// recomputed.
     #[must_use]
     pub fn with_first(&self, count: usize) -> Self {
         let Value::List(list) = &self.alerts else { return self.clone() };
@@ -97,7 +97,7 @@ impl Data {
         Data { alerts: Value::flat_list(ListKind::Alerts, kept.cloned().collect()), ..self.clone() }
     }
 
-    /// From the JSON form, as `template render` reads it. What is missing is empty.
+    /// Reads the JSON form, as `template render` does. Missing fields are empty.
     pub fn from_json(text: &str) -> Result<Self, serde_json::Error> {
         let data: JsonData = serde_json::from_str(text)?;
         Ok(Data {
@@ -113,12 +113,12 @@ impl Data {
         })
     }
 
-    /// The JSON form, HTML-safe, without a newline: what `toJson .` gives and webhooks begin with.
+    /// The JSON form, HTML-safe, without a newline: the result of `toJson .` and the start of a webhook's payload.
     pub fn to_json(&self) -> Result<String, TemplateError> {
         json::to_json(&Value::Data(Arc::new(self.clone())), limits::TEXT_BYTES_MAX).map_err(TemplateError::new)
     }
 
-    /// What route labels are rendered against: the group's data before anybody knows why it is told.
+    /// The data for rendering route labels: the group's data without the notification's reason.
     pub(super) fn before_route_labels(&self) -> Self {
         Data { notification_reason: Arc::from("unknown"), route_labels: Labels::default(), ..self.clone() }
     }
@@ -139,7 +139,7 @@ impl Data {
     }
 }
 
-/// The data of nothing: empty texts, no alerts.
+/// Empty texts and no alerts.
 impl Default for Data {
     fn default() -> Self {
         let none: Arc<str> = Arc::from("");
@@ -187,7 +187,7 @@ fn alert_list(alerts: Vec<AlertData>) -> Value {
     Value::flat_list(ListKind::Alerts, alerts.into_iter().map(|alert| Value::Alert(Arc::new(alert))).collect())
 }
 
-/// The pairs that all sets have alike.
+/// The pairs that are common to all sets.
 fn common<'a>(mut sets: impl Iterator<Item = &'a Labels>) -> Labels {
     let Some(first) = sets.next() else {
         return Labels::default();

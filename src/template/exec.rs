@@ -1,4 +1,4 @@
-//! Walks a tree over data.
+//! Executes a template's tree.
 //!
 //! Blocks and template calls are frames on a stack of our own, so that deep recursion in a template ends in an
 //! error and not in a stack overflow; only the arguments of functions nest on the machine's stack, and the
@@ -24,12 +24,12 @@ use crate::{
     clock::{Clock, Time},
 };
 
-/// Answers `routeLabels`.
+/// Implements the function `routeLabels`.
 pub trait RouteLabels {
     fn label(&self, name: &str) -> Result<String, String>;
 }
 
-/// Labels whose text is final.
+/// Labels that are already rendered.
 pub struct FinishedLabels<'a>(pub &'a Labels);
 
 impl RouteLabels for FinishedLabels<'_> {
@@ -38,7 +38,7 @@ impl RouteLabels for FinishedLabels<'_> {
     }
 }
 
-/// What functions may ask of the world, and what a rendering has used up.
+/// The context that functions need, and the resources that the rendering has used.
 pub struct Environment<'a> {
     clock: &'a Clock,
     route_labels: &'a dyn RouteLabels,
@@ -60,7 +60,7 @@ impl<'a> Environment<'a> {
         self.route_labels.label(name)
     }
 
-    /// A compiled pattern; loops over alerts ask for the same few again and again.
+    /// Compiles a pattern, with a cache: loops over alerts use the same few repeatedly.
     pub fn regex(&mut self, pattern: &str) -> Result<Regex, String> {
         const KEPT: usize = 64;
         if let Some(regex) = self.regexes.get(pattern) {
@@ -73,7 +73,7 @@ impl<'a> Environment<'a> {
         Ok(regex)
     }
 
-    /// Counts work; an error when the rendering has had its share.
+    /// Counts work, and fails when a limit is exceeded.
     pub fn spend(&mut self, steps: usize, bytes: usize) -> Result<(), String> {
         self.steps = self.steps.saturating_add(steps as u64);
         self.bytes = self.bytes.saturating_add(bytes as u64);
@@ -87,18 +87,18 @@ impl<'a> Environment<'a> {
     }
 }
 
-/// What happened in a recorded walk, in order.
+/// A step of a recorded walk.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// An `if` or `with` decided.
+    /// The condition of an `if` or `with`.
     Truth(bool),
-    /// A `range` entered its body so many times.
+    /// The number of iterations of a `range`.
     Times(i64),
-    /// An action printed.
+    /// The value that an action printed.
     Print(Value),
 }
 
-/// Where the walk leaves what it does.
+/// The output of a walk.
 pub enum Sink {
     Text(String),
     Record(Vec<Event>),
@@ -166,7 +166,7 @@ pub struct Walker<'t> {
     pub(super) variables: Vec<(Arc<str>, Value)>,
     pub(super) base: usize,
     tree: &'t Tree,
-    /// What is being evaluated: errors quote it.
+    /// The expression being evaluated, for error messages.
     pub(super) at: At<'t>,
     sink: Sink,
     depth_max: usize,
@@ -177,7 +177,7 @@ struct Frame<'t> {
     nodes: &'t [Node],
     next: usize,
     dot: Value,
-    /// How many variables there were before.
+    /// The number of variables when the frame was entered.
     mark: usize,
     kind: Kind<'t>,
 }
@@ -185,7 +185,7 @@ struct Frame<'t> {
 enum Kind<'t> {
     Block,
     Range(Loop<'t>),
-    /// A template call: what to go back to.
+    /// A template call, with the caller's state to restore.
     Call {
         base: usize,
         tree: &'t Tree,
@@ -196,13 +196,13 @@ struct Loop<'t> {
     pipe: &'t Pipe,
     items: Items,
     next: usize,
-    /// How many variables there are at the start of each round.
+    /// The number of variables at the start of each iteration.
     mark: usize,
-    /// Where the count of rounds is recorded.
+    /// Index of the event that records the number of iterations.
     event: Option<usize>,
 }
 
-/// What a range goes over.
+/// The items of a `range`.
 enum Items {
     List(Arc<super::value::List>),
     Pairs(Vec<(Value, Value)>),
@@ -226,7 +226,7 @@ impl Items {
 pub type Walked<T> = Result<T, TemplateError>;
 
 impl<'t> Walker<'t> {
-    /// An error about what is being evaluated.
+    /// An error at the expression being evaluated.
     pub(super) fn error<T>(&self, message: impl AsRef<str>) -> Walked<T> {
         Err(TemplateError::new(format!(
             "template: {}: executing {} at <{}>: {}",
@@ -244,7 +244,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// In a recorded walk, `html` and `urlquery` at the end of an action are the escaper's business.
+    /// In a recorded walk, the escaper applies `html` and `urlquery` at the end of an action.
     pub(super) fn records(&self) -> bool {
         matches!(self.sink, Sink::Record(_))
     }
@@ -267,7 +267,7 @@ impl<'t> Walker<'t> {
         Ok(())
     }
 
-    /// Walks on until more steps than these are done, or to the end. Returns whether that was reached.
+    /// Continues until the given number of steps is exceeded or the template ends. Returns whether it ended.
     fn run(&mut self, steps: u64) -> Walked<bool> {
         while let Some(frame) = self.frames.last_mut() {
             if self.environment.steps > steps {
@@ -293,7 +293,7 @@ impl<'t> Walker<'t> {
         Ok(())
     }
 
-    /// Drops the innermost frame and what it declared.
+    /// Drops the innermost frame and its variables.
     fn leave(&mut self) {
         let Some(frame) = self.frames.pop() else {
             return;
@@ -427,7 +427,7 @@ impl<'t> Walker<'t> {
         self.next_round().map(drop)
     }
 
-    /// Sets the innermost frame, a range, up for its next element; false when there is none.
+    /// Advances the innermost frame, a range, to its next element. Returns false if there is none.
     fn next_round(&mut self) -> Walked<bool> {
         let Some(Frame { kind: Kind::Range(rounds), next, dot, .. }) = self.frames.last_mut() else {
             return Ok(false);
@@ -462,7 +462,7 @@ impl<'t> Walker<'t> {
             }
             return Ok(());
         }
-        // The pipeline has just declared them, at the top.
+        // The pipeline has just declared them, so they are on top of the stack.
         let top = self.variables.len() - values.len().min(self.variables.len());
         for ((_, place), value) in self.variables.iter_mut().skip(top).zip(values) {
             *place = value;
@@ -484,7 +484,7 @@ impl<'t> Walker<'t> {
             Some(pipe) => self.pipeline(dot, pipe, false)?,
             None => Value::Nil,
         };
-        // What the argument's pipeline declared stays with the caller.
+        // Variables declared in the argument's pipeline belong to the caller.
         let mark = self.variables.len();
         self.variables.push((Arc::from("$"), argument.clone()));
         let back = Kind::Call { base: self.base, tree: self.tree };

@@ -12,7 +12,7 @@ use super::{
     value::{IntType, Value},
 };
 
-/// What is being evaluated: its place and its text go into errors.
+/// The expression being evaluated. Errors quote its position and text.
 #[derive(Clone, Copy)]
 pub enum At<'t> {
     Start,
@@ -54,7 +54,7 @@ impl fmt::Display for At<'_> {
     }
 }
 
-/// The arguments of a command behind its first word, and the value piped into it.
+/// The arguments of a command after its first word, and the value piped into it.
 #[derive(Clone, Copy)]
 struct Arguments<'t, 'v> {
     given: &'t [Operand],
@@ -70,8 +70,8 @@ impl Arguments<'_, '_> {
 }
 
 impl<'t> Walker<'t> {
-    /// Evaluates a pipeline and sets what it declares. `raw`: a last `html` or `urlquery` only joins its
-    /// arguments, for the escaper does the rest.
+    /// Evaluates a pipeline and sets its variables. With `raw`, a final `html` or `urlquery` only joins its
+    /// arguments, because the escaper applies it.
     pub(super) fn pipeline(&mut self, dot: &Value, pipe: &'t Pipe, raw: bool) -> Walked<Value> {
         self.at = At::Pipe(pipe);
         let mut value: Option<Value> = None;
@@ -318,7 +318,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// `and` and `or` evaluate no further than needed and give the operand that decided.
+    /// `and` and `or` stop at the first operand that decides the result, and return it.
     fn short_circuit(&mut self, dot: &Value, stop_at: bool, arguments: Arguments<'t, '_>) -> Walked<Value> {
         let mut value = Value::Nil;
         for operand in arguments.given {
@@ -330,7 +330,7 @@ impl<'t> Walker<'t> {
         Ok(arguments.piped.cloned().unwrap_or(value))
     }
 
-    /// No value of ours is a function, so `call` always fails, as Go does for what is none.
+    /// No value is a function, so `call` always fails, with Go's error for a non-function.
     fn call_value(&mut self, dot: &Value, call: At<'t>, arguments: Arguments<'t, '_>) -> Walked<Value> {
         let (first, shown) = match (arguments.given.first(), arguments.piped) {
             (Some(operand), _) => {
@@ -370,7 +370,7 @@ impl<'t> Walker<'t> {
         Ok(values)
     }
 
-    /// One argument for a parameter; without one, for the beginning of a chain.
+    /// Evaluates an argument for a parameter or, without one, the start of a chain.
     fn argument(&mut self, dot: &Value, param: Option<Param>, operand: &'t Operand) -> Walked<Value> {
         self.at = At::Operand(operand);
         let value = match &operand.kind {
@@ -410,7 +410,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// A value where a type is wanted.
+    /// Checks a value against a parameter's type.
     fn checked(&self, value: Value, param: Option<Param>) -> Walked<Value> {
         let Some(param) = param else {
             return Ok(value);

@@ -2,8 +2,8 @@
 
 use super::{format::Out, verbs::Spec, verbs::padded};
 
-/// No number has more digits than these behind its point: what is asked for beyond are zeros. The standard library's
-/// formats panic from 65,536 on.
+/// No `f64` has more decimal places than this; any further ones are zeros. The standard library's
+/// formatting panics at a precision of 65,536 or more.
 const DIGITS_MAX: usize = 1_074;
 
 pub fn float(out: &mut Out, value: f64, spec: &Spec) -> bool {
@@ -120,7 +120,7 @@ fn hexadecimal(value: f64, form: char, precision: Option<usize>) -> String {
     if form == 'X' { text.to_ascii_uppercase() } else { text }
 }
 
-/// To so many digits behind the point, halves to even.
+/// Rounds to the given number of fractional digits, ties to even.
 fn rounded(mantissa: u64, exponent: i64, digits: usize) -> (u64, i64) {
     let dropped_bits = 60 - 4 * u32::try_from(digits).unwrap_or(15).min(15);
     let unit = 1_u64 << dropped_bits;
@@ -155,7 +155,7 @@ fn general(value: f64, form: char, precision: Option<usize>) -> String {
     let exponent: i64 = exponent.parse().unwrap_or(0);
     let mut digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
     digits.truncate(digits.trim_end_matches('0').len().max(1));
-    // From which exponent on the exponent form is used.
+    // The smallest exponent for which scientific notation is used.
     let threshold = match precision.map(|precision| precision.max(1)) {
         None => 6,
         Some(precision) => {

@@ -32,7 +32,7 @@ impl Out {
         self.push_str(c.encode_utf8(&mut [0; 4]));
     }
 
-    /// `c`, an ASCII character, so many times.
+    /// Appends the ASCII character `c` `count` times.
     pub fn repeat(&mut self, c: char, count: usize) {
         if self.text.len().saturating_add(count) > self.max {
             self.overflowed = true;
@@ -47,7 +47,7 @@ impl Out {
     }
 }
 
-/// `fmt.Sprint`: blanks between operands of which neither is a string.
+/// `fmt.Sprint`: spaces between operands when neither is a string.
 pub fn sprint(args: &[Value], max: usize) -> Result<String, String> {
     let mut out = Out::new(max);
     let mut previous_is_text = true;
@@ -62,7 +62,7 @@ pub fn sprint(args: &[Value], max: usize) -> Result<String, String> {
     out.finish()
 }
 
-/// `fmt.Sprintln`: blanks between all operands, a newline behind them.
+/// `fmt.Sprintln`: spaces between all operands, and a final newline.
 pub fn sprintln(args: &[Value], max: usize) -> Result<String, String> {
     let mut out = Out::new(max);
     for (i, arg) in args.iter().enumerate() {
@@ -115,7 +115,7 @@ struct Printf<'a> {
     reordered: bool,
 }
 
-/// Go takes no width, precision or index beyond this.
+/// Go's limit for a width, precision or index.
 const NUMBER_MAX: u64 = 1_000_000;
 
 impl Printf<'_> {
@@ -233,7 +233,7 @@ impl Printf<'_> {
         }
     }
 
-    /// Digits at this place; too many are skipped without effect, and nothing behind them is a verb.
+    /// Reads a number. If it is too large, the rest of the format is skipped.
     fn number(&mut self) -> Option<usize> {
         let digits = self.rest.len() - self.rest.trim_start_matches(|c: char| c.is_ascii_digit()).len();
         let text = self.rest.get(..digits).unwrap_or("");
@@ -309,7 +309,7 @@ fn bad_verb(out: &mut Out, value: &Value, spec: &Spec) {
     out.push(')');
 }
 
-/// `erroring`: inside a complaint, where the values' own text methods are not asked.
+/// `erroring`: inside an error such as `%!d(…)`, where `String` methods are not called.
 fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
     if out.overflowed {
         return;
@@ -383,7 +383,7 @@ fn print_composite(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
         }
         Value::Alert(alert) => print_struct(out, value, &alert.fields(), spec, erroring),
         Value::Data(data) => print_struct(out, value, &data.fields(), spec, erroring),
-        // Go would show the insides of these.
+        // Go would print the internal fields of these.
         other => out.push_str(&own_text(other).unwrap_or_default()),
     }
 }
@@ -432,7 +432,7 @@ fn print_struct(out: &mut Out, whole: &Value, fields: &[(&str, Value)], spec: &S
     out.push('}');
 }
 
-/// The pairs of a set as values, in reading order.
+/// The pairs of a set as values, `alertname` first.
 pub fn pair_values(labels: &Labels) -> Value {
     let pairs = sorted_pairs(labels).map(|(name, value)| Value::Pair(name.into(), value.into())).collect();
     Value::flat_list(ListKind::Pairs, pairs)

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{alert::text::parse_go_duration, go_url};
 
-/// Whether a template of the full set may call `name`.
+/// Whether `name` is one of Go's or Alertmanager's functions.
 pub fn is_known(name: &str) -> bool {
     builtins::is_builtin(name) || signature(name).is_some()
 }
@@ -153,7 +153,7 @@ fn replace_all(regex: &Regex, replacement: &str, text: &str) -> Result<String, S
     Ok(out)
 }
 
-/// Go's replacement templates: `$1`, `${1}`, `$name` with the longest name, `$$`. What names no group is empty.
+/// Go's replacement templates: `$1`, `${1}`, `$name` with the longest name, `$$`. Unknown groups are empty.
 fn expand(out: &mut String, replacement: &str, captures: &Captures<'_>) {
     let mut rest = replacement;
     while let Some(dollar) = rest.find('$') {

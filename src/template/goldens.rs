@@ -1,4 +1,4 @@
-//! The templates of `tests/golden`: what Alertmanager renders, or what its message names when it refuses one.
+//! Checks the templates of `tests/golden` against Alertmanager's recorded output and errors.
 
 use std::{collections::BTreeMap, path::Path};
 

@@ -1,4 +1,4 @@
-//! Moments with a zone, and durations, as Go's `time` shows them.
+//! Times with a zone, and durations, formatted as by Go's `time`.
 
 use std::fmt;
 
@@ -19,9 +19,9 @@ pub struct Moment {
 pub enum Zone {
     Utc,
     Named(Tz),
-    /// Seconds east of UTC, and the abbreviation a text gave with it.
+    /// Seconds east of UTC, and the abbreviation that was parsed with them.
     Fixed(i32, String),
-    /// The machine's, where it is no zone of the database.
+    /// The system's zone, if it is not in the zone database.
     Machine,
 }
 
@@ -42,7 +42,7 @@ impl Zone {
         }
     }
 
-    /// The machine's zone.
+    /// The system's zone.
     pub fn local() -> Zone {
         match time_zones::local() {
             time_zones::Local::Utc => Zone::Utc,
@@ -64,7 +64,7 @@ impl Zone {
         }
     }
 
-    /// What `Location` prints.
+    /// `Location.String`.
     pub fn name(&self) -> String {
         match self {
             Zone::Utc => "UTC".to_owned(),
@@ -80,7 +80,7 @@ impl Moment {
         Moment { at, zone: Zone::Utc }
     }
 
-    /// From RFC 3339 with any offset; the offset stays. What has none of UTC keeps no abbreviation, as in Go.
+    /// Keeps the offset. As in Go, an offset other than UTC has no abbreviation.
     pub fn from_offset(at: DateTime<FixedOffset>) -> Self {
         let seconds = at.offset().local_minus_utc();
         let zone = if seconds == 0 { Zone::Utc } else { Zone::Fixed(seconds, String::new()) };
@@ -91,7 +91,7 @@ impl Moment {
         Moment { at: self.at, zone }
     }
 
-    /// Date and clock in the zone, seconds east of UTC, abbreviation (numeric where the zone has none).
+    /// Local date and time, seconds east of UTC, and the abbreviation (numeric if the zone has none).
     pub fn local(&self) -> (DateTime<FixedOffset>, i32, String) {
         let (seconds, mut name) = self.zone.offset(self.at);
         if name.is_empty() {
@@ -120,7 +120,7 @@ impl Moment {
         self.at == zero_time()
     }
 
-    /// Towards the zero time, or to the nearest multiple of a duration since it.
+    /// `Time.Truncate`, or `Time.Round` if `nearest`. `unit` is in nanoseconds.
     pub fn rounded(&self, unit: i64, nearest: bool) -> Self {
         if unit <= 0 {
             return self.clone();
@@ -167,7 +167,7 @@ impl Moment {
         )
     }
 
-    /// RFC 3339 with nanoseconds, as JSON has it; years beyond four digits have no such form.
+    /// RFC 3339 with nanoseconds, for JSON. Fails for years with more than four digits.
     pub fn json_text(&self) -> Result<String, String> {
         let (local, _, _) = self.local();
         if !(0..=9999).contains(&local.year()) {

@@ -1,10 +1,10 @@
-//! The HTML engine: our walk, `gotmpl`'s contextual escaping.
+//! HTML templates: executed by this module's walker, escaped by `gotmpl` according to context.
 //!
 //! A template is mirrored as a `gotmpl` tree that has the same texts and the same shape, but in which every
-//! pipeline is the one call "what happened next?". `gotmpl` analyses the mirror as HTML and adds to each printing
-//! action the escapers of its place. To render, the real template is walked and recorded ([`super::exec::Event`]);
-//! then the mirror is executed and the record answers it: which branch was taken, how often a range went round,
-//! what was printed. So values and errors are ours, and only the escaping is theirs.
+//! pipeline is a call that returns the next recorded event. `gotmpl` analyses the mirror as HTML and adds escapers to
+//! each printing action. To render, the real template is walked and recorded ([`super::exec::Event`]);
+//! then the mirror is executed and replays the record: branches taken, iterations of ranges, printed values.
+//! So `gotmpl` only escapes; values and errors come from the walker.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +31,7 @@ use super::{
 };
 use crate::{blocking, clock::Clock};
 
-/// A configured string and all it reaches, escaped.
+/// A configured string and the templates it calls, with escapers added.
 pub struct Plan {
     template: gotmpl::html::Template,
 }
@@ -80,8 +80,8 @@ impl Plan {
         }
     }
 
-    /// Which printed values stand where a script expects an expression: there, lists and structures become JSON.
-    /// A number is padded with blanks in such a place and in no other.
+    /// Finds the values that are printed as JavaScript expressions, where lists and structs become JSON.
+    /// Only in that context is a number padded with spaces.
     fn probe(&self, events: &[Event]) -> Result<BTreeSet<usize>, TemplateError> {
         let replay = Arc::new(Mutex::new(Replay { probing: true, ..Replay::new(events, &BTreeSet::new()) }));
         self.execute(&replay)?;
@@ -95,15 +95,15 @@ impl Plan {
 
     fn execute(&self, replay: &Arc<Mutex<Replay>>) -> Result<String, TemplateError> {
         let answers = Arc::clone(replay);
-        let next = EngineValue::Function(Arc::new(move |_| Ok(answers.lock().answer())));
+        let next = EngineValue::Function(Arc::new(move |_| Ok(answers.lock().next_event())));
         let probing = replay.lock().probing;
-        let mut paper = Paper { text: String::new(), full: false, replay: probing.then(|| Arc::clone(replay)) };
-        let result = self.template.execute_fmt(&mut paper, &next);
-        if paper.full {
+        let mut output = Output { text: String::new(), full: false, replay: probing.then(|| Arc::clone(replay)) };
+        let result = self.template.execute_fmt(&mut output, &next);
+        if output.full {
             return Err(TemplateError::new(format!("template: output longer than {} bytes", limits::TEXT_BYTES_MAX)));
         }
         result.map_err(|error| TemplateError::new(format!("template: {error}")))?;
-        Ok(paper.text)
+        Ok(output.text)
     }
 }
 
@@ -124,13 +124,13 @@ struct Builder<'a> {
     set: &'a Set,
     program: &'a Program,
     trees: BTreeMap<String, mirror::ListNode>,
-    /// Where each mirrored node stands in the sources; a node's "line" is its number here, from 1.
+    /// The source position of each mirrored node. A node's "line" is its index here, from 1.
     places: Vec<Place>,
 }
 
 struct Place {
     location: String,
-    /// The pipeline, for messages about it.
+    /// The pipeline, for error messages.
     action: String,
 }
 
@@ -143,7 +143,7 @@ impl Builder<'_> {
             if self.trees.contains_key(&*name) {
                 continue;
             }
-            // One that is missing is the analysis' error.
+            // The analysis reports missing templates.
             let Some(tree) = self.program.find(self.set, &name) else {
                 continue;
             };
@@ -212,7 +212,7 @@ impl Builder<'_> {
         };
         Ok(mirror::BranchNode {
             pos,
-            pipe: pipe_of(pos, vec![ask(pos)]),
+            pipe: pipe_of(pos, vec![next_event_call(pos)]),
             body: self.list(tree, &branch.body, ranges)?,
             else_body: otherwise,
         })
@@ -224,8 +224,8 @@ fn top(pos: mirror::Pos) -> mirror::Expr {
     mirror::Expr::Variable(pos, SmolStr::from("$"), Vec::new())
 }
 
-/// `call $`: what happened next?
-fn ask(pos: mirror::Pos) -> mirror::CommandNode {
+/// `call $`, which returns the next recorded event.
+fn next_event_call(pos: mirror::Pos) -> mirror::CommandNode {
     mirror::CommandNode { pos, args: vec![mirror::Expr::Identifier(pos, SmolStr::from("call")), top(pos)] }
 }
 
@@ -237,10 +237,10 @@ fn pipe_of(pos: mirror::Pos, commands: Vec<mirror::CommandNode>) -> mirror::Pipe
     mirror::PipeNode { pos, decl: Vec::new(), commands, is_assign: false }
 }
 
-/// An action's mirror names the escapers that the template itself applies: the analysis merges with a last one
-/// and refuses any other.
+/// An action's mirror includes the escapers that the template applies itself. The analysis merges a final one
+/// with its own and rejects any other.
 fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
-    let mut commands = vec![ask(pos)];
+    let mut commands = vec![next_event_call(pos)];
     for (i, command) in pipe.commands.iter().enumerate() {
         if let Some(OperandKind::Function(name)) = command.args.first().map(|first| &first.kind)
             && matches!(&**name, "html" | "urlquery")
@@ -254,18 +254,18 @@ fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
     pipe_of(pos, commands)
 }
 
-/// The record being read back.
+/// The state of a replay.
 struct Replay {
     events: Vec<Event>,
     next: usize,
-    /// Printed values that stand in a script.
+    /// The values that are printed inside a script.
     in_script: BTreeSet<usize>,
     probing: bool,
     /// While probing: the composite value whose text is written next.
     awaited: Option<usize>,
 }
 
-/// Stands for a composite value while probing.
+/// The placeholder for a composite value while probing.
 const PROBE: i64 = 7;
 
 impl Replay {
@@ -273,7 +273,7 @@ impl Replay {
         Replay { events: events.to_vec(), next: 0, in_script: in_script.clone(), probing: false, awaited: None }
     }
 
-    fn answer(&mut self) -> EngineValue {
+    fn next_event(&mut self) -> EngineValue {
         let at = self.next;
         self.next += 1;
         let Some(event) = self.events.get(at) else {
@@ -292,7 +292,7 @@ impl Replay {
     }
 }
 
-/// Whether a printed value looks different in a script than its text quoted.
+/// Whether a value is written in a script as something other than its quoted text.
 fn is_composite(event: &Event) -> bool {
     match event {
         Event::Print(Value::List(_)) => !matches!(event, Event::Print(value) if own_text(value).is_some()),
@@ -304,7 +304,7 @@ fn is_composite(event: &Event) -> bool {
 
 fn in_script(value: &Value) -> EngineValue {
     let script = match (value, json::to_json(value, limits::TEXT_BYTES_MAX)) {
-        // Numbers are kept apart from what stands around them.
+        // Spaces separate numbers from adjacent tokens.
         (Value::Float(_), Ok(number)) => format!(" {number} "),
         (_, Ok(json)) => json,
         (_, Err(problem)) => format!(" /* {} */null ", problem.replace("*/", "* /").replace("</", "< /")),
@@ -324,14 +324,14 @@ fn printed(value: &Value) -> EngineValue {
     }
 }
 
-/// Bounded output; while probing it also notes how each composite value came out.
-struct Paper {
+/// Bounded output. While probing, it also records how each composite value was written.
+struct Output {
     text: String,
     full: bool,
     replay: Option<Arc<Mutex<Replay>>>,
 }
 
-impl fmt::Write for Paper {
+impl fmt::Write for Output {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         if let Some(replay) = &self.replay {
             let mut replay = replay.lock();

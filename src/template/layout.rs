@@ -1,4 +1,4 @@
-//! Go's time layouts: a layout shows the reference moment, `Mon Jan 2 15:04:05 MST 2006`.
+//! Go's time layouts, which are written as the time `Mon Jan 2 15:04:05 MST 2006`.
 
 use std::fmt::Write as _;
 
@@ -36,14 +36,14 @@ fn name_at(names: &[&'static str], index: i64) -> Option<&'static str> {
     usize::try_from(index).ok().and_then(|index| names.get(index)).copied()
 }
 
-/// `+0200`: what stands for the abbreviation of a zone that has none.
+/// `+0200`: printed for a zone without an abbreviation.
 pub fn numeric_zone(seconds: i32) -> String {
     let mut out = String::new();
     push_offset(&mut out, seconds, false, true, false);
     out
 }
 
-/// `-05`, `+0530`: how the zone database abbreviates zones that nobody gave a name.
+/// `-05`, `+0530`: the zone database's abbreviation for unnamed zones.
 pub fn short_zone(seconds: i32) -> String {
     let mut out = String::new();
     push_offset(&mut out, seconds, false, seconds % 3600 != 0, false);
@@ -76,14 +76,14 @@ enum Element {
     UpperPm,
     LowerPm,
     ZoneName,
-    /// `Z07:00` and its like print `Z` for UTC. Colons, minutes, seconds follow from the length.
+    /// `Z07:00` and its variants print `Z` for UTC. Colons, minutes and seconds follow from the length.
     Offset {
         z: bool,
         colon: bool,
         minutes: bool,
         seconds: bool,
     },
-    /// `.000` and its like; with nines, trailing zeros go.
+    /// `.000` and its variants. With nines, trailing zeros are removed.
     Fraction {
         digits: usize,
         trims: bool,
@@ -91,7 +91,7 @@ enum Element {
     },
 }
 
-/// Longer ones before their beginnings.
+/// Longer elements come before their prefixes.
 const ELEMENTS: [(&str, Element); 33] = [
     ("January", Element::LongMonth),
     ("Jan", Element::ShortMonth),
@@ -294,7 +294,7 @@ pub fn parse(layout: &str, text: &str) -> Result<Moment, String> {
     }
 }
 
-/// Past the text between elements; a blank in the layout stands for any number of blanks.
+/// Skips the text between elements. A space in the layout matches any number of spaces.
 fn skip_literal<'a>(text: &'a str, literal: &str) -> Option<&'a str> {
     let mut text = text;
     let mut literal = literal;
@@ -313,7 +313,7 @@ fn skip_literal<'a>(text: &'a str, literal: &str) -> Option<&'a str> {
     Some(text)
 }
 
-/// What has been read so far.
+/// The fields parsed so far.
 #[derive(Default)]
 struct Parts {
     year: Option<i32>,
@@ -330,7 +330,7 @@ struct Parts {
 }
 
 impl Parts {
-    /// Reads one element at the beginning of `text`; the rest of it.
+    /// Parses one element at the start of `text` and returns the rest.
     fn take<'a>(&mut self, element: Element, text: &'a str, after: &str) -> Option<&'a str> {
         let (rest, value) = match element {
             Element::LongMonth => named(text, &MONTHS, false)?,
@@ -501,7 +501,7 @@ fn digits(text: &str, min: usize, max: usize) -> Option<(&str, u32)> {
     Some((rest, digits.parse().ok()?))
 }
 
-/// A name in any letter case, whole or its first three letters; its place in the list.
+/// Parses a full or three-letter name, ignoring case, to its index in the list.
 fn named<'a>(text: &'a str, names: &[&'static str], short: bool) -> Option<(&'a str, u32)> {
     for (i, name) in names.iter().enumerate() {
         let name = if short { name.get(..3)? } else { name };
@@ -541,7 +541,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_printed_is_read() {
+    fn formatted_times_can_be_parsed() {
         for layout in [
             "2006-01-02T15:04:05Z07:00",
             "Mon, 02 Jan 2006 15:04:05 -0700",
@@ -559,7 +559,7 @@ mod tests {
     }
 
     #[test]
-    fn unreadable_times_are_errors_in_gos_words() {
+    fn parse_errors_have_gos_text() {
         assert_eq!(
             parse("2006-01-02", "x").err().as_deref(),
             Some("parsing time \"x\" as \"2006-01-02\": cannot parse \"x\" as \"2006\"")

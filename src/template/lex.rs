@@ -181,7 +181,7 @@ impl<'a> Lexer<'a> {
         State::Text
     }
 
-    /// Behind an action or comment: past the delimiter and what its marker trims.
+    /// Skips the closing delimiter of an action or comment, and the white space that it trims.
     fn close(&mut self, trims: bool) {
         self.skip(if trims { 2 } else { 0 } + RIGHT.len());
         if trims {
@@ -276,7 +276,7 @@ impl<'a> Lexer<'a> {
             self.next();
             count += 1;
         }
-        // The last blank belongs to a closing delimiter that trims.
+        // The last space belongs to the trim marker of the closing delimiter.
         let tail = self.source.get(before_last..).unwrap_or("");
         if starts_with_right_trim(tail) && tail.get(2..).unwrap_or("").starts_with(RIGHT) {
             if tail.starts_with('\n') {

@@ -1,4 +1,4 @@
-//! Fields and methods of the values: what may stand behind a dot.
+//! Fields and methods of values.
 
 use std::sync::Arc;
 
@@ -12,27 +12,27 @@ use super::{
 };
 use crate::time_zones;
 
-/// What a method does with its receiver and arguments; the error is the message.
+/// A method's implementation, given its receiver and arguments. The error is the message.
 pub type Call = fn(&Value, &[Value]) -> Result<Value, String>;
 
-/// A method: what it takes, and what it does.
+/// A method's parameters and implementation.
 pub struct Method {
     pub params: &'static [Param],
     pub call: Call,
 }
 
-/// What a name behind a dot means for a value.
+/// The result of looking up `.Name` on a value.
 pub enum Member {
     Method(Method),
     Field(Value),
-    /// Go methods that give more results than templates take.
+    /// A Go method with more results than templates allow.
     TooManyResults(usize),
-    /// A Go field that templates may not see.
+    /// An unexported Go field.
     Unexported,
     None,
 }
 
-/// Looks `name` up; maps are asked elsewhere, after their methods.
+/// Looks up a field or method. The caller looks up map keys if there is none.
 pub fn member(value: &Value, name: &str) -> Member {
     if let Some(method) = method(value, name) {
         return Member::Method(method);
@@ -192,7 +192,7 @@ fn plain_time_method(name: &str) -> Option<Call> {
         "UnixMilli" => |t, _| on_time(t, |t| int64(t.at.timestamp_millis())),
         "UnixMicro" => |t, _| on_time(t, |t| int64(t.at.timestamp_micros())),
         "UnixNano" => |t, _| {
-            // Go's wraps round as well outside of its range.
+            // Go's result also wraps on overflow.
             on_time(t, |t| {
                 let nanos = t.at.timestamp().wrapping_mul(1_000_000_000);
                 int64(nanos.wrapping_add(i64::from(t.at.timestamp_subsec_nanos())))
@@ -322,7 +322,7 @@ fn duration_method(name: &str) -> Option<Method> {
     Some(Method { params: &[], call })
 }
 
-/// Whole units and the rest apart, as Go does, so that the last digits agree.
+/// Converts whole units and the remainder separately, as Go does, so that the last digits agree.
 fn in_units(nanos: i64, unit: f64) -> f64 {
     let whole = nanos / unit as i64;
     let rest = nanos % unit as i64;

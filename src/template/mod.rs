@@ -1,9 +1,8 @@
 //! Go's `text/template` and `html/template` over the notification data.
 //!
-//! Enters: template files, configured strings, and a [`Data`] made from a notification. Leaves: the
-//! rendered text, or an error in Go's words with the place in the template. Everything a template can do
-//! is bounded (nesting, steps, sizes), so that a configured string can neither hang nor exhaust the process.
-//! This room knows nothing of receivers or of sending.
+//! Renders template files and configured strings with the [`Data`] of a notification. Errors have Go's text and
+//! the position in the template. Everything a template can do is bounded (nesting, steps, sizes), so that a configured
+//! string can neither hang nor exhaust the process. This module knows nothing of receivers or of sending.
 //!
 //! The parts: `lex` and `parse` make the tree of `ast`; `exec` and `expression` walk it over the values of `value`,
 //! with `members` (fields and methods), `builtins` (Go's functions), `functions` (Alertmanager's) and `format` (Go's
@@ -52,7 +51,7 @@ pub use data::{Data, DataSource};
 use crate::{alert::Labels, clock::Clock};
 use set::{Program, Set};
 
-/// What went wrong, in Go's words: `template: x.tmpl:3: function "nope" not defined`.
+/// An error with Go's text: `template: x.tmpl:3: function "nope" not defined`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct TemplateError {
@@ -89,7 +88,7 @@ pub struct Templates {
     parsed: Mutex<Parsed>,
 }
 
-/// Parsed configured strings, oldest first out.
+/// A cache of parsed configured strings. The oldest is evicted first.
 #[derive(Default)]
 struct Parsed {
     by_source: HashMap<Arc<str>, Arc<Program>>,
@@ -138,7 +137,7 @@ impl Templates {
         self
     }
 
-    /// Whether `source` only calls a template that Carillon brings along: the default of a setting.
+    /// Whether `source` only calls a shipped template, as the defaults of settings do.
     #[must_use]
     pub fn is_default(&self, source: &str) -> bool {
         let name = source.strip_prefix("{{ template \"").and_then(|rest| rest.strip_suffix("\" . }}"));
@@ -158,7 +157,7 @@ impl Templates {
         exec::render_text(&self.set, &program, data, &self.clock, &exec::FinishedLabels(&data.route_labels))
     }
 
-    /// Renders `source` as HTML: every printed value is escaped for the place it stands in.
+    /// Renders `source` as HTML: every printed value is escaped for its context.
     pub fn html(&self, source: &str, data: &Data) -> Result<String, TemplateError> {
         if source.is_empty() {
             return Ok(String::new());

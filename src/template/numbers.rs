@@ -101,7 +101,7 @@ fn complex(literal: &str) -> Option<(f64, f64)> {
     }
 }
 
-/// Sign, base and digits, with Go's rule for underscores: only between digits, and only behind a base prefix.
+/// Sign, base and digits, with Go's rule for underscores: only between digits, and only after a base prefix.
 fn parts(literal: &str) -> Option<(bool, u32, String)> {
     let (negative, rest) = match literal.as_bytes().first()? {
         b'-' => (true, literal.get(1..)?),
@@ -157,7 +157,7 @@ pub fn parse_float(literal: &str) -> Option<f64> {
     if let Some(hex) = lower.strip_prefix("0x") {
         return parse_hex_float(hex).map(|value| sign * value);
     }
-    // Underscores are Go's only with a base prefix.
+    // Go allows underscores only with a base prefix.
     if !lower.bytes().all(|b| matches!(b, b'0'..=b'9' | b'.' | b'e' | b'+' | b'-')) {
         return None;
     }
@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_constant_keeps_what_it_can_be() {
+    fn a_constant_has_every_type_that_can_represent_it() {
         let int = |text: &str| constant(text, false).map(|number| number.int);
         for (text, value) in
             [("0x1F", 31), ("0b101", 5), ("0o17", 15), ("017", 15), ("-2", -2), ("+3", 3), ("1e3", 1000), ("0", 0)]
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn overflow_and_nonsense_have_messages() {
+    fn overflow_and_bad_syntax_have_messages() {
         assert_eq!(
             constant("99999999999999999999", false).err().as_deref(),
             Some("integer overflow: \"99999999999999999999\"")

@@ -1,4 +1,4 @@
-//! What functions and methods take.
+//! Parameter types of functions and methods.
 
 use super::value::{IntType, ListKind, Value};
 
@@ -25,12 +25,12 @@ pub struct Signature {
 }
 
 impl Signature {
-    /// The type of the argument at a place.
+    /// The type of the argument at `index`.
     pub fn param(&self, index: usize) -> Param {
         self.fixed.get(index).copied().or(self.variadic).unwrap_or(Param::Any)
     }
 
-    /// Complains about a number of arguments that does not fit.
+    /// Checks the number of arguments.
     pub fn check_count(&self, name: &str, given: usize) -> Result<(), String> {
         let wanted = self.fixed.len();
         match self.variadic {

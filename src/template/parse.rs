@@ -1,4 +1,4 @@
-//! Tokens to trees. What Go refuses when it parses is refused here, with the same message.
+//! Parses tokens into trees. Rejects what Go's parser rejects, with the same message.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,7 +9,7 @@ use super::{
     limits, numbers,
 };
 
-/// What one text defines: its own body under its own name, and every `define` and `block`.
+/// The templates of one text: its body under its own name, and every `define` and `block`.
 pub type Trees = BTreeMap<Arc<str>, Arc<Tree>>;
 
 /// Parses `source`, named `name`; `known` tells which functions exist.
@@ -35,7 +35,7 @@ pub fn parse(name: &str, source: &str, known: &dyn Fn(&str) -> bool) -> Result<T
 struct Parser<'a> {
     tokens: Vec<Token>,
     next: usize,
-    /// The last token looked at: its line is the line of an error.
+    /// The last token read. Errors are reported at its line.
     furthest: usize,
     name: Arc<str>,
     source: Arc<str>,
@@ -73,21 +73,21 @@ impl Parser<'_> {
     // Tokens.
 
     #[allow(clippy::indexing_slicing, reason = "there is always at least the closing token")]
-    fn look(&mut self) -> &Token {
-        // The last token is Eof or Error and stays the answer for ever.
+    fn peek(&mut self) -> &Token {
+        // The last token is Eof or Error, and is returned repeatedly.
         let at = self.next.min(self.tokens.len().saturating_sub(1));
         self.furthest = self.furthest.max(at);
         &self.tokens[at]
     }
 
     fn take(&mut self) -> Token {
-        let token = self.look().clone();
+        let token = self.peek().clone();
         self.next += 1;
         token
     }
 
     fn skip_space(&mut self) {
-        while self.look().kind == Kind::Space {
+        while self.peek().kind == Kind::Space {
             self.next += 1;
         }
     }
@@ -97,9 +97,9 @@ impl Parser<'_> {
         self.take()
     }
 
-    fn look_non_space(&mut self) -> &Token {
+    fn peek_non_space(&mut self) -> &Token {
         self.skip_space();
-        self.look()
+        self.peek()
     }
 
     fn error<T>(&self, message: impl AsRef<str>) -> Parsed<T> {
@@ -138,8 +138,8 @@ impl Parser<'_> {
 
     fn whole(&mut self) -> Parsed<()> {
         let mut root = Vec::new();
-        while self.look().kind != Kind::Eof {
-            if self.look().kind == Kind::LeftDelim {
+        while self.peek().kind != Kind::Eof {
+            if self.peek().kind == Kind::LeftDelim {
                 let delim = self.next;
                 self.next += 1;
                 let first = self.take_non_space();
@@ -214,7 +214,7 @@ impl Parser<'_> {
 
     fn list(&mut self) -> Parsed<(Vec<Node>, End)> {
         let mut nodes = Vec::new();
-        while self.look_non_space().kind != Kind::Eof {
+        while self.peek_non_space().kind != Kind::Eof {
             match self.text_or_action()? {
                 Item::Node(node) => nodes.push(node),
                 Item::End(end) => return Ok((nodes, end)),
@@ -257,15 +257,15 @@ impl Parser<'_> {
             "block" => self.block_control()?,
             "break" => Node::Break(self.loop_control(&token, "{{break}}")?),
             "continue" => Node::Continue(self.loop_control(&token, "{{continue}}")?),
-            // `define` is met at the top of a text only.
+            // `define` is allowed only at the top level.
             _ => return self.unexpected(&token, "command"),
         };
         Ok(Item::Node(node))
     }
 
     fn else_control(&mut self) -> Parsed<End> {
-        let token = self.look_non_space();
-        // Left for the enclosing `if` or `with`, which takes "else if" for an `if` inside its `else`.
+        let token = self.peek_non_space();
+        // Left for the enclosing `if` or `with`, which treats "else if" as an `if` inside its `else`.
         let chained = token.kind == Kind::Keyword && matches!(token.text.as_str(), "if" | "with");
         if !chained {
             self.expect(Kind::RightDelim, "else")?;
@@ -291,7 +291,7 @@ impl Parser<'_> {
     }
 
     fn otherwise(&mut self, context: &'static str) -> Parsed<Vec<Node>> {
-        let token = self.look();
+        let token = self.peek();
         if token.kind == Kind::Keyword && token.text == context && context != "range" {
             self.next += 1;
             let inner = self.control(context)?;
@@ -319,7 +319,7 @@ impl Parser<'_> {
     fn template_control(&mut self) -> Parsed<Node> {
         let token = self.take_non_space();
         let name = self.template_name(&token, "template clause")?;
-        let pipe = if self.look_non_space().kind == Kind::RightDelim {
+        let pipe = if self.peek_non_space().kind == Kind::RightDelim {
             self.next += 1;
             None
         } else {
@@ -341,7 +341,7 @@ impl Parser<'_> {
 
     fn pipeline(&mut self, context: &str, end: Kind) -> Parsed<Pipe> {
         self.enter()?;
-        let pos = self.look_non_space().pos;
+        let pos = self.peek_non_space().pos;
         let mut pipe = Pipe { pos, assign: false, declared: Vec::new(), commands: Vec::new() };
         self.declarations(&mut pipe, context)?;
         loop {
@@ -372,13 +372,13 @@ impl Parser<'_> {
     }
 
     fn declarations(&mut self, pipe: &mut Pipe, context: &str) -> Parsed<()> {
-        while self.look_non_space().kind == Kind::Variable {
+        while self.peek_non_space().kind == Kind::Variable {
             let before = self.next;
             let variable: Arc<str> = Arc::from(self.take().text);
-            let next = self.look_non_space();
+            let next = self.peek_non_space();
             let (kind, comma) = (next.kind, next.kind == Kind::Char && next.text == ",");
             if !comma && !matches!(kind, Kind::Assign | Kind::Declare) {
-                // An argument after all.
+                // Not a declaration: the variable is an argument.
                 self.next = before;
                 return Ok(());
             }
@@ -392,7 +392,7 @@ impl Parser<'_> {
             if context != "range" || pipe.declared.len() >= 2 {
                 return self.error(format!("too many declarations in {context}"));
             }
-            if !matches!(self.look_non_space().kind, Kind::Variable | Kind::RightDelim | Kind::RightParen) {
+            if !matches!(self.peek_non_space().kind, Kind::Variable | Kind::RightDelim | Kind::RightParen) {
                 return self.error("range can only initialize variables");
             }
         }
@@ -422,7 +422,7 @@ impl Parser<'_> {
     }
 
     fn command(&mut self) -> Parsed<Command> {
-        let mut command = Command { pos: self.look_non_space().pos, args: Vec::new() };
+        let mut command = Command { pos: self.peek_non_space().pos, args: Vec::new() };
         loop {
             self.skip_space();
             if let Some(operand) = self.operand()? {
@@ -447,12 +447,12 @@ impl Parser<'_> {
         let Some(operand) = self.term()? else {
             return Ok(None);
         };
-        if self.look().kind != Kind::Field {
+        if self.peek().kind != Kind::Field {
             return Ok(Some(operand));
         }
-        let pos = self.look().pos;
+        let pos = self.peek().pos;
         let mut names = Vec::new();
-        while self.look().kind == Kind::Field {
+        while self.peek().kind == Kind::Field {
             names.push(field_name(&self.take().text));
         }
         let kind = match operand.kind {
@@ -518,7 +518,7 @@ fn field_name(token: &str) -> Arc<str> {
     Arc::from(token.strip_prefix('.').unwrap_or(token))
 }
 
-/// A token in a message: words in angle brackets, the rest quoted and cut.
+/// A token for an error message: keywords in angle brackets, others quoted and truncated.
 fn describe(token: &Token) -> String {
     match token.kind {
         Kind::Eof => "EOF".to_owned(),

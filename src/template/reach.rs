@@ -1,4 +1,4 @@
-//! Which templates call which, and how deep: the HTML analysis recurses along these calls.
+//! Checks the call graph of templates, because the HTML analysis recurses along it.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -54,8 +54,8 @@ fn has_backquote(nodes: &[Node]) -> bool {
     })
 }
 
-/// Refuses what the analysis could not follow: chains of calls that are too long, and recursion around script
-/// template literals, for which there is no end of different contexts.
+/// Rejects what the analysis cannot handle: chains of calls that are too long, and recursion around JavaScript
+/// template literals, which creates an unbounded number of contexts.
 pub fn check(set: &Set, program: &Program) -> Result<(), TemplateError> {
     let mut walk =
         Walk { set, program, depths: HashMap::new(), open: HashSet::new(), recursive: false, literals: false };

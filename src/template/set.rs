@@ -1,4 +1,4 @@
-//! The set of named templates, a configured string beside it, and the labels of a route.
+//! The set of named templates, parsed configured strings, and the rendering of route labels.
 
 use std::{
     cell::RefCell,
@@ -21,16 +21,16 @@ use crate::alert::Labels;
 const SHIPPED: [(&str, &str); 2] =
     [("default.tmpl", include_str!("default.tmpl")), ("email.tmpl", include_str!("email.tmpl"))];
 
-/// Named templates, later definitions in place of earlier ones.
+/// Named templates. Later definitions replace earlier ones.
 #[derive(Default)]
 pub struct Set {
     trees: BTreeMap<Arc<str>, Arc<Tree>>,
-    /// Names whose definition is still the one that Carillon brings along.
+    /// Names whose shipped definition has not been replaced.
     shipped: BTreeSet<Arc<str>>,
 }
 
 impl Set {
-    /// With what Carillon brings along.
+    /// A set with the shipped templates.
     pub fn shipped() -> Result<Self, TemplateError> {
         let mut set = Set::default();
         for (name, text) in SHIPPED {
@@ -98,7 +98,7 @@ fn matches(pattern: &Path) -> Result<Vec<PathBuf>, TemplateError> {
     };
     let text = collapse_stars(&text);
     let paths = glob::glob_with(&text, options).map_err(|_| TemplateError::new("syntax error in pattern"))?;
-    // What cannot be read on the way is no match, as in Go.
+    // Unreadable paths do not match, as in Go.
     let mut found: Vec<PathBuf> = paths.filter_map(Result::ok).collect();
     found.sort();
     Ok(found)
@@ -114,11 +114,11 @@ fn collapse_stars(pattern: &str) -> String {
     out
 }
 
-/// A configured string, parsed: its own body and the definitions inside it, which hold for it alone.
+/// A parsed configured string: its body and its definitions, which only it can use.
 pub struct Program {
     main: Arc<Tree>,
     local: Trees,
-    /// How it escapes as HTML, worked out at the first such rendering.
+    /// The result of the HTML analysis, computed on first use.
     pub(super) plan: OnceLock<Result<html::Plan, TemplateError>>,
 }
 
@@ -146,7 +146,7 @@ impl Program {
     }
 }
 
-/// The labels of a route while they are rendered: each once, on demand of the others.
+/// The state of rendering a route's labels. Each is rendered once, when it is first needed.
 struct Rendering<'a> {
     templates: &'a Templates,
     data: &'a Data,

@@ -1,4 +1,4 @@
-//! What the parts do together: overriding, limits, errors, routes' labels, and nonsense of all kinds.
+//! Tests of the whole engine: overriding, limits, errors, route labels and malformed input.
 
 use std::time::Instant;
 
@@ -101,7 +101,7 @@ fn a_later_definition_replaces_a_shipped_one_in_both_engines_unless_it_is_empty(
 }
 
 #[test]
-fn a_definition_inside_a_configured_string_holds_for_it_alone() {
+fn a_definition_inside_a_configured_string_is_local_to_it() {
     let templates = shipped();
     let own = r#"{{ define "__subject" }}mine{{ end }}{{ template "slack.default.title" . }}"#;
     assert_eq!(templates.text(own, &data()).unwrap(), "mine");
@@ -269,7 +269,7 @@ fn html_errors_name_the_place_in_the_template() {
 }
 
 #[test]
-fn many_different_strings_do_not_pile_up() {
+fn the_cache_of_parsed_strings_is_bounded() {
     let templates = shipped();
     for i in 0..2_000 {
         assert_eq!(templates.text(&format!("{{{{ {i} }}}}"), &data()).unwrap(), i.to_string());
@@ -278,7 +278,7 @@ fn many_different_strings_do_not_pile_up() {
     assert!(templates.lock().order.len() <= super::limits::PARSED_MAX);
 }
 
-/// Pieces that make templates, whole and broken.
+/// Fragments of valid and invalid templates.
 fn piece() -> impl Strategy<Value = String> {
     let words = [
         "{{",
@@ -361,7 +361,7 @@ fn piece() -> impl Strategy<Value = String> {
     prop_oneof![8 => prop::sample::select(words.to_vec()).prop_map(str::to_owned), 1 => any::<String>()]
 }
 
-/// Templates that are right, for mutating.
+/// Valid templates, for mutating.
 const SEEDS: [&str; 6] = [
     r#"{{ define "__subject" }}[{{ .Status | toUpper }}]{{ end }}{{ template "slack.default.title" . }}"#,
     r#"{{ range $i, $a := .Alerts }}{{ if gt $i 0 }}, {{ else }}{{ continue }}{{ end }}{{ $a.Labels.SortedPairs.Values | toJson }}{{ end }}"#,
@@ -387,9 +387,9 @@ fn mutated() -> impl Strategy<Value = String> {
         })
 }
 
-/// Renders in both engines, in the little stack of a test thread, and returns without a panic.
-fn survives(templates: &Templates, data: &Data, source: &str) {
-    // Results do not matter here, only that there is one.
+/// Renders in both engines, on the small stack of a test thread.
+fn render_both(templates: &Templates, data: &Data, source: &str) {
+    // Only a panic would be a failure.
     let _ = templates.text(source, data);
     let _ = templates.html(source, data);
     let _ = check_builtin_syntax(source);
@@ -401,16 +401,16 @@ proptest! {
 
     #[test]
     fn no_template_panics(pieces in prop::collection::vec(piece(), 0..30)) {
-        survives(&shipped(), &data(), &pieces.concat());
+        render_both(&shipped(), &data(), &pieces.concat());
     }
 
     #[test]
     fn no_mutated_template_panics(source in mutated()) {
-        survives(&shipped(), &data(), &source);
+        render_both(&shipped(), &data(), &source);
     }
 }
 
-/// A long run, `cargo test -- --ignored a_million`: prints how fast it went.
+/// A long run that prints its speed: `cargo test -- --ignored a_million`.
 #[test]
 #[ignore = "takes minutes"]
 #[allow(clippy::disallowed_methods, reason = "measures real time")]

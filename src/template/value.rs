@@ -1,4 +1,4 @@
-//! What a template computes with: Go's values as far as templates can make or reach them, with their types.
+//! The Go values that templates can create or access, with their types.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -20,7 +20,7 @@ pub enum Value {
     Float(f64),
     Complex(f64, f64),
     Text(Arc<str>),
-    /// Text that the HTML engine trusts in its own kind of place.
+    /// Text that the HTML engine does not escape in the matching context.
     Marked(Mark, Arc<str>),
     List(Arc<List>),
     Map(Arc<Map>),
@@ -64,7 +64,7 @@ pub enum ListKind {
     Any,
     /// `[]string`, made by `stringSlice`.
     Strings,
-    /// What `Names` and `Values` give: has `Join`.
+    /// The result of `Names` and `Values`, which has the method `Join`.
     JoinableStrings,
     Alerts,
     /// `[]template.Alert`: firing or resolved ones, without further methods.
@@ -101,7 +101,7 @@ fn depth_over<'a>(elements: impl Iterator<Item = &'a Value>) -> Result<u16, Stri
     Ok(inner + 1)
 }
 
-/// Types as basic as comparison knows them.
+/// The basic kinds that comparisons distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Basic {
     Bool,
@@ -177,7 +177,7 @@ impl Value {
         matches!(self, Value::Nil | Value::NilAny)
     }
 
-    /// What `if`, `with`, `and`, `or` and `not` see. Structures are always true.
+    /// The truth value for `if`, `with`, `and`, `or` and `not`. Structs are always true.
     pub fn truth(&self) -> bool {
         match self {
             Value::Nil | Value::NilAny => false,
@@ -228,7 +228,7 @@ impl ListKind {
     }
 }
 
-/// Labels in the order in which people read them: `alertname` first, the rest by name.
+/// Labels in display order: `alertname` first, the rest by name.
 pub fn sorted_pairs(labels: &Labels) -> impl Iterator<Item = (&str, &str)> {
     let name = labels.get("alertname").map(|value| ("alertname", value));
     name.into_iter().chain(labels.iter().filter(|(name, _)| *name != "alertname"))

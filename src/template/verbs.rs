@@ -1,4 +1,4 @@
-//! The verbs of `printf` for booleans, integers and texts. Each tells whether it knew the verb.
+//! The verbs of `printf` for booleans, integers and texts. Each function returns whether it supports the verb.
 
 use std::fmt::Write as _;
 
@@ -32,7 +32,7 @@ impl Spec {
     }
 }
 
-/// Fills up to the width, counted in code points.
+/// Pads to the width, counted in code points.
 pub fn padded(out: &mut Out, text: &str, spec: &Spec) {
     let missing = spec.width.unwrap_or(0).saturating_sub(text.chars().count());
     if !spec.minus {
@@ -103,7 +103,7 @@ fn digits(out: &mut Out, value: i64, base: u64, spec: &Spec) {
     number.push_str(prefix(base, &text, wanted, spec));
     number.extend(std::iter::repeat_n('0', wanted.saturating_sub(text.len())));
     number.push_str(&text);
-    // Zeros have been put in already.
+    // Zero padding has already been added.
     padded(out, &number, &Spec { zero: false, ..spec.clone() });
 }
 
