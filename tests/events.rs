@@ -1,4 +1,4 @@
-//! The event recorder of the real program: what happens to an alert stands in a file, line by line, and goes to a
+//! The event recorder of the real program: events are written to a file and posted to a
 //! webhook; a reload changes the outputs.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
@@ -13,8 +13,8 @@ use support::{Server, dir_with, hook::Hook, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-fn alert(labels: &Value, over: bool) -> Value {
-    let end = if over { Utc::now() } else { Utc::now() + TimeDelta::hours(1) };
+fn alert(labels: &Value, resolved: bool) -> Value {
+    let end = if resolved { Utc::now() } else { Utc::now() + TimeDelta::hours(1) };
     json!({"labels": labels, "startsAt": (Utc::now() - TimeDelta::hours(1)).to_rfc3339(), "endsAt": end.to_rfc3339()})
 }
 
@@ -30,14 +30,14 @@ event_recorder: {outputs}
     )
 }
 
-/// What stands in the file so far. The program may be writing: a line counts once its end is there.
+/// The events in the file so far. The program may be writing: a line counts once its end is there.
 fn events(file: &Path) -> Vec<Value> {
     let bytes = std::fs::read(file).unwrap_or_default();
     let whole = bytes.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
     whole.map(|line| serde_json::from_slice(line).unwrap()).collect()
 }
 
-/// Waits for an event of this kind that `is_wanted`; what stands behind its name.
+/// Waits for an event of this kind that `is_wanted` and returns its data.
 fn wait(file: &Path, kind: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
     wait_for(&format!("the event {kind}"), LIMIT, || {
         let mut found = events(file).into_iter().map(|event| event["data"][kind].clone());
@@ -62,10 +62,10 @@ fn the_life_of_an_alert_is_recorded_and_a_reload_changes_the_outputs() {
     wait(&first, "alertCreated", |event| event["alert"]["name"] == "A");
     let grouped = wait(&first, "alertGrouped", |event| event["alert"]["details"]["name"] == "A");
     assert_eq!(grouped["groupInfo"]["receiverName"], "hook");
-    let told = wait(&first, "notification", |_| true);
-    assert_eq!(told["reason"], "NOTIFY_REASON_FIRST_NOTIFICATION");
-    assert_eq!((&told["integration"], &told["repeatInterval"]), (&json!({"name": "webhook"}), &json!("14400s")));
-    assert_eq!(told["firingAlerts"][0]["hash"], grouped["alert"]["hash"]);
+    let sent = wait(&first, "notification", |_| true);
+    assert_eq!(sent["reason"], "NOTIFY_REASON_FIRST_NOTIFICATION");
+    assert_eq!((&sent["integration"], &sent["repeatInterval"]), (&json!({"name": "webhook"}), &json!("14400s")));
+    assert_eq!(sent["firingAlerts"][0]["hash"], grouped["alert"]["hash"]);
 
     server.post_alerts(&json!([alert(&json!({"alertname": "A"}), true)]));
     wait(&first, "notification", |event| event["reason"] == "NOTIFY_REASON_ALL_ALERTS_RESOLVED");
@@ -75,14 +75,14 @@ fn the_life_of_an_alert_is_recorded_and_a_reload_changes_the_outputs() {
     let silence = |id: Option<&str>, comment: &str| {
         json!({
             "id": id, "comment": comment, "createdBy": "test",
-            "matchers": [{"name": "alertname", "value": "Hushed", "isRegex": false}],
+            "matchers": [{"name": "alertname", "value": "Silenced", "isRegex": false}],
             "startsAt": Utc::now().to_rfc3339(), "endsAt": (Utc::now() + TimeDelta::hours(1)).to_rfc3339(),
         })
     };
     let (_, body) = server.post("/api/v2/silences", &silence(None, "c")).unwrap();
     let id = serde_json::from_str::<Value>(&body).unwrap()["silenceID"].as_str().unwrap().to_owned();
     wait(&first, "silenceCreated", |event| event["silence"]["id"] == *id);
-    server.post_alerts(&json!([alert(&json!({"alertname": "Hushed"}), false)]));
+    server.post_alerts(&json!([alert(&json!({"alertname": "Silenced"}), false)]));
     let muted = wait(&first, "silenceMutedAlert", |_| true);
     assert_eq!((&muted["silence"]["id"], muted["mutedAlert"]["fingerprint"].is_string()), (&json!(id), true));
 
@@ -91,8 +91,8 @@ fn the_life_of_an_alert_is_recorded_and_a_reload_changes_the_outputs() {
     let inhibited = wait(&first, "inhibitionMutedAlert", |_| true);
     assert_eq!(inhibited["inhibitRules"][0]["equalLabels"], json!(["rack"]));
     assert!(server.metric("alertmanager_events_recorded_total{event_type=\"notification\"") >= Some(2.0));
-    sink.wait("the webhook gets events, too", |told| {
-        told.iter().any(|told| told.json["data"]["inhibitionMutedAlert"].is_object()).then_some(())
+    sink.wait("the webhook gets events, too", |requests| {
+        requests.iter().any(|request| request.json["data"]["inhibitionMutedAlert"].is_object()).then_some(())
     });
 
     write("{file_outputs: [{path: later.jsonl}]}");
@@ -110,6 +110,6 @@ fn without_its_feature_the_section_is_checked_and_does_nothing() {
     let dir = dir_with(&configuration(&hook, "{file_outputs: [{path: events.jsonl}]}"));
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&json!([alert(&json!({"alertname": "A"}), false)]));
-    hook.wait("it is told", |told| (!told.is_empty()).then_some(()));
+    hook.wait("the notification", |requests| (!requests.is_empty()).then_some(()));
     assert!(!dir.path().join("events.jsonl").exists());
 }

@@ -10,7 +10,7 @@ use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
 
 use super::{
-    DESK,
+    DESKTOP,
     driver::{Driver, Window},
     support::{Server, dir_with},
 };
@@ -80,7 +80,7 @@ fn dashboard_requests(window: &Window<'_>, server: &Server, credentials: &str) -
 #[test]
 fn dashboards_work_only_from_an_allowed_origin() {
     let Some(driver) = Driver::start() else { return };
-    let (window, origin) = (driver.open(DESK), serve_page());
+    let (window, origin) = (driver.open(DESKTOP), serve_page());
     window.go(&origin);
     let exact = format!("--web.cors.origin={}", origin.replace('.', r"\."));
     let ok = Some(200);
@@ -103,7 +103,7 @@ fn dashboards_work_only_from_an_allowed_origin() {
 #[test]
 fn requests_without_a_preflight_change_nothing() {
     let Some(driver) = Driver::start() else { return };
-    let window = driver.open(DESK);
+    let window = driver.open(DESKTOP);
     window.go(&serve_page());
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &[]);
