@@ -86,7 +86,7 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 impl Janitor {
     /// Drops resolved alerts for which no notification is due.
     fn collect_alerts(&self) {
-        let gone: Vec<Fingerprint> = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.still_owed(entry));
+        let gone: Vec<Fingerprint> = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry));
         self.keeper.remove(&gone);
         self.dispatcher.forget(&gone, |fingerprint| self.alerts.get(fingerprint));
         gone.into_iter().for_each(|fingerprint| self.silences.forget(fingerprint));

@@ -18,7 +18,7 @@ use crate::{
     cluster::{Handler, codec::Blob},
     decision_log::{Reader, Subject},
     nflog::{LogKey, Nflog},
-    notify::peer::claims::{Circle, KeyId, Name},
+    notify::peer::claims::{KeyId, Name, Roster},
 };
 
 /// Half of the asker's timeout, so that this node's answer still arrives in time.
@@ -80,11 +80,11 @@ impl Handler for Answerer {
 impl Answerer {
     /// The nodes whose conflicting claims this node has approved, each with the indexes of the questions concerned.
     fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
-        let (now, circle) = (self.clock.monotonic(), self.membership.circle());
+        let (now, roster) = (self.clock.monotonic(), self.membership.roster());
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
         for (index, ask) in asks.asks.iter().enumerate() {
             let tells = self.records.log_entry(&key_of(ask)).map_or(0, |entry| entry.tells);
-            for rival in self.claims.lock().rivals(from, &ask.claim, tells, &circle, now) {
+            for rival in self.claims.lock().rivals(from, &ask.claim, tells, &roster, now) {
                 rivals.entry(rival).or_default().push(index);
             }
         }
@@ -113,18 +113,18 @@ impl Answerer {
     fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
         let silences =
             if asks.silences == self.records.silences_sum() { Vec::new() } else { self.records.recent_silences() };
-        let circle = self.membership.circle();
+        let roster = self.membership.roster();
         Answers {
             silences: silences.into_iter().map(Blob).collect(),
-            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &circle)).collect(),
+            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster)).collect(),
         }
     }
 
-    fn answer(&self, from: &Name, ask: &Ask, circle: &Arc<Circle>) -> Answer {
+    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>) -> Answer {
         let key = key_of(ask);
         let entry = self.records.log_entry(&key);
         let tells = entry.as_ref().map_or(0, |entry| entry.tells);
-        let reply = self.claims.lock().answer(from, &ask.claim, tells, circle, self.clock.monotonic());
+        let reply = self.claims.lock().answer(from, &ask.claim, tells, roster, self.clock.monotonic());
         let entry = entry.filter(|entry| entry.content_hash() != ask.log);
         Answer {
             yes: reply.yes,

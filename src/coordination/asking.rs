@@ -22,7 +22,7 @@ use crate::{
     cluster::View,
     notify::peer::{
         Answers, Question,
-        claims::{Circle, KeyId, Name},
+        claims::{KeyId, Name, Roster},
     },
     outbox::Kind,
 };
@@ -87,22 +87,22 @@ impl Asker {
 
     /// Sends one message and merges the answers.
     async fn ask_batch(self: Arc<Self>, batch: Vec<Waiting>) {
-        let circle = self.membership.circle();
+        let roster = self.membership.roster();
         let began = self.clock.monotonic();
-        let (asked, payload, peers) = self.prepare(batch, &circle, began);
+        let (asked, payload, peers) = self.prepare(batch, &roster, began);
         let Some(cluster) = self.membership.cluster() else { return };
         let mut answered: BTreeSet<String> = BTreeSet::new();
         let mut answers = cluster.call(peers, payload, ASK_LIMIT);
         while let Some((from, bytes)) = answers.next().await {
             if let Some(Response::Answers(answers)) = message::decode::<Response>(&bytes) {
-                self.apply_answers(&from, answers, &asked, &circle);
+                self.apply_answers(&from, answers, &asked, &roster);
                 answered.insert(from);
             }
         }
         let now = self.clock.monotonic();
         if now.saturating_duration_since(began) > ASK_LIMIT + ASK_LIMIT {
             // The process was paused, so the answers are out of date.
-            asked.iter().for_each(|one| self.claims.lock().distrust(one.key));
+            asked.iter().for_each(|one| self.claims.lock().invalidate_question(one.key));
         }
         let hold = if self.membership.is_isolated(now) { HOLD_LONG } else { hold(&cluster.view(), &answered) };
         for one in asked {
@@ -111,7 +111,7 @@ impl Asker {
         }
     }
 
-    fn prepare(&self, batch: Vec<Waiting>, circle: &Circle, now: Instant) -> (Vec<Asked>, Bytes, BTreeSet<String>) {
+    fn prepare(&self, batch: Vec<Waiting>, roster: &Roster, now: Instant) -> (Vec<Asked>, Bytes, BTreeSet<String>) {
         let mut peers = BTreeSet::from_iter(self.membership.live_peers());
         peers.extend(self.membership.recently_lost(now));
         let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
@@ -119,9 +119,9 @@ impl Asker {
         for Waiting { question, answers } in batch {
             let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
             let tells = seen.map_or(0, |entry| entry.tells);
-            peers.extend(claims.unseen_holders(key, tells, circle, now).iter().map(|name| name.to_string()));
+            peers.extend(claims.unreachable_holders(key, tells, roster, now).iter().map(|name| name.to_string()));
             let claim = claims.ask(key, tells, question.limit, now);
-            tracing::trace!(component = "cluster", me = %circle.me, at = %self.clock.now(), ?claim, ?peers, "asking");
+            tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), ?claim, ?peers, "asking");
             asks.push(Ask {
                 claim,
                 group_key: question.key.group_key.to_string(),
@@ -140,30 +140,30 @@ impl Asker {
         (asked, payload, peers)
     }
 
-    fn apply_answers(&self, from: &str, answers: message::Answers, asked: &[Asked], circle: &Circle) {
+    fn apply_answers(&self, from: &str, answers: message::Answers, asked: &[Asked], roster: &Roster) {
         for silence in &answers.silences {
             self.records.apply(Kind::Silence, &silence.0);
         }
         let from = Name::from(from);
         for (one, answer) in asked.iter().zip(answers.answers) {
-            self.apply_answer(&from, answer, one, circle);
+            self.apply_answer(&from, answer, one, roster);
         }
     }
 
-    fn apply_answer(&self, from: &Name, answer: Answer, one: &Asked, circle: &Circle) {
+    fn apply_answer(&self, from: &Name, answer: Answer, one: &Asked, roster: &Roster) {
         self.records.apply_answer(&answer);
         let now = self.clock.monotonic();
         tracing::trace!(
-            component = "cluster", me = %circle.me, at = %self.clock.now(), key = ?one.key, %from, yes = answer.yes,
+            component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?one.key, %from, yes = answer.yes,
             own = ?answer.own, others = ?answer.others, "got answer"
         );
         let mut claims = self.claims.lock();
         if let Some(claim) = answer.own.filter(|claim| claim.key == one.key) {
-            claims.hear(from, &claim, Duration::ZERO, now);
+            claims.receive(from, &claim, Duration::ZERO, now);
         }
         for (holder, claim, age) in answer.others.into_iter().filter(|(_, claim, _)| claim.key == one.key) {
             let age = Duration::from_millis(age.min(86_400_000));
-            claims.hear_of(&holder.as_str().into(), &circle.me, &claim, age, now);
+            claims.receive_relayed(&holder.as_str().into(), &roster.me, &claim, age, now);
         }
         if !answer.yes {
             tracing::debug!(component = "cluster", %from, tells = one.tells, "another node goes first");

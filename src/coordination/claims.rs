@@ -72,12 +72,12 @@ impl SharedClaims {
 
     /// Applies a peer's updates. Returns the keys that this node should decide again.
     pub fn receive(&self, from: &str, updates: ClaimUpdates, now: Instant) -> Vec<LogKey> {
-        let (circle, mut table) = (self.membership.circle(), self.lock());
+        let (roster, mut table) = (self.membership.roster(), self.lock());
         let mut released = Vec::new();
         for (holder, claim) in updates.claims {
             let holder: Name = holder.as_deref().unwrap_or(from).into();
-            if holder != circle.me {
-                released.extend(table.hear(&holder, &claim, Duration::ZERO, now));
+            if holder != roster.me {
+                released.extend(table.receive(&holder, &claim, Duration::ZERO, now));
             }
         }
         released

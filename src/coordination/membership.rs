@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     cluster::{Cluster, Member, View},
-    notify::peer::claims::{Circle, Name},
+    notify::peer::claims::{Name, Roster},
 };
 
 /// How long a peer is still asked after it was declared down.
@@ -25,7 +25,7 @@ pub(super) struct Membership {
     /// Empty before joining and after stopping.
     cluster: ArcSwapOption<Cluster>,
     peer_timeout: Duration,
-    circle: ArcSwap<Circle>,
+    roster: ArcSwap<Roster>,
     /// Name and generation of the live members.
     processes: Mutex<Vec<(Name, u64)>>,
     lost: Mutex<Vec<(Name, Instant)>>,
@@ -37,7 +37,7 @@ impl Membership {
         Membership {
             cluster: ArcSwapOption::empty(),
             peer_timeout,
-            circle: ArcSwap::from_pointee(circle("".into(), Vec::new(), Vec::new(), peer_timeout)),
+            roster: ArcSwap::from_pointee(roster("".into(), Vec::new(), Vec::new(), peer_timeout)),
             processes: Mutex::default(),
             lost: Mutex::default(),
             saved: Mutex::default(),
@@ -60,22 +60,22 @@ impl Membership {
         self.cluster.load().as_ref().map(|cluster| cluster.view())
     }
 
-    pub fn circle(&self) -> Arc<Circle> {
-        self.circle.load_full()
+    pub fn roster(&self) -> Arc<Roster> {
+        self.roster.load_full()
     }
 
     pub fn live_peers(&self) -> Vec<String> {
-        let circle = self.circle.load();
-        circle.live.iter().filter(|name| **name != circle.me).map(ToString::to_string).collect()
+        let roster = self.roster.load();
+        roster.live.iter().filter(|name| **name != roster.me).map(ToString::to_string).collect()
     }
 
     /// Returns whether the order of the nodes has changed.
     pub fn update_order(&self, own_name: &str, view: &View) -> bool {
         let (live, ready): (Vec<_>, Vec<_>) = (view.live().map(name_of).collect(), view.ready().map(name_of).collect());
-        let before = self.circle.load();
+        let before = self.roster.load();
         let changed = before.live != live || before.ready != ready;
         if changed {
-            self.circle.store(Arc::new(circle(own_name.into(), live, ready, self.peer_timeout)));
+            self.roster.store(Arc::new(roster(own_name.into(), live, ready, self.peer_timeout)));
         }
         changed
     }
@@ -158,6 +158,6 @@ fn name_of(member: &Member) -> Name {
     member.name.as_str().into()
 }
 
-fn circle(me: Name, live: Vec<Name>, ready: Vec<Name>, patience: Duration) -> Circle {
-    Circle { me, live, ready, step: patience.min(STEP_MAX), patience }
+fn roster(me: Name, live: Vec<Name>, ready: Vec<Name>, patience: Duration) -> Roster {
+    Roster { me, live, ready, step: patience.min(STEP_MAX), patience }
 }

@@ -10,7 +10,7 @@ use crate::{
     },
     notify::peer::{
         Life, Mark,
-        claims::{Claim, Rumour},
+        claims::{Claim, RelayedClaim},
     },
     outbox::Kind,
 };
@@ -91,7 +91,7 @@ pub(super) struct Answer {
     /// Of the answering node.
     pub own: Option<Claim>,
     /// Of third nodes.
-    pub others: Vec<Rumour>,
+    pub others: Vec<RelayedClaim>,
     pub log: Option<Blob>,
     pub alerts: Vec<Blob>,
 }

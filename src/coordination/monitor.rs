@@ -43,7 +43,7 @@ impl Monitor {
             let now = self.clock.monotonic();
             self.pauses.beat();
             if self.gate.tick(now) {
-                self.claims.lock().distrust_all();
+                self.claims.lock().invalidate_questions();
             }
             if now.saturating_duration_since(renewed) >= RENEWAL {
                 renewed = now;
@@ -58,7 +58,7 @@ impl Monitor {
         let Some(cluster) = self.membership.cluster() else { return };
         let (view, now) = (cluster.view(), self.clock.monotonic());
         for name in self.membership.take_lost(&view, now) {
-            self.claims.lock().lose(&name, now);
+            self.claims.lock().peer_lost(&name, now);
         }
         if self.membership.update_order(cluster.name(), &view) {
             let waiting = self.claims.lock().waiting();

@@ -26,7 +26,7 @@ pub(super) struct ClusterPeer {
 
 impl fmt::Debug for ClusterPeer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("ClusterPeer").field(&self.membership.circle()).finish()
+        f.debug_tuple("ClusterPeer").field(&self.membership.roster()).finish()
     }
 }
 
@@ -43,8 +43,8 @@ impl Neighbours for ClusterPeer {
     }
 
     fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others {
-        let circle = self.membership.circle();
-        self.claims.lock().others(key, tells, base, &circle, self.clock.monotonic())
+        let roster = self.membership.roster();
+        self.claims.lock().others(key, tells, base, &roster, self.clock.monotonic())
     }
 
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
@@ -56,12 +56,12 @@ impl Neighbours for ClusterPeer {
         self.records.release_notified_claims(key);
         let (now, key) = (self.clock.monotonic(), KeyId::of(key));
         if self.gate.was_paused(now) {
-            self.claims.lock().distrust(key);
+            self.claims.lock().invalidate_question(key);
         }
-        let circle = self.membership.circle();
-        let begins = self.claims.lock().begin(key, tells, &circle, now);
+        let roster = self.membership.roster();
+        let begins = self.claims.lock().begin(key, tells, &roster, now);
         tracing::trace!(
-            component = "cluster", me = %circle.me, at = %self.clock.now(), ?key, tells, begins, "checked claim"
+            component = "cluster", me = %roster.me, at = %self.clock.now(), ?key, tells, begins, "checked claim"
         );
         begins
     }
@@ -71,7 +71,7 @@ impl Neighbours for ClusterPeer {
     }
 
     fn failures(&self, key: &LogKey, tells: u64) -> u32 {
-        self.claims.lock().failures(KeyId::of(key), tells, &self.membership.circle())
+        self.claims.lock().failures(KeyId::of(key), tells, &self.membership.roster())
     }
 
     fn extend(&self, key: &LogKey, limit: Duration) {
@@ -81,12 +81,12 @@ impl Neighbours for ClusterPeer {
     fn end(&self, key: &LogKey, end: End) {
         let (now, id) = (self.clock.monotonic(), KeyId::of(key));
         let claim = match end {
-            End::Told => self.claims.lock().release(id, false, now),
-            End::NotOwed => self.claims.lock().release(id, true, now),
+            End::Notified => self.claims.lock().release(id, false, now),
+            End::NotDue => self.claims.lock().release(id, true, now),
             End::SteppedBack => self.claims.lock().step_back(id, now),
-            End::Failed(failing) => Some(self.claims.lock().fail(id, failing, &self.membership.circle(), now)),
+            End::Failed(failing) => Some(self.claims.lock().fail(id, failing, &self.membership.roster(), now)),
         };
-        if end == End::Told {
+        if end == End::Notified {
             self.records.release_notified_claims(key);
         }
         if let Some(claim) = claim {
@@ -99,7 +99,7 @@ impl Neighbours for ClusterPeer {
     }
 
     fn order(&self, key: &LogKey, tells: u64) -> Vec<Name> {
-        self.claims.lock().order(KeyId::of(key), tells, &self.membership.circle())
+        self.claims.lock().order(KeyId::of(key), tells, &self.membership.roster())
     }
 
     fn name_of(&self, writer: Writer) -> Option<Name> {
@@ -108,7 +108,7 @@ impl Neighbours for ClusterPeer {
         found.map(|member| member.name.as_str().into())
     }
 
-    fn out_of_sight(&self) -> Vec<Name> {
+    fn unreachable_peers(&self) -> Vec<Name> {
         self.membership.unreachable(self.clock.monotonic())
     }
 

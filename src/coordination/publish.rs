@@ -146,8 +146,8 @@ impl Publisher {
     }
 
     fn alert_wait(&self) -> Duration {
-        let circle = self.membership.circle();
-        let position = circle.live.iter().position(|name| *name == circle.me).unwrap_or(0);
+        let roster = self.membership.roster();
+        let position = roster.live.iter().position(|name| *name == roster.me).unwrap_or(0);
         (WAIT_STEP * u32::try_from(position).unwrap_or(u32::MAX)).min(WAIT_MAX)
     }
 

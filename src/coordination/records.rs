@@ -106,7 +106,7 @@ impl Records {
     /// Makes the group of this key decide again.
     pub fn wake_group(&self, key: &LogKey) {
         if let Some(dispatcher) = self.dispatcher.get() {
-            dispatcher.look_again(key);
+            dispatcher.reconsider(key);
         }
     }
 
@@ -200,7 +200,7 @@ impl Records {
 
     fn release_claims(&self, key: &LogKey, entry: &LogEntry) {
         let (now, monotonic) = (self.clock.now(), self.clock.monotonic());
-        self.claims.lock().note_told(KeyId::of(key), entry.tells, |holder, began| {
+        self.claims.lock().note_logged(KeyId::of(key), entry.tells, |holder, began| {
             let began = self.replica.alerts.earliest_sent(began);
             let began = now - delta(monotonic.saturating_duration_since(began) + CLOCKS_DIFFER);
             entry.has_words_of(Writer::named(holder), began)

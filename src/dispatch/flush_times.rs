@@ -89,17 +89,17 @@ mod tests {
     #[test]
     fn a_new_group_waits_group_wait_from_the_acceptance() {
         assert_eq!(begin(0.0, None, 0.0, 0.0), at(30.0));
-        assert_eq!(begin(9.0, None, -10.0, 0.0), at(30.0), "a node that hears later has the same tick");
+        assert_eq!(begin(9.0, None, -10.0, 0.0), at(30.0), "a node that receives it later has the same tick");
     }
 
     #[test]
-    fn an_alert_that_burns_longer_than_group_wait_is_due_at_once() {
+    fn an_alert_that_fires_longer_than_group_wait_is_due_at_once() {
         assert_eq!(begin(0.0, None, -30.1, 0.0), at(0.0));
         assert_eq!(begin(0.0, None, -30.0, 0.0), at(30.0), "not at the limit itself");
     }
 
     #[test]
-    fn a_group_that_was_told_goes_on_in_its_rhythm() {
+    fn a_group_that_was_notified_goes_on_in_its_schedule() {
         assert_eq!(begin(1000.0, Some(10.0), 990.0, 1000.0), at(1210.0));
         assert_eq!(begin(310.0, Some(10.0), 0.0, 0.0), at(310.0), "a tick that is just due is taken");
     }

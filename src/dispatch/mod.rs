@@ -11,7 +11,7 @@
 //! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
 //! | `flush::Flusher` | compares a group with the notification log | |
 //! | `delivery::Deliveries` | decides when what is due gets an `attempt::Attempt` | deliveries, lanes, back-offs |
-//! | `gate::Gate` | asks the peers whether this node may send | |
+//! | `arbiter::Arbiter` | asks the peers whether this node may send | |
 //! | `send::Sender` | calls the integration, and writes the notification log | |
 //! | `report::Reporter` | log lines, metrics, spans, events and the decision log | what it logged last |
 //!
@@ -21,12 +21,12 @@
 //! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
 //! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
 
+mod arbiter;
 mod attempt;
 mod content;
 mod delivery;
 mod flush;
 mod flush_times;
-mod gate;
 mod group;
 mod groups;
 mod log_notes;
@@ -58,7 +58,7 @@ use self::{
 pub use self::{
     members::AlertState,
     plan::Plan,
-    views::{Debt, GroupLook, GroupView, Hearing, HeldEnds, Selection},
+    views::{DeliveryStatus, GroupSnapshot, GroupView, HeldEnds, IntegrationStatus, Selection},
 };
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
@@ -202,7 +202,7 @@ impl Dispatcher {
 
     /// Whether a group still holds the alert. A group holds a resolved alert until it has been notified.
     #[must_use]
-    pub fn still_owed(&self, entry: &Entry) -> bool {
+    pub fn holds(&self, entry: &Entry) -> bool {
         let epoch = self.0.epoch.read();
         let paths = epoch.router.paths_of(entry.fingerprint(), entry.labels());
         paths.routes.iter().filter_map(|index| epoch.route(*index)).any(|route| {
@@ -225,7 +225,7 @@ impl Dispatcher {
     }
 
     /// Makes a delivery that waits for peers decide again.
-    pub fn look_again(&self, key: &LogKey) {
+    pub fn reconsider(&self, key: &LogKey) {
         self.0.deliveries.wake(key);
     }
 
@@ -261,22 +261,22 @@ impl Dispatcher {
 
     /// All groups, in no order. Waits while a configuration is loaded.
     #[must_use]
-    pub fn survey(&self, now: Time) -> Vec<GroupLook> {
+    pub fn group_snapshots(&self, now: Time) -> Vec<GroupSnapshot> {
         let epoch = self.0.epoch.read();
         let groups = self.0.groups.all();
         drop(epoch);
-        groups.into_iter().filter_map(|group| GroupLook::of(group, now)).collect()
+        groups.into_iter().filter_map(|group| GroupSnapshot::of(group, now)).collect()
     }
 
     /// The status of each integration of the group's receiver, in the order of the configuration.
     #[must_use]
-    pub fn hearings(&self, group: &GroupLook) -> Vec<Hearing> {
-        self.hearings_of(group, None)
+    pub fn integration_statuses(&self, group: &GroupSnapshot) -> Vec<IntegrationStatus> {
+        self.integration_statuses_for(group, None)
     }
 
     /// The same, including when `alert` was last notified.
     #[must_use]
-    pub fn hearings_of(&self, group: &GroupLook, alert: Option<&Labels>) -> Vec<Hearing> {
+    pub fn integration_statuses_for(&self, group: &GroupSnapshot, alert: Option<&Labels>) -> Vec<IntegrationStatus> {
         self.0.inspector.statuses(group, alert)
     }
 

@@ -240,8 +240,8 @@ impl Placer {
     fn is_end_due(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
         let fact = Fact::of(alert, AlertHash::of(entry.labels()), now);
         route.integrations.iter().any(|integration| {
-            let told = self.nflog.peek(&integration.log_key(&group.key));
-            due::keeps(told.as_deref(), &fact, content::terms(route, integration), false)
+            let logged = self.nflog.peek(&integration.log_key(&group.key));
+            due::keeps(logged.as_deref(), &fact, content::terms(route, integration), false)
         })
     }
 

@@ -1,4 +1,4 @@
-//! Runs one attempt: passes the gate, calls the integration, and writes the notification log.
+//! Runs one attempt: gets a permit, calls the integration, and writes the notification log.
 
 use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc};
 
@@ -10,10 +10,10 @@ use tokio::{
 
 use super::{
     DispatcherParts,
+    arbiter::{Arbiter, Permit, Verdict},
     attempt::{Attempt, CutOff, Failure, NotDue, Outcome, Request, Response, Target},
     content::Content,
     delivery::Deliveries,
-    gate::{Gate, Permit, Verdict},
     log_notes,
     report::{self, Reporter},
 };
@@ -26,7 +26,7 @@ use crate::{
 pub(super) struct Sender {
     clock: Clock,
     nflog: Arc<Nflog>,
-    gate: Gate,
+    arbiter: Arbiter,
     deliveries: Arc<Deliveries>,
     reporter: Arc<Reporter>,
     abandon: watch::Sender<bool>,
@@ -37,7 +37,7 @@ impl Sender {
         Sender {
             clock: parts.clock.clone(),
             nflog: parts.nflog.clone(),
-            gate: Gate::new(parts, deliveries.clone()),
+            arbiter: Arbiter::new(parts, deliveries.clone()),
             deliveries,
             reporter,
             abandon: watch::channel(false).0,
@@ -66,7 +66,7 @@ impl Sender {
     }
 
     async fn notify(&self, attempt: &mut Attempt) -> Outcome {
-        let (content, permit) = match self.gate.may_notify(attempt).await {
+        let (content, permit) = match self.arbiter.may_notify(attempt).await {
             Verdict::Go(content, permit) => (content, permit),
             Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
             Verdict::Wait(wait) => return Outcome::Wait(wait),

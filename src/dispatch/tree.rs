@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn the_example_of_the_reference() {
+    fn routes_match_depth_first_and_honour_continue() {
         let a = Sketch(r#"a="1""#, true, vec![Sketch(r#"b="1""#, true, vec![]), leaf(r#"c="1""#), leaf(r#"c="1""#)]);
         let rest = [r#"a="1",d="1""#, r#"a=~"1|2""#, r#"e="""#, r#"f!="x""#].map(leaf);
         let router = Router::new(&build("", &Sketch("", false, std::iter::once(a).chain(rest).collect())));

@@ -13,7 +13,7 @@ use crate::{
 
 /// A group as the web pages show it. Its alerts are in no particular order.
 #[derive(Clone)]
-pub struct GroupLook {
+pub struct GroupSnapshot {
     pub key: Arc<str>,
     /// Index of the route in the depth-first order of its tree.
     pub route_index: usize,
@@ -22,9 +22,9 @@ pub struct GroupLook {
     pub labels: Labels,
     /// Includes resolved alerts that are still due.
     pub entries: Vec<Arc<Entry>>,
-    pub next_look: Time,
+    pub next_flush: Time,
     /// It has been flushed at least once.
-    pub has_looked: bool,
+    pub has_flushed: bool,
     /// What mutes the route at the moment asked for, with the names of the intervals.
     pub muted_by: Option<(Suppression, Vec<Arc<str>>)>,
     group: Arc<Group>,
@@ -32,15 +32,15 @@ pub struct GroupLook {
 
 /// The status of one integration for one group.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Hearing {
+pub struct IntegrationStatus {
     /// For example `webhook`; `index` counts the receiver's integrations of that kind.
     pub kind: &'static str,
     pub index: usize,
     /// When the last notification was accepted, and which node sent it.
-    pub told: Option<(Time, Writer)>,
+    pub last_notified: Option<(Time, Writer)>,
     /// Some alert was last notified as firing.
     pub is_open: bool,
-    pub debt: Option<Debt>,
+    pub delivery: Option<DeliveryStatus>,
     /// Names of the nodes by position; empty without a cluster.
     pub order: Vec<Arc<str>>,
     /// The peer that holds a claim.
@@ -52,7 +52,7 @@ pub struct Hearing {
 
 /// A delivery in progress.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Debt {
+pub struct DeliveryStatus {
     pub since: Time,
     /// Attempts that failed since the last success.
     pub failures: u32,
@@ -149,7 +149,7 @@ impl GroupView {
     }
 }
 
-impl GroupLook {
+impl GroupSnapshot {
     /// A stable id: the hash of the group's key and receiver.
     #[must_use]
     pub fn id(&self) -> Fingerprint {
@@ -161,15 +161,15 @@ impl GroupLook {
         if state.removed {
             return None;
         }
-        let snapshot = GroupLook {
+        let snapshot = GroupSnapshot {
             key: group.key.clone(),
             route_index: state.route.index.0 as usize,
             route: state.route.route.clone(),
             receiver: state.route.receiver.clone(),
             labels: group.labels.clone(),
             entries: state.members.iter().map(|member| member.entry.clone()).collect(),
-            next_look: state.tick,
-            has_looked: state.has_flushed,
+            next_flush: state.tick,
+            has_flushed: state.has_flushed,
             muted_by: state.route.intervals.muting(now),
             group: group.clone(),
         };
@@ -190,23 +190,31 @@ impl Inspector {
         Inspector { nflog: parts.nflog.clone(), peer: parts.peer.clone(), deliveries }
     }
 
-    pub fn statuses(&self, snapshot: &GroupLook, alert: Option<&Labels>) -> Vec<Hearing> {
+    pub fn statuses(&self, snapshot: &GroupSnapshot, alert: Option<&Labels>) -> Vec<IntegrationStatus> {
         let integrations = snapshot.group.lock().route.integrations.clone();
         let hash = alert.map(AlertHash::of);
         integrations.iter().map(|integration| self.status(snapshot, integration, hash)).collect()
     }
 
-    fn status(&self, snapshot: &GroupLook, integration: &IntegrationInfo, alert: Option<AlertHash>) -> Hearing {
+    fn status(
+        &self,
+        snapshot: &GroupSnapshot,
+        integration: &IntegrationInfo,
+        alert: Option<AlertHash>,
+    ) -> IntegrationStatus {
         let key = integration.log_key(&snapshot.key);
         let entry = self.nflog.peek(&key);
         let tells = entry.as_deref().map_or(0, |entry| entry.tells);
         let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.told(alert));
-        Hearing {
+        IntegrationStatus {
             kind: integration.lane.kind,
             index: integration.lane.index,
-            told: entry.as_deref().filter(|entry| entry.tells > 0).map(|entry| (entry.told_at, last_writer(entry))),
+            last_notified: entry
+                .as_deref()
+                .filter(|entry| entry.tells > 0)
+                .map(|entry| (entry.told_at, last_writer(entry))),
             is_open: entry.as_deref().is_some_and(LogEntry::is_open),
-            debt: self.deliveries.status(&key),
+            delivery: self.deliveries.status(&key),
             order: self.peer.order(&key, tells),
             holder: self.peer.holder(&key, tells),
             fired: record.and_then(|record| record.fired).map(|sent| sent.done),

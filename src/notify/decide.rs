@@ -63,7 +63,7 @@ mod tests {
         /// Whatever the barriers are, following the decisions leads to Send in a few steps, right after the last
         /// barrier.
         #[test]
-        fn a_debt_is_sent_once_every_barrier_has_passed(
+        fn a_delivery_is_sent_once_every_barrier_has_passed(
             now in 0u64..100_000,
             tick in 0u64..100_000,
             retry in proptest::option::of(0u64..100_000),
@@ -91,7 +91,7 @@ mod tests {
                     }
                     Decision::Ask => s.asked = true,
                     Decision::Send => break,
-                    Decision::Skip => prop_assert!(false, "skipped a debt"),
+                    Decision::Skip => prop_assert!(false, "skipped a due notification"),
                 }
             }
             prop_assert_eq!(s.now, moment(base, last));
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_owed_is_skipped_whatever_else_holds() {
+    fn what_is_not_due_is_skipped_whatever_else_holds() {
         let now = base();
         let later = now + Duration::from_secs(1);
         let others = Others { claim_until: Some(later), turn: later };

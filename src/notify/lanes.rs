@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn while_a_receiver_is_out_one_tries_for_all_each_time_another() {
+    fn while_a_receiver_is_down_its_jobs_probe_it_one_at_a_time() {
         let (mut lanes, start) = (Lanes::default(), now());
         for job in [1, 2, 3] {
             assert_eq!(lanes.enter(&lane("a"), job), Some(job));

@@ -1,18 +1,16 @@
-//! The notification pipeline: what a group owes to an integration, whether this node may say it now, and
-//! how one attempt to say it goes.
+//! The rules of notifying: what is due for an integration, whether this node may send it now, and when to retry.
 //!
-//! Delivery is level-triggered. There is no queue of old messages: what *is* (the group's alerts after
-//! inhibition, time intervals and silences) is compared with what *was told* (the notification log), and
-//! the difference is owed until some node has told it. The rules are pure functions, one file each:
+//! Delivery is level-triggered, so there is no queue of old messages. The group's unmuted alerts are compared with the
+//! notification log, and the difference is due until some node has sent it. The rules are pure, one file each:
 //!
-//! * [`mute`]: inhibit → active time → mute time → silence, the stages that take alerts out;
-//! * [`owed`]: the difference, and the reason to give for it;
-//! * [`decide`](mod@decide): skip, wait, ask the other nodes, or send;
-//! * [`retry`]: back-off, time limits and the accounting of failures;
-//! * [`lanes`]: how many attempts may be under way, for all and for one integration.
+//! * [`mute`]: inhibition, active time, mute time and silences;
+//! * [`due`]: the difference, and the notification's reason;
+//! * [`decide`](mod@decide): skip, wait, ask the peers, or send;
+//! * [`retry`]: back-off, time limits and the counting of failures;
+//! * [`lanes`]: how many attempts may run at once.
 //!
-//! [`peer`] is the seam to the cluster. Groups and their timers are `dispatch`'s, which drives all this. Nothing here
-//! knows gossip, HTTP routes or disks.
+//! [`peer`] is the interface to the cluster. `dispatch` owns the groups and their timers, and applies these rules.
+//! Nothing here knows gossip, HTTP routes or disks.
 
 pub mod decide;
 pub mod due;

@@ -19,7 +19,7 @@ use crate::{
     alert::Fingerprint,
     api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
     clock::delta,
-    dispatch::{Dispatcher, Hearing},
+    dispatch::{Dispatcher, IntegrationStatus},
     notify::peer::claims::Phase,
 };
 
@@ -88,10 +88,10 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
 
 /// For each integration of the group, the order in which the nodes notify.
 fn orders(dispatcher: &Dispatcher, group: &Group, request: &PageRequest) -> Vec<(String, Html)> {
-    let hearings = dispatcher.hearings(&group.info);
-    hearings
+    let integrations = dispatcher.integration_statuses(&group.info);
+    integrations
         .iter()
-        .map(|hearing| (format!("{}/{}", hearing.kind, hearing.index), order(hearing, &request.time)))
+        .map(|integration| (format!("{}/{}", integration.kind, integration.index), order(integration, &request.time)))
         .collect()
 }
 
@@ -102,10 +102,10 @@ fn group_summary(group: &Group) -> String {
     html::shown_text(&format!("{words} → {}", group.info.receiver.name))
 }
 
-fn order(hearing: &Hearing, time: &LocalTime) -> Html {
+fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
     let mut out = String::from("<ol class=\"order\">");
-    for (position, name) in hearing.order.iter().enumerate() {
-        let holds = hearing.holder.as_ref().filter(|(holder, _)| holder == name).map(|(_, phase)| match phase {
+    for (position, name) in integration.order.iter().enumerate() {
+        let holds = integration.holder.as_ref().filter(|(holder, _)| holder == name).map(|(_, phase)| match phase {
             Phase::Asking => format!("<span class=\"tag info\">{}asks the others</span>", Icon("wait", "")),
             Phase::Sending => format!("<span class=\"tag info\">{}holds the claim, sending</span>", Icon("in", "")),
             Phase::Failing => format!("<span class=\"tag crit\">{}failed, tries again</span>", Icon("fail", "")),
@@ -120,15 +120,16 @@ fn order(hearing: &Hearing, time: &LocalTime) -> Html {
     }
     out.push_str("</ol>");
     let mut parts: Vec<String> = Vec::new();
-    match &hearing.debt {
-        Some(debt) => {
-            let doing = if debt.is_running {
+    match &integration.delivery {
+        Some(delivery) => {
+            let doing = if delivery.is_running {
                 "this node is sending".to_owned()
             } else {
-                format!("not delivered since {}", time.clock(debt.since))
+                format!("not delivered since {}", time.clock(delivery.since))
             };
-            let error = debt.error.as_ref().map(|error| format!(": {}", Shown(&cut(error, 120)))).unwrap_or_default();
-            let next = debt
+            let error =
+                delivery.error.as_ref().map(|error| format!(": {}", Shown(&cut(error, 120)))).unwrap_or_default();
+            let next = delivery
                 .next_try
                 .map(|next| format!("; this node checks again at {}", time.clock(next)))
                 .unwrap_or_default();
@@ -136,7 +137,7 @@ fn order(hearing: &Hearing, time: &LocalTime) -> Html {
         }
         None => parts.push("nothing is due now".to_owned()),
     }
-    if let Some((at, _)) = hearing.told {
+    if let Some((at, _)) = integration.last_notified {
         parts.push(format!("last notified at {}", time.clock(at)));
     }
     Html(format!("{out}<p class=\"two s\">{}.</p>", parts.join("; ")))

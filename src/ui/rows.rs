@@ -261,7 +261,7 @@ impl RowWriter<'_> {
             DeliveryState::Notified { at, by } => {
                 let by = by.as_ref().map(|by| format!("<span class=\"byn\"> by {}</span>", Shown(by)));
                 let icon = Icon("ok", "good");
-                let next = time.clock(delivery.next_look);
+                let next = time.clock(delivery.next_flush);
                 (
                     " ok",
                     format!(
@@ -288,7 +288,7 @@ impl RowWriter<'_> {
             DeliveryState::Sending => ("", format!("{} sending now", Icon("wait", "info"))),
             DeliveryState::Waiting => (
                 "",
-                format!("{} not sent yet; first check at {}", Icon("wait", "info"), time.clock(delivery.next_look)),
+                format!("{} not sent yet; first check at {}", Icon("wait", "info"), time.clock(delivery.next_flush)),
             ),
             DeliveryState::NoIntegration => {
                 ("", format!("{} notifies nobody: it has no integration", Icon("none", "dim")))
@@ -298,7 +298,7 @@ impl RowWriter<'_> {
                 format!(
                     "{} not sent yet <span class=\"dim nx\">· next check {}</span>",
                     Icon("wait", "info"),
-                    time.clock(delivery.next_look)
+                    time.clock(delivery.next_flush)
                 ),
             ),
         };

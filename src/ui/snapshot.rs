@@ -13,7 +13,7 @@ use crate::{
     alert_store::Alerts,
     api::Handles,
     clock::{Clock, Time},
-    dispatch::{Dispatcher, GroupLook},
+    dispatch::{Dispatcher, GroupSnapshot},
     silence::{Silence, SilenceId, Silences},
 };
 
@@ -53,7 +53,7 @@ pub struct ShownAlert {
 
 /// A group and its alerts.
 pub struct Group {
-    pub info: GroupLook,
+    pub info: GroupSnapshot,
     pub id: Fingerprint,
     /// Indices of [`Snapshot::alerts`], in no order.
     pub members: Vec<usize>,
@@ -149,7 +149,7 @@ impl Snapshot {
             last_update: None,
             firing: 0,
         };
-        for mut info in sources.dispatcher.survey(now) {
+        for mut info in sources.dispatcher.group_snapshots(now) {
             let entries = std::mem::take(&mut info.entries);
             let (index, unmuted) = (snapshot.groups.len(), info.muted_by.is_none());
             let mut members = Vec::with_capacity(entries.len());
@@ -363,7 +363,7 @@ impl SnapshotCache {
 pub struct Delivery {
     pub kind: DeliveryState,
     pub receiver: String,
-    pub next_look: Time,
+    pub next_flush: Time,
 }
 
 /// See [`Delivery`].
@@ -385,31 +385,40 @@ pub enum DeliveryState {
 
 impl Delivery {
     /// `nodes`: the names by which writers of the log are known.
-    pub fn of(dispatcher: &Dispatcher, info: &GroupLook, now: Time, nodes: &[String]) -> Self {
-        let hearings = dispatcher.hearings(info);
-        let failing = hearings.iter().find_map(|hearing| {
-            let debt = hearing.debt.as_ref().filter(|debt| debt.failures > 0)?;
-            let error = debt.error.clone().unwrap_or_else(|| "no answer".to_owned());
-            let error = format!("{} {error}", hearing.kind);
-            Some(DeliveryState::Failing { since: debt.since, error, tries: debt.failures, next: debt.next_try })
+    pub fn of(dispatcher: &Dispatcher, info: &GroupSnapshot, now: Time, nodes: &[String]) -> Self {
+        let integrations = dispatcher.integration_statuses(info);
+        let failing = integrations.iter().find_map(|integration| {
+            let delivery = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0)?;
+            let error = delivery.error.clone().unwrap_or_else(|| "no answer".to_owned());
+            let error = format!("{} {error}", integration.kind);
+            Some(DeliveryState::Failing {
+                since: delivery.since,
+                error,
+                tries: delivery.failures,
+                next: delivery.next_try,
+            })
         });
-        let told =
-            hearings.iter().filter_map(|hearing| hearing.told.filter(|_| hearing.is_open)).max_by_key(|(at, _)| *at);
+        let told = integrations
+            .iter()
+            .filter_map(|integration| integration.last_notified.filter(|_| integration.is_open))
+            .max_by_key(|(at, _)| *at);
         let told = told.map(|(at, writer)| DeliveryState::Notified {
             at,
             by: nodes.iter().find(|name| crate::nflog::Writer::named(name) == writer).cloned(),
         });
-        let is_sending = hearings.iter().any(|hearing| hearing.debt.as_ref().is_some_and(|debt| debt.is_running));
-        let kind = failing.or(told).unwrap_or(if hearings.is_empty() {
+        let is_sending = integrations
+            .iter()
+            .any(|integration| integration.delivery.as_ref().is_some_and(|delivery| delivery.is_running));
+        let kind = failing.or(told).unwrap_or(if integrations.is_empty() {
             DeliveryState::NoIntegration
         } else if is_sending {
             DeliveryState::Sending
-        } else if !info.has_looked && info.next_look > now - TimeDelta::seconds(5) {
+        } else if !info.has_flushed && info.next_flush > now - TimeDelta::seconds(5) {
             DeliveryState::Waiting
         } else {
             DeliveryState::NotSent
         });
-        Delivery { kind, receiver: (*info.receiver.name).to_owned(), next_look: info.next_look }
+        Delivery { kind, receiver: (*info.receiver.name).to_owned(), next_flush: info.next_flush }
     }
 }
 

@@ -27,7 +27,7 @@ use crate::{
     clock::{Time, delta},
     config::Route,
     decision_log::{Cursor, Decision, Outcome, Query, Reader},
-    dispatch::{Dispatcher, Hearing},
+    dispatch::{Dispatcher, IntegrationStatus},
 };
 
 /// Decisions that are read for one alert.
@@ -73,7 +73,7 @@ struct Explanation<'s> {
     alert: Option<Alert>,
     shown: Option<&'s ShownAlert>,
     /// Its groups, with the state of each integration.
-    groups: Vec<(&'s Group, Vec<Hearing>)>,
+    groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
     decisions: &'s [Decision],
 }
 
@@ -105,7 +105,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatc
         .map(|_| snapshot.groups.iter().filter(|group| has(snapshot, group, fingerprint)).take(GROUPS_MAX))
         .into_iter()
         .flatten();
-    let groups = groups.map(|group| (group, dispatcher.hearings_of(&group.info, Some(&labels)))).collect();
+    let groups = groups.map(|group| (group, dispatcher.integration_statuses_for(&group.info, Some(&labels)))).collect();
     let explanation = Explanation { request, writer: &writer, alert, shown, groups, decisions: &found.decisions };
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
@@ -171,19 +171,23 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
 impl Explanation<'_> {
     /// The last firing notification: time, and receiver with integration.
     fn told(&self) -> Option<(Time, String)> {
-        let told = self.groups.iter().flat_map(|(group, hearings)| {
-            hearings.iter().filter_map(|hearing| {
-                Some((hearing.fired?, format!("{} ({}/{})", group.info.receiver.name, hearing.kind, hearing.index)))
+        let told = self.groups.iter().flat_map(|(group, integrations)| {
+            integrations.iter().filter_map(|integration| {
+                Some((
+                    integration.fired?,
+                    format!("{} ({}/{})", group.info.receiver.name, integration.kind, integration.index),
+                ))
             })
         });
         told.max_by_key(|(at, _)| *at)
     }
 
-    fn failing(&self) -> Option<(&Group, &Hearing)> {
-        self.groups.iter().find_map(|(group, hearings)| {
-            let hearing =
-                hearings.iter().find(|hearing| hearing.debt.as_ref().is_some_and(|debt| debt.failures > 0))?;
-            Some((*group, hearing))
+    fn failing(&self) -> Option<(&Group, &IntegrationStatus)> {
+        self.groups.iter().find_map(|(group, integrations)| {
+            let integration = integrations
+                .iter()
+                .find(|integration| integration.delivery.as_ref().is_some_and(|delivery| delivery.failures > 0))?;
+            Some((*group, integration))
         })
     }
 
@@ -193,12 +197,12 @@ impl Explanation<'_> {
             return self.suppressed(shown);
         }
         let time = &self.request.time;
-        if let Some((group, hearing)) = self.failing() {
-            let debt = hearing.debt.as_ref();
-            let tries = debt.map_or(0, |debt| debt.failures as usize);
-            let error = debt.and_then(|debt| debt.error.clone()).unwrap_or_default();
-            let next = debt
-                .and_then(|debt| debt.next_try)
+        if let Some((group, integration)) = self.failing() {
+            let delivery = integration.delivery.as_ref();
+            let tries = delivery.map_or(0, |delivery| delivery.failures as usize);
+            let error = delivery.and_then(|delivery| delivery.error.clone()).unwrap_or_default();
+            let next = delivery
+                .and_then(|delivery| delivery.next_try)
                 .map(|at| format!("The next try is at {}.", time.clock(at)))
                 .unwrap_or_default();
             return Verdict {
@@ -209,8 +213,8 @@ impl Explanation<'_> {
                     Html(format!(
                         "{}; the last answer of {}/{}: <b>{}</b>",
                         count(tries, "failed try", "failed tries"),
-                        hearing.kind,
-                        hearing.index,
+                        integration.kind,
+                        integration.index,
                         Shown(&cut(&error, 300))
                     )),
                     Html(format!("Carillon keeps trying until it is accepted. {next}")),
@@ -221,7 +225,7 @@ impl Explanation<'_> {
             let mut texts = Vec::new();
             if let Some((group, _)) = self.groups.first() {
                 let repeat = at + delta(group.info.route.repeat_interval);
-                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Next check at {}.", time.clock(repeat), length(delta(group.info.route.repeat_interval)), time.clock(group.info.next_look))));
+                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Next check at {}.", time.clock(repeat), length(delta(group.info.route.repeat_interval)), time.clock(group.info.next_flush))));
             }
             return Verdict {
                 class: "",
@@ -230,8 +234,8 @@ impl Explanation<'_> {
                 texts,
             };
         }
-        let next = self.groups.iter().map(|(group, _)| group.info.next_look).min();
-        let silent = self.groups.iter().all(|(_, hearings)| hearings.is_empty());
+        let next = self.groups.iter().map(|(group, _)| group.info.next_flush).min();
+        let silent = self.groups.iter().all(|(_, integrations)| integrations.is_empty());
         if silent {
             return Verdict {
                 class: " w",
@@ -388,7 +392,7 @@ impl Explanation<'_> {
                 length(delta(route.group_wait)),
                 length(delta(route.group_interval)),
                 length(delta(route.repeat_interval)),
-                time.clock(group.info.next_look)
+                time.clock(group.info.next_flush)
             ))
         });
         Step { class: "ok", icon: "group", title: "Grouped".to_owned(), texts: texts.collect() }
@@ -422,8 +426,8 @@ impl Explanation<'_> {
         let order = self
             .groups
             .iter()
-            .flat_map(|(_, hearings)| hearings)
-            .map(|hearing| &hearing.order)
+            .flat_map(|(_, integrations)| integrations)
+            .map(|integration| &integration.order)
             .find(|order| !order.is_empty());
         let mut texts = match order {
             _ if is_suppressed => vec![Html("Not reached.".to_owned())],
@@ -433,7 +437,11 @@ impl Explanation<'_> {
             }
             None => vec![Html("There is no other node to ask.".to_owned())],
         };
-        let holder = self.groups.iter().flat_map(|(_, hearings)| hearings).find_map(|hearing| hearing.holder.as_ref());
+        let holder = self
+            .groups
+            .iter()
+            .flat_map(|(_, integrations)| integrations)
+            .find_map(|integration| integration.holder.as_ref());
         if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
             texts.push(Html(format!("<bdi>{}</bdi> holds the claim.", Shown(name))));
         }
@@ -449,20 +457,24 @@ impl Explanation<'_> {
         let time = &self.request.time;
         let mut texts = Vec::new();
         let (mut told, mut failed) = (false, false);
-        for (group, hearings) in &self.groups {
-            for hearing in hearings {
-                let name =
-                    format!("<bdi>{}</bdi> {}/{}", Shown(&group.info.receiver.name), hearing.kind, hearing.index);
-                told |= hearing.fired.is_some();
-                if let Some(debt) = hearing.debt.as_ref().filter(|debt| debt.failures > 0) {
+        for (group, integrations) in &self.groups {
+            for integration in integrations {
+                let name = format!(
+                    "<bdi>{}</bdi> {}/{}",
+                    Shown(&group.info.receiver.name),
+                    integration.kind,
+                    integration.index
+                );
+                told |= integration.fired.is_some();
+                if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
                     failed = true;
                     texts.push(Html(format!(
                         "{name}: {}, {}",
-                        count(debt.failures as usize, "try failed", "tries failed"),
-                        Shown(&cut(debt.error.as_deref().unwrap_or_default(), 200))
+                        count(delivery.failures as usize, "try failed", "tries failed"),
+                        Shown(&cut(delivery.error.as_deref().unwrap_or_default(), 200))
                     )));
                 } else {
-                    let words = match (hearing.fired, hearing.resolved) {
+                    let words = match (integration.fired, integration.resolved) {
                         (Some(at), None) => format!("notified at {}", time.clock(at)),
                         (Some(fired), Some(over)) if over > fired => {
                             format!("notified as resolved at {}, before it fired again", time.clock(over))

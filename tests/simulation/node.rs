@@ -415,7 +415,7 @@ impl Program {
     async fn collect_garbage(self) {
         loop {
             tokio::time::sleep(GC_INTERVAL).await;
-            let gone = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.still_owed(entry));
+            let gone = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry));
             self.keeper.remove(&gone);
             self.dispatcher.forget(&gone, |fingerprint| self.alerts.get(fingerprint));
             gone.iter().for_each(|fingerprint| self.silences.forget(*fingerprint));

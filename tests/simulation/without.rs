@@ -130,8 +130,8 @@ impl Neighbours for Lacking {
         self.whole.failures(key, tells)
     }
 
-    fn out_of_sight(&self) -> Vec<Name> {
-        if self.without == Without::Doubt { Vec::new() } else { self.whole.out_of_sight() }
+    fn unreachable_peers(&self) -> Vec<Name> {
+        if self.without == Without::Doubt { Vec::new() } else { self.whole.unreachable_peers() }
     }
 
     fn name_of(&self, writer: Writer) -> Option<Name> {

@@ -23,7 +23,7 @@ use super::{
     group::Group,
     groups::Groups,
     timers::{Timer, Timers},
-    views::Debt,
+    views::DeliveryStatus,
 };
 use crate::{
     clock::{Clock, Time},
@@ -102,7 +102,7 @@ impl Deliveries {
         let group = self.table.lock().by_key.get(key).filter(is_current)?.group.clone();
         let Some(target) = Target::find(group, key) else {
             self.table.lock().by_key.remove(key);
-            self.peer.end(key, End::NotOwed);
+            self.peer.end(key, End::NotDue);
             return None;
         };
         let mut table = self.table.lock();
@@ -142,7 +142,7 @@ impl Deliveries {
                 return Some(delivery.begin_attempt(target));
             }
             table.remove(&lane, &key);
-            self.peer.end(&key, End::NotOwed);
+            self.peer.end(&key, End::NotDue);
             drop(table);
             self.release_slot(&lane);
         }
@@ -187,11 +187,11 @@ impl Deliveries {
                 let failed_before = table.lanes.succeeded(lane, key);
                 self.retry_now(&mut table, failed_before);
                 table.by_key.remove(key);
-                self.peer.end(key, End::Told);
+                self.peer.end(key, End::Notified);
             }
             Outcome::NotDue(_) => {
                 table.remove(lane, key);
-                self.peer.end(key, End::NotOwed);
+                self.peer.end(key, End::NotDue);
             }
             Outcome::Wait(wait) => {
                 self.peer.end(key, End::SteppedBack);
@@ -199,7 +199,7 @@ impl Deliveries {
             }
             Outcome::Failed(failure) => {
                 follow_up.failing = self.fail(&mut table, target, failure);
-                self.peer.end(key, follow_up.failing.map_or(End::NotOwed, End::Failed));
+                self.peer.end(key, follow_up.failing.map_or(End::NotDue, End::Failed));
             }
             Outcome::Abandoned => {
                 table.by_key.remove(key);
@@ -271,7 +271,7 @@ impl Deliveries {
         keys.any(|key| table.by_key.contains_key(&key))
     }
 
-    pub fn status(&self, key: &LogKey) -> Option<Debt> {
+    pub fn status(&self, key: &LogKey) -> Option<DeliveryStatus> {
         Some(self.table.lock().by_key.get(key)?.status(self.clock.now(), self.clock.monotonic()))
     }
 
@@ -362,7 +362,7 @@ impl Deliveries {
             table.remove(lane, key);
             // Each peer tries once; this node waits for the next flush.
             let retry_at = now + interval / 2;
-            return Some(Failing { retry_at, hand_over: true, for_good: true, given_up: false, limit, tells });
+            return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, tells });
         }
         let (elsewhere, longest) = (self.peer.failures(key, tells), retry::longest_wait(interval));
         failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
@@ -374,13 +374,13 @@ impl Deliveries {
         table.lanes.failed(lane, key, now, longest);
         self.sleep(table, key, retry_at);
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
-        Some(Failing { retry_at, hand_over, for_good: false, given_up, limit, tells })
+        Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, tells })
     }
 
     /// Lets the peers take over at once.
     fn abandoned(&self, key: &LogKey) -> Failing {
         let (tells, limit) = (self.notifications_logged(key), Failures::default().attempt_limit);
-        Failing { retry_at: self.clock.monotonic(), hand_over: true, for_good: false, given_up: true, limit, tells }
+        Failing { retry_at: self.clock.monotonic(), hand_over: true, permanent: false, given_up: true, limit, tells }
     }
 
     fn notifications_logged(&self, key: &LogKey) -> u64 {

@@ -10,7 +10,7 @@ use crate::{
     dispatch::{
         attempt::{Attempt, EpisodeChange, FollowUp, Outcome, Target},
         group::Group,
-        views::Debt,
+        views::DeliveryStatus,
     },
     notify::{
         due::Fact,
@@ -132,8 +132,8 @@ impl Delivery {
     }
 
     /// `now` and `instant` are the same moment on the two clocks.
-    pub fn status(&self, now: Time, instant: Instant) -> Debt {
-        Debt {
+    pub fn status(&self, now: Time, instant: Instant) -> DeliveryStatus {
+        DeliveryStatus {
             since: now - delta(instant.saturating_duration_since(self.since)),
             failures: self.failures.count(),
             error: self.failures.last_text().map(str::to_owned),

@@ -4,7 +4,7 @@ use super::world::{Answer, Setup, World};
 
 /// When the requests began, in seconds. There must be exactly `N`.
 fn starts<const N: usize>(w: &World) -> [f64; N] {
-    w.hook(0).heard().iter().map(|heard| heard.at).collect::<Vec<_>>().try_into().unwrap()
+    w.hook(0).requests().iter().map(|received| received.at).collect::<Vec<_>>().try_into().unwrap()
 }
 
 #[track_caller]
@@ -29,11 +29,11 @@ async fn a_server_error_is_retried_until_it_succeeds_as_one_notification() {
     w.hook(0).script([Answer::Status(500), Answer::Status(503)]);
     w.fire(&["a"]);
     w.at(4.0).await;
-    let heard = w.hook(0).heard();
-    assert_eq!(heard.len(), 3);
-    assert!((0.25..0.76).contains(&heard[1].at), "{heard:?}");
-    assert!((0.375..1.13).contains(&(heard[2].at - heard[1].at)), "{heard:?}");
-    assert_eq!(heard[2].reason, "first notification");
+    let received = w.hook(0).requests();
+    assert_eq!(received.len(), 3);
+    assert!((0.25..0.76).contains(&received[1].at), "{received:?}");
+    assert!((0.375..1.13).contains(&(received[2].at - received[1].at)), "{received:?}");
+    assert_eq!(received[2].reason, "first notification");
     assert_eq!(w.counts("serverError"), [1, 3, 2, 0]);
 }
 
@@ -43,12 +43,12 @@ async fn an_outage_ends_an_episode_after_ten_seconds_and_goes_on_with_the_next()
     w.hook(0).script(std::iter::repeat_n(Answer::Status(503), 10));
     w.fire(&["a"]);
     w.at(300.0).await;
-    let heard = w.hook(0).heard();
-    assert_eq!(heard.len(), 11);
+    let received = w.hook(0).requests();
+    assert_eq!(received.len(), 11);
     let [total, requests, failed_requests, failed] = w.counts("serverError");
     assert_eq!((requests, failed_requests), (11, 10));
     assert!(failed >= 2 && total == failed + 1, "{total} {failed}");
-    let waits: Vec<f64> = heard.windows(2).map(|pair| pair[1].at - pair[0].at).collect();
+    let waits: Vec<f64> = received.windows(2).map(|pair| pair[1].at - pair[0].at).collect();
     assert!(waits[9] > waits[0] && waits[9] > 7.9, "the back-off is counted over episodes: {waits:?}");
 }
 
@@ -58,33 +58,33 @@ async fn a_client_error_waits_for_the_next_tick() {
     w.hook(0).script([Answer::Status(400), Answer::Status(400)]);
     w.fire(&["a"]);
     w.at(5.9).await;
-    assert_eq!(w.hook(0).heard().len(), 2);
+    assert_eq!(w.hook(0).requests().len(), 2);
     assert_eq!(w.counts("clientError"), [2, 2, 2, 2]);
     w.at(7.0).await;
-    assert_eq!(w.hook(0).taken(), ["6.0 first notification: a"]);
+    assert_eq!(w.hook(0).accepted(), ["6.0 first notification: a"]);
     assert_eq!(w.counts("clientError"), [3, 3, 2, 2]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_end_that_cannot_be_told_is_tried_at_every_tick() {
+async fn an_end_that_cannot_be_notified_is_tried_at_every_tick() {
     let w = World::new(Setup::new(0.0, 0.5, 3600.0));
     w.fire(&["a"]);
     w.at(0.2).await;
     w.hook(0).script(std::iter::repeat_n(Answer::Status(400), 4));
     w.resolve(&["a"]);
     w.at(6.0).await;
-    assert_eq!(w.hook(0).heard().len(), 6);
-    assert_eq!(w.hook(0).taken()[1], "2.5 all alerts resolved:  / a");
+    assert_eq!(w.hook(0).requests().len(), 6);
+    assert_eq!(w.hook(0).accepted()[1], "2.5 all alerts resolved:  / a");
     assert_eq!(w.groups(), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_answer_is_one_notification() {
     let w = World::new(Setup::new(0.0, 0.5, 3600.0));
-    w.hook(0).script([Answer::TakeAfter(20.0)]);
+    w.hook(0).script([Answer::AcceptAfter(20.0)]);
     w.fire(&["a"]);
     w.at(40.0).await;
-    assert_eq!(w.hook(0).heard().len(), 1);
+    assert_eq!(w.hook(0).requests().len(), 1);
     assert_eq!(w.counts("contextDeadlineExceeded"), [1, 1, 0, 0]);
 }
 
@@ -107,7 +107,7 @@ async fn a_receiver_that_has_the_message_gets_ten_minutes_to_confirm_it() {
     w.hook(0).script([Answer::ConfirmAfter(590.0), Answer::ConfirmAfter(700.0)]);
     w.fire(&["a"]);
     w.at(3500.0).await;
-    assert_eq!(w.hook(0).taken(), ["0.0 first notification: a"]);
+    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a"]);
     assert_eq!(w.counts("contextDeadlineExceeded"), [1, 1, 0, 0]);
     w.fire(&["b"]);
     w.at(4300.0).await;
@@ -122,7 +122,7 @@ async fn retry_after_is_honoured() {
     w.hook(0).script([Answer::RetryAfter(30)]);
     w.fire(&["a"]);
     w.at(40.0).await;
-    assert_eq!(w.hook(0).taken(), ["30.0 first notification: a"]);
+    assert_eq!(w.hook(0).accepted(), ["30.0 first notification: a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -133,20 +133,20 @@ async fn a_retry_says_what_is_true_then() {
     w.at(1.0).await;
     w.fire(&["b"]);
     w.at(2.0).await;
-    super::outside::silence(&w.silences, "alertname=a", w.time(100.0)).await;
+    super::fixtures::silence(&w.silences, "alertname=a", w.time(100.0)).await;
     w.at(9.0).await;
-    assert_eq!(w.hook(0).taken(), ["5.0 first notification: b"]);
+    assert_eq!(w.hook(0).accepted(), ["5.0 first notification: b"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_fired_and_ended_while_the_receiver_was_down_is_told_afterwards() {
+async fn what_fired_and_ended_while_the_receiver_was_down_is_notified_afterwards() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));
     w.hook(0).script([Answer::RetryAfter(28)]);
     w.fire(&["a"]);
     w.at(14.0).await;
     w.resolve(&["a"]);
     w.at(60.0).await;
-    assert_eq!(w.hook(0).taken(), ["28.0 all alerts resolved:  / a"]);
+    assert_eq!(w.hook(0).accepted(), ["28.0 all alerts resolved:  / a"]);
     assert_eq!(w.groups(), 0);
 }
 
@@ -158,14 +158,14 @@ async fn of_two_integrations_the_failing_one_does_not_touch_the_other() {
     w.at(3.5).await;
     w.resolve(&["a"]);
     w.at(120.0).await;
-    assert_eq!(w.hook(0).taken(), ["0.0 first notification: a", "4.0 all alerts resolved:  / a"]);
-    assert_eq!(w.hook(1).heard().len(), 7);
-    assert!(w.hook(1).taken()[0].ends_with("all alerts resolved:  / a"));
+    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "4.0 all alerts resolved:  / a"]);
+    assert_eq!(w.hook(1).requests().len(), 7);
+    assert!(w.hook(1).accepted()[0].ends_with("all alerts resolved:  / a"));
     assert_eq!(w.groups(), 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_end_that_one_integration_has_heard_is_not_repeated_to_it_while_the_other_fails() {
+async fn an_end_that_one_integration_has_received_is_not_repeated_to_it_while_the_other_fails() {
     let w = World::new(Setup { hooks: vec![true, true], ..Setup::new(0.0, 1.0, 3600.0) });
     w.fire(&["a", "b"]);
     w.at(0.5).await;
@@ -174,7 +174,7 @@ async fn an_end_that_one_integration_has_heard_is_not_repeated_to_it_while_the_o
     w.at(5.5).await;
     w.fire(&["c"]);
     w.at(7.0).await;
-    assert_eq!(w.hook(0).taken()[2], "6.0 new alerts added: b c");
+    assert_eq!(w.hook(0).accepted()[2], "6.0 new alerts added: b c");
 }
 
 #[tokio::test(start_paused = true)]
@@ -189,7 +189,7 @@ async fn hanging_receivers_do_not_starve_another() {
         names.iter().map(|name| [("alertname", name.as_str()), ("to", "h0,h1,h2,h3,h4,h5,good")]).collect();
     w.put(&labels.iter().map(|labels| w.posted(labels, None, None)).collect::<Vec<_>>());
     w.at(1.0).await;
-    assert_eq!(w.hook_of("good", 0).taken().len(), 200);
+    assert_eq!(w.hook_of("good", 0).accepted().len(), 200);
     assert!(w.hook_of("h0", 0).most_at_once() <= 64);
     assert!(w.metric("notifications_in_flight") <= 257);
     assert!(w.metric("notifications_in_flight_limit_reached_total") > 0);
@@ -198,11 +198,11 @@ async fn hanging_receivers_do_not_starve_another() {
 #[tokio::test(start_paused = true)]
 async fn many_groups_at_once_are_sent_within_the_limit() {
     let w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 60.0, 36000.0) });
-    w.hook(0).script(std::iter::repeat_n(Answer::TakeAfter(0.01), 2000));
+    w.hook(0).script(std::iter::repeat_n(Answer::AcceptAfter(0.01), 2000));
     let names: Vec<String> = (0..2000).map(|n| format!("n{n}")).collect();
     w.fire(&names.iter().map(String::as_str).collect::<Vec<_>>());
     w.at(5.0).await;
-    assert_eq!(w.hook(0).taken().len(), 2000);
+    assert_eq!(w.hook(0).accepted().len(), 2000);
     assert_eq!(w.hook(0).most_at_once(), 64);
     assert_eq!(w.metric("notifications_in_flight"), 0);
 }
@@ -213,7 +213,7 @@ async fn an_integration_that_panics_fails_once_and_is_tried_at_the_next_tick() {
     w.hook(0).script([Answer::Panic]);
     w.fire(&["a"]);
     w.at(3.0).await;
-    assert_eq!(w.hook(0).taken(), ["2.0 first notification: a"]);
+    assert_eq!(w.hook(0).accepted(), ["2.0 first notification: a"]);
     assert_eq!(w.metric("notifications_in_flight"), 0);
 }
 
@@ -226,7 +226,7 @@ async fn one_flush_is_one_query_of_the_log() {
     assert_eq!(w.metric("nflog_queries_total") - before, 1);
     w.fire(&["b"]);
     w.at(61.0).await;
-    assert_eq!(w.hook(0).taken()[1], "60.0 new alerts added: a b");
+    assert_eq!(w.hook(0).accepted()[1], "60.0 new alerts added: a b");
     assert_eq!(w.metric("nflog_queries_total") - before, 2);
 }
 
@@ -252,12 +252,13 @@ async fn when_a_receiver_is_back_all_that_waits_for_it_goes() {
     let names: Vec<String> = (0..20).map(|n| format!("n{n}")).collect();
     w.fire(&names.iter().map(String::as_str).collect::<Vec<_>>());
     w.at(59.0).await;
-    let tried = w.hook(0).heard().len();
+    let tried = w.hook(0).requests().len();
     assert!((22..60).contains(&tried), "one tries for all: {tried} attempts");
     w.at(91.0).await;
-    let taken: Vec<f64> = w.hook(0).heard().iter().filter(|heard| heard.taken).map(|heard| heard.at).collect();
-    assert_eq!(taken.len(), 20);
-    assert!(taken[19] - taken[0] < 0.2, "{taken:?}");
+    let accepted: Vec<f64> =
+        w.hook(0).requests().iter().filter(|received| received.accepted).map(|received| received.at).collect();
+    assert_eq!(accepted.len(), 20);
+    assert!(accepted[19] - accepted[0] < 0.2, "{accepted:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -268,36 +269,36 @@ async fn a_new_group_does_not_wait_for_those_that_are_refused() {
     w.at(100.0).await;
     w.fire(&["good"]);
     w.at(102.0).await;
-    assert_eq!(w.hook(0).taken().len(), 1);
+    assert_eq!(w.hook(0).accepted().len(), 1);
     w.at(103.0).await;
-    let before = w.hook(0).heard().len();
+    let before = w.hook(0).requests().len();
     for second in 0..100 {
         w.fire(&[&format!("good{second}")]);
         w.at(103.0 + f64::from(second)).await;
     }
-    let tries = w.hook(0).heard().len() - before - 100;
+    let tries = w.hook(0).requests().len() - before - 100;
     assert!(tries < 14, "what is refused is not tried with each success of others: {tries}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_is_never_answered_gives_way_to_news() {
+async fn a_request_that_is_never_answered_is_cut_off_for_a_new_alert() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));
     w.hook(0).script([Answer::Hang]);
     w.fire(&["a"]);
     w.at(1.0).await;
     w.fire(&["b"]);
     w.at(15.0).await;
-    assert_eq!(w.hook(0).taken().len(), 1, "{:?}", w.hook(0).heard());
-    assert_eq!(w.hook(0).taken(), ["10.1 first notification: a b"], "without a back-off");
+    assert_eq!(w.hook(0).accepted().len(), 1, "{:?}", w.hook(0).requests());
+    assert_eq!(w.hook(0).accepted(), ["10.1 first notification: a b"], "without a back-off");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_receiver_gets_through_in_spite_of_news() {
+async fn a_slow_receiver_gets_through_in_spite_of_new_alerts() {
     let w = World::new(Setup::new(0.0, 10.0, 36000.0));
-    w.hook(0).script(std::iter::repeat_n(Answer::TakeAfter(25.0), 100));
+    w.hook(0).script(std::iter::repeat_n(Answer::AcceptAfter(25.0), 100));
     for number in 0..12 {
         w.fire(&[&format!("a{number}")]);
         w.at(10.0 * f64::from(number + 1) - 1.0).await;
     }
-    assert!(!w.hook(0).taken().is_empty());
+    assert!(!w.hook(0).accepted().is_empty());
 }

@@ -1,10 +1,10 @@
 //! Behaviour of dispatch and delivery in virtual time.
 
+mod convergence;
 mod delivery;
-mod lasting;
+mod fixtures;
+mod lifecycle;
 mod orphaned;
-mod outside;
 mod timelines;
 mod traces;
-mod truth;
 mod world;

@@ -1,4 +1,4 @@
-//! Another node died while it told something, and the receiver may take that yet.
+//! Another node died with a request in flight, which the receiver may still accept.
 
 use std::{sync::Arc, time::Duration};
 
@@ -86,5 +86,5 @@ async fn ends_wait_for_it_and_what_fires_does_not() {
         "23.0 new alerts added: a b c",
         "45.0 some alerts resolved: a b / c",
     ];
-    assert_eq!(w.hook(0).taken(), expected);
+    assert_eq!(w.hook(0).accepted(), expected);
 }

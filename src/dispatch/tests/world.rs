@@ -1,5 +1,5 @@
-//! A node's dispatch in virtual time: real store, log, silences and inhibitor; receivers that write down what
-//! they hear and answer as they are told to.
+//! A node's dispatch in virtual time: real store, log, silences and inhibitor; receivers that record their
+//! requests and answer from a script.
 
 use std::{
     borrow::Cow,
@@ -10,7 +10,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::outside;
+use super::fixtures;
 use crate::{
     alert::{Alert, Labels, Posted, fingerprint_of, matcher::Matchers, sort_pairs},
     alert_store::{Alerts, AlertsConfig},
@@ -33,8 +33,8 @@ use crate::{
 /// What a receiver does with the next request; when the script is over, it takes everything at once.
 #[derive(Clone, Debug)]
 pub enum Answer {
-    Take,
-    TakeAfter(f64),
+    Accept,
+    AcceptAfter(f64),
     /// Has the message at once, and says so later.
     ConfirmAfter(f64),
     Status(u16),
@@ -47,13 +47,13 @@ pub enum Answer {
 
 /// A request that reached a receiver.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Heard {
+pub struct Received {
     /// Seconds since the start of the world, when the request began.
     pub at: f64,
     pub reason: &'static str,
     pub firing: Vec<String>,
     pub resolved: Vec<String>,
-    pub taken: bool,
+    pub accepted: bool,
     pub alerts: Vec<Alert>,
 }
 
@@ -63,8 +63,8 @@ pub struct Hook {
     script: Mutex<VecDeque<Answer>>,
     /// Answers 503 until then, and always to messages of these alerts.
     refuses: Mutex<(f64, Vec<String>)>,
-    heard: Mutex<Vec<Heard>>,
-    under_way: Mutex<(usize, usize)>,
+    requests: Mutex<Vec<Received>>,
+    in_flight: Mutex<(usize, usize)>,
 }
 
 impl Hook {
@@ -82,27 +82,27 @@ impl Hook {
         self.refuses.lock().unwrap().1 = names.iter().map(|name| (*name).to_owned()).collect();
     }
 
-    fn refuses(&self, heard: &Heard) -> bool {
+    fn refuses(&self, received: &Received) -> bool {
         let (until, names) = &*self.refuses.lock().unwrap();
-        heard.at < *until || heard.firing.iter().any(|name| names.contains(name))
+        received.at < *until || received.firing.iter().any(|name| names.contains(name))
     }
 
-    pub fn heard(&self) -> Vec<Heard> {
-        self.heard.lock().unwrap().clone()
+    pub fn requests(&self) -> Vec<Received> {
+        self.requests.lock().unwrap().clone()
     }
 
     /// Most requests at one moment.
     pub fn most_at_once(&self) -> usize {
-        self.under_way.lock().unwrap().1
+        self.in_flight.lock().unwrap().1
     }
 
-    /// `2.0 first notification: a b / c` for each request that was taken.
-    pub fn taken(&self) -> Vec<String> {
-        self.heard().iter().filter(|heard| heard.taken).map(Heard::line).collect()
+    /// `2.0 first notification: a b / c` for each request that was accepted.
+    pub fn accepted(&self) -> Vec<String> {
+        self.requests().iter().filter(|received| received.accepted).map(Received::line).collect()
     }
 }
 
-impl Heard {
+impl Received {
     pub fn line(&self) -> String {
         let resolved = if self.resolved.is_empty() { String::new() } else { format!(" / {}", self.resolved.join(" ")) };
         format!("{:.1} {}: {}{resolved}", self.at, self.reason, self.firing.join(" "))
@@ -114,34 +114,34 @@ impl Notifier for Hook {
         let names = |resolved: bool| {
             n.alerts.iter().filter(|a| a.resolved_at(n.now) == resolved).map(|a| a.name().to_owned()).collect()
         };
-        let heard = Heard {
+        let received = Received {
             at: self.clock.monotonic().duration_since(self.began).as_secs_f64(),
             reason: n.reason.as_str(),
             firing: names(false),
             resolved: names(true),
-            taken: false,
+            accepted: false,
             alerts: n.alerts.clone(),
         };
-        let refuses = self.refuses(&heard);
+        let refuses = self.refuses(&received);
         let place = {
-            let mut all = self.heard.lock().unwrap();
-            all.push(heard);
+            let mut all = self.requests.lock().unwrap();
+            all.push(received);
             all.len() - 1
         };
-        let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Take);
+        let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
         let answer = if refuses { Answer::Status(503) } else { answer };
         if matches!(answer, Answer::ConfirmAfter(_)) {
             n.handed_over.set();
         }
         Box::pin(async move {
             {
-                let mut under_way = self.under_way.lock().unwrap();
-                under_way.0 += 1;
-                under_way.1 = under_way.1.max(under_way.0);
+                let mut in_flight = self.in_flight.lock().unwrap();
+                in_flight.0 += 1;
+                in_flight.1 = in_flight.1.max(in_flight.0);
             }
             let result = self.answer(answer).await;
-            self.under_way.lock().unwrap().0 -= 1;
-            self.heard.lock().unwrap()[place].taken = result.is_ok();
+            self.in_flight.lock().unwrap().0 -= 1;
+            self.requests.lock().unwrap()[place].accepted = result.is_ok();
             result
         })
     }
@@ -150,8 +150,8 @@ impl Notifier for Hook {
 impl Hook {
     async fn answer(&self, answer: Answer) -> Result<Receipt, NotifyError> {
         match answer {
-            Answer::Take => Ok(Receipt::default()),
-            Answer::TakeAfter(seconds) | Answer::ConfirmAfter(seconds) => {
+            Answer::Accept => Ok(Receipt::default()),
+            Answer::AcceptAfter(seconds) | Answer::ConfirmAfter(seconds) => {
                 tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
                 Ok(Receipt::default())
             }
@@ -234,7 +234,7 @@ impl Setup {
             id: "{}".into(),
         };
         let child = |(index, name): (usize, &&'static str)| {
-            let matchers = outside::matchers(&format!("to=~\".*{name}.*\""));
+            let matchers = fixtures::matchers(&format!("to=~\".*{name}.*\""));
             let key = format!("{{}}/{matchers}");
             Arc::new(Route {
                 receiver: (*name).into(),
@@ -266,6 +266,17 @@ pub struct World {
     hooks: Arc<Mutex<HashMap<String, Arc<Hook>>>>,
 }
 
+/// The part of a [`World`] that a restart keeps.
+struct Surviving {
+    clock: Clock,
+    began: Instant,
+    start: Time,
+    metrics: Arc<Metrics>,
+    nflog: Arc<Nflog>,
+    silences: Arc<Silences>,
+    hooks: Arc<Mutex<HashMap<String, Arc<Hook>>>>,
+}
+
 impl World {
     pub fn new(setup: Setup) -> Self {
         let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
@@ -284,23 +295,17 @@ impl World {
         let (began, start) = (clock.monotonic(), clock.now());
         let alerts = Arc::new(Alerts::new(config()));
         let store = Store::in_memory(metrics.clone()).unwrap();
-        let nflog = outside::nflog(&store, &metrics, &clock);
-        let silences = outside::silences(&store, &metrics, &clock);
-        Self::assemble(setup, clock, began, start, metrics, alerts, nflog, silences, Arc::default())
+        let nflog = fixtures::nflog(&store, &metrics, &clock);
+        let silences = fixtures::silences(&store, &metrics, &clock);
+        Self::assemble(
+            setup,
+            alerts,
+            Surviving { clock, began, start, metrics, nflog, silences, hooks: Arc::default() },
+        )
     }
 
-    #[allow(clippy::too_many_arguments)]
-    fn assemble(
-        setup: Setup,
-        clock: Clock,
-        began: Instant,
-        start: Time,
-        metrics: Arc<Metrics>,
-        alerts: Arc<Alerts>,
-        nflog: Arc<Nflog>,
-        silences: Arc<Silences>,
-        hooks: Arc<Mutex<HashMap<String, Arc<Hook>>>>,
-    ) -> Self {
+    fn assemble(setup: Setup, alerts: Arc<Alerts>, surviving: Surviving) -> Self {
+        let Surviving { clock, began, start, metrics, nflog, silences, hooks } = surviving;
         let inhibitor = Arc::new(Inhibitor::new(&setup.inhibit));
         let plan = plan(&setup, &inhibitor, &hooks, &clock, began);
         let keeper = AlertKeeper::new(Store::in_memory(metrics.clone()).unwrap(), Outbox::none(), &alerts);
@@ -344,17 +349,8 @@ impl World {
 
     async fn restarted_with(self, alerts: Arc<Alerts>) -> Self {
         self.dispatcher.shutdown(Duration::ZERO).await;
-        Self::assemble(
-            self.setup,
-            self.clock,
-            self.began,
-            self.start,
-            self.metrics,
-            alerts,
-            self.nflog,
-            self.silences,
-            self.hooks,
-        )
+        let World { setup, clock, began, start, metrics, nflog, silences, hooks, .. } = self;
+        Self::assemble(setup, alerts, Surviving { clock, began, start, metrics, nflog, silences, hooks })
     }
 
     pub fn reload(&mut self, setup: Setup) {
@@ -464,8 +460,8 @@ fn plan(
                     clock: clock.clone(),
                     script: Mutex::default(),
                     refuses: Mutex::default(),
-                    heard: Mutex::default(),
-                    under_way: Mutex::default(),
+                    requests: Mutex::default(),
+                    in_flight: Mutex::default(),
                 })
             };
             let hook = hooks.lock().unwrap().entry(format!("{name}/{index}")).or_insert_with(hook).clone();
@@ -481,11 +477,11 @@ fn plan(
         receivers,
         time_intervals,
         inhibitor: inhibitor.clone(),
-        templates: outside::templates(),
+        templates: fixtures::templates(),
         integrations,
     }
 }
 
 fn config() -> AlertsConfig {
-    AlertsConfig { per_alertname_limit: 0, retention: outside::RETENTION }
+    AlertsConfig { per_alertname_limit: 0, retention: fixtures::RETENTION }
 }

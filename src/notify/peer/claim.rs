@@ -57,7 +57,7 @@ pub struct Claim {
 
 /// This node's view of the cluster. Names are sorted.
 #[derive(Clone, Debug)]
-pub struct Circle {
+pub struct Roster {
     pub me: Name,
     /// The reachable nodes, this one included.
     pub live: Vec<Name>,
@@ -70,7 +70,7 @@ pub struct Circle {
 }
 
 /// A third node's name and claim, and the milliseconds since the claim was received.
-pub type Rumour = (String, Claim, u64);
+pub type RelayedClaim = (String, Claim, u64);
 
 /// The answer to a question about one key.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,7 +78,7 @@ pub struct Reply {
     pub yes: bool,
     /// Of the answering node, if it has one.
     pub own: Option<Claim>,
-    pub others: Vec<Rumour>,
+    pub others: Vec<RelayedClaim>,
 }
 
 pub(super) fn millis(duration: Duration) -> u64 {

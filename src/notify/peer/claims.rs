@@ -7,17 +7,17 @@ use std::{collections::HashMap, time::Duration};
 
 use tokio::time::Instant;
 
-pub use super::claim::{Circle, Claim, KeyId, Name, Phase, Reply, Rumour};
+pub use super::claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster};
 use super::{
     Failing, Others,
     claim::{millis, span},
-    key_state::{CLAIM_AGE_MAX, Failed, HOLDER_ASKED, Heard, Known, OVERDUE, Own, Place, turn_of},
+    key_state::{ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, Failed, KeyState, OVERDUE, OwnClaim, PeerClaim, Rank, turn_of},
     orphaned_requests::Orphans,
 };
 use crate::nflog::LogKey;
 
 /// The wait before asking again after a "no" that no valid claim backs.
-const REFUSAL: Duration = Duration::from_secs(1);
+const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
 /// Claims whose start times differ by less belong to the same attempt.
 const SAME_ATTEMPT: Duration = Duration::from_secs(1);
 /// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
@@ -28,7 +28,7 @@ const KEYS_MAX: usize = 200_000;
 /// All claims that this node knows.
 #[derive(Debug, Default)]
 pub struct Claims {
-    keys: HashMap<KeyId, Known>,
+    keys: HashMap<KeyId, KeyState>,
     seq: u64,
     /// The number of own claims in [`Phase::Sending`].
     sending: usize,
@@ -42,33 +42,33 @@ impl Claims {
     }
 
     /// What delays a notification that has been due since `base`.
-    pub fn others(&mut self, key: &LogKey, tells: u64, base: Instant, circle: &Circle, now: Instant) -> Others {
+    pub fn others(&mut self, key: &LogKey, tells: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
         let id = KeyId::of(key);
         if !self.keys.contains_key(&id) {
-            let turn = base + turn_of(circle, |name| (true, 0, name));
+            let turn = base + turn_of(roster, |name| (true, 0, name));
             if turn > now && !self.is_full_for(id) {
-                self.keys.insert(id, Known { waiting: Some(key.clone()), ..Known::default() });
+                self.keys.insert(id, KeyState { waiting: Some(key.clone()), ..KeyState::default() });
             }
             return Others { claim_until: None, turn };
         }
-        let known = self.keys.entry(id).or_default();
-        let (claim_until, base) = (known.stands_until(tells, circle, now), known.base(tells, base, circle));
-        let place = |name| known.place_of(name, tells, circle);
-        let turn = base + turn_of(circle, place);
+        let state = self.keys.entry(id).or_default();
+        let (claim_until, base) = (state.valid_until(tells, roster, now), state.base(tells, base, roster));
+        let rank = |name| state.rank_of(name, tells, roster);
+        let turn = base + turn_of(roster, rank);
         if claim_until.is_some() || turn > now {
-            known.waiting = Some(key.clone());
+            state.waiting = Some(key.clone());
         }
         Others { claim_until, turn }
     }
 
     /// This node begins to ask. Returns the claim that goes with the question.
     pub fn ask(&mut self, key: KeyId, tells: u64, limit: Duration, now: Instant) -> Claim {
-        let known = self.keys.entry(key).or_default();
+        let state = self.keys.entry(key).or_default();
         // An earlier cancelled request is not part of this attempt.
-        let failing = known.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
-        let own = Own { phase: Phase::Asking, started: now, tells, limit, yielded: false, failing };
-        known.waiting = None;
-        known.own = Some(own.clone());
+        let failing = state.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
+        let own = OwnClaim { phase: Phase::Asking, started: now, tells, limit, yielded: false, failing };
+        state.waiting = None;
+        state.own = Some(own.clone());
         self.next_claim(key, &own, now)
     }
 
@@ -76,11 +76,11 @@ impl Claims {
     ///
     /// It may not if the log has advanced since it asked. Peers with the newer entry consider the question closed, and
     /// may have agreed to another node since.
-    pub fn begin(&mut self, key: KeyId, tells: u64, circle: &Circle, now: Instant) -> bool {
-        let Some(known) = self.keys.get_mut(&key) else { return false };
-        let stands = known.stands_until(tells, circle, now).is_some();
-        let Some(own) = known.own.as_mut().filter(|own| own.phase == Phase::Asking) else { return false };
-        if own.yielded || stands || tells > own.tells {
+    pub fn begin(&mut self, key: KeyId, tells: u64, roster: &Roster, now: Instant) -> bool {
+        let Some(state) = self.keys.get_mut(&key) else { return false };
+        let is_claimed = state.valid_until(tells, roster, now).is_some();
+        let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Asking) else { return false };
+        if own.yielded || is_claimed || tells > own.tells {
             return false;
         }
         (own.phase, own.tells, own.started) = (Phase::Sending, tells, now);
@@ -89,30 +89,36 @@ impl Claims {
     }
 
     /// A lower bound of how often reachable peers have failed with this key.
-    pub fn failures(&self, key: KeyId, tells: u64, circle: &Circle) -> u32 {
-        self.keys.get(&key).map_or(0, |known| known.hand_overs(tells, circle))
+    pub fn failures(&self, key: KeyId, tells: u64, roster: &Roster) -> u32 {
+        self.keys.get(&key).map_or(0, |state| state.hand_overs(tells, roster))
     }
 
     /// The longest time limit that a failing peer has announced.
     pub fn limit(&self, key: KeyId) -> Option<Duration> {
-        self.keys.get(&key)?.others.iter().filter(|heard| heard.phase == Phase::Failing).map(|heard| heard.limit).max()
+        self.keys
+            .get(&key)?
+            .others
+            .iter()
+            .filter(|remote| remote.phase == Phase::Failing)
+            .map(|remote| remote.limit)
+            .max()
     }
 
     /// Raises the total time limit of the running attempt. Peers learn it with the next renewal.
     pub fn extend(&mut self, key: KeyId, limit: Duration) {
-        if let Some(own) = self.keys.get_mut(&key).and_then(|known| known.own.as_mut()) {
+        if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.limit = own.limit.max(limit);
         }
     }
 
     /// Drops the own claim because the key is notified or no longer due. Returns the claim to broadcast, if any.
     pub fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
-        if let Some(known) = self.keys.get_mut(&key) {
-            known.waiting = None;
+        if let Some(state) = self.keys.get_mut(&key) {
+            state.waiting = None;
         }
         let own = self.take_own(key)?;
-        let told = Own { phase: Phase::None, failing: None, ..own };
-        (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &told, now))
+        let released = OwnClaim { phase: Phase::None, failing: None, ..own };
+        (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &released, now))
     }
 
     /// Withdraws the own claim for now. Keeps the record of failures, and the waiting delivery.
@@ -130,15 +136,15 @@ impl Claims {
     ///
     /// A refused node retries by itself at first. Then each peer tries once, since only this node's path may be broken.
     /// When all have failed they take turns, with one shared back-off.
-    pub fn fail(&mut self, key: KeyId, failing: Failing, circle: &Circle, now: Instant) -> Claim {
+    pub fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
         let own = self.take_own(key);
         let started = own.as_ref().filter(|_| failing.given_up).map_or(now, |own| own.started);
         let before = own.and_then(|own| own.failing);
-        let known = self.keys.entry(key).or_default();
+        let state = self.keys.entry(key).or_default();
         let (refusals, since) = before.map_or((1, now), |failed| (failed.refusals.saturating_add(1), failed.since));
-        let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + circle.patience;
-        let hands_over = failing.hand_over || has_tried_enough || known.hand_overs(failing.tells, circle) > 0;
-        let is_next_free = hands_over && known.has_untried(&failing, circle, now);
+        let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
+        let hands_over = failing.hand_over || has_tried_enough || state.hand_overs(failing.tells, roster) > 0;
+        let is_next_free = hands_over && state.has_untried(&failing, roster, now);
         let hand_overs = before.map_or(0, |failed| failed.hand_overs);
         let failed = Failed {
             retry_at: failing.retry_at,
@@ -149,7 +155,7 @@ impl Claims {
             refusals,
             since,
         };
-        let own = Own {
+        let own = OwnClaim {
             phase: Phase::Failing,
             started,
             tells: failing.tells,
@@ -161,7 +167,7 @@ impl Claims {
         self.next_claim(key, &own, now)
     }
 
-    fn take_own(&mut self, key: KeyId) -> Option<Own> {
+    fn take_own(&mut self, key: KeyId) -> Option<OwnClaim> {
         let own = self.keys.get_mut(&key)?.own.take()?;
         if own.phase == Phase::Sending {
             self.sending = self.sending.saturating_sub(1);
@@ -169,7 +175,7 @@ impl Claims {
         Some(own)
     }
 
-    fn next_claim(&mut self, key: KeyId, own: &Own, now: Instant) -> Claim {
+    fn next_claim(&mut self, key: KeyId, own: &OwnClaim, now: Instant) -> Claim {
         self.seq += 1;
         let failed = own.failing;
         // A failed request is no longer in flight, but a cancelled one may be.
@@ -191,16 +197,16 @@ impl Claims {
     }
 
     /// Answers the question of `asker`, given the local log entry's count of notifications.
-    pub fn answer(&mut self, asker: &Name, claim: &Claim, tells: u64, circle: &Circle, now: Instant) -> Reply {
-        let has_rivals = !self.rivals(asker, claim, tells, circle, now).is_empty();
-        let Some(known) = self.keys.get_mut(&claim.key) else {
+    pub fn answer(&mut self, asker: &Name, claim: &Claim, tells: u64, roster: &Roster, now: Instant) -> Reply {
+        let has_rivals = !self.rivals(asker, claim, tells, roster, now).is_empty();
+        let Some(state) = self.keys.get_mut(&claim.key) else {
             return Reply { yes: true, own: None, others: Vec::new() };
         };
-        let theirs: Place<'_> = (!claim.incumbent, claim.hand_overs, asker);
-        let yes = match &mut known.own {
+        let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
+        let yes = match &mut state.own {
             Some(own) if own.phase == Phase::Sending => now >= own.started + own.limit + OVERDUE,
             Some(own) if own.phase == Phase::Asking && !own.yielded => {
-                own.yielded = own.place(&circle.me) > theirs;
+                own.yielded = own.rank(&roster.me) > theirs;
                 own.yielded
             }
             _ => !has_rivals,
@@ -208,80 +214,80 @@ impl Claims {
         let mut others = Vec::new();
         // A recently started node does not know the orphaned requests, not even its own.
         others
-            .extend(known.orphans.claims(claim.key, now).map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))));
-        for heard in &mut known.others {
-            if heard.holder == *asker {
-                heard.agreed = yes;
+            .extend(state.orphans.claims(claim.key, now).map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))));
+        for remote in &mut state.others {
+            if remote.holder == *asker {
+                remote.agreed = yes;
                 continue;
             }
-            let age = now.saturating_duration_since(heard.at);
-            if heard.is_active() && age < HOLDER_ASKED {
-                others.push((heard.holder.to_string(), heard.claim(claim.key), millis(age)));
+            let age = now.saturating_duration_since(remote.at);
+            if remote.is_active() && age < ASK_UNREACHABLE_FOR {
+                others.push((remote.holder.to_string(), remote.claim(claim.key), millis(age)));
             }
         }
-        let own = known.own.clone().filter(|own| own.phase != Phase::None);
+        let own = state.own.clone().filter(|own| own.phase != Phase::None);
         let own = own.map(|own| self.next_claim(claim.key, &own, now));
         Reply { yes, own, others }
     }
 
     /// The nodes that the question of `asker` has to be forwarded to first: those with a later position that got a
     /// "yes" from here. The asker may not reach them, and they are either sending by now or have to yield.
-    pub fn rivals(&mut self, asker: &Name, claim: &Claim, tells: u64, circle: &Circle, now: Instant) -> Vec<Name> {
-        self.hear(asker, claim, Duration::ZERO, now);
-        let theirs: Place<'_> = (!claim.incumbent, claim.hand_overs, asker);
-        let Some(known) = self.keys.get(&claim.key) else { return Vec::new() };
-        let is_rival = |heard: &&Heard| {
-            heard.phase == Phase::Asking
-                && heard.agreed
-                && heard.holder != *asker
-                && heard.place() > theirs
-                && heard.stands_until(tells, now).is_some()
-                && circle.live.contains(&heard.holder)
+    pub fn rivals(&mut self, asker: &Name, claim: &Claim, tells: u64, roster: &Roster, now: Instant) -> Vec<Name> {
+        self.receive(asker, claim, Duration::ZERO, now);
+        let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
+        let Some(state) = self.keys.get(&claim.key) else { return Vec::new() };
+        let is_rival = |remote: &&PeerClaim| {
+            remote.phase == Phase::Asking
+                && remote.agreed
+                && remote.holder != *asker
+                && remote.rank() > theirs
+                && remote.valid_until(tells, now).is_some()
+                && roster.live.contains(&remote.holder)
         };
-        known.others.iter().filter(is_rival).map(|heard| heard.holder.clone()).collect()
+        state.others.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
     }
 
     /// Records the answer of `holder` to a forwarded question.
     pub fn consulted(&mut self, holder: &Name, key: KeyId, own: Option<&Claim>, now: Instant) {
         if let Some(claim) = own.filter(|claim| claim.key == key) {
-            self.hear(holder, claim, Duration::ZERO, now);
+            self.receive(holder, claim, Duration::ZERO, now);
         }
-        let heard = self.keys.get_mut(&key).and_then(|known| known.others.iter_mut().find(|h| h.holder == *holder));
-        if let Some(heard) = heard {
-            heard.agreed = false;
+        let remote = self.keys.get_mut(&key).and_then(|state| state.others.iter_mut().find(|h| h.holder == *holder));
+        if let Some(remote) = remote {
+            remote.agreed = false;
         }
     }
 
     /// Records a "no" to this node's question about `key`.
     pub fn refused(&mut self, key: KeyId, now: Instant) {
-        if let Some(known) = self.keys.get_mut(&key) {
-            known.refused_until = Some(now + REFUSAL);
+        if let Some(state) = self.keys.get_mut(&key) {
+            state.refused_until = Some(now + WAIT_AFTER_NO);
         }
     }
 
     /// Invalidates the open question: this process was paused, so the answers are stale.
-    pub fn distrust(&mut self, key: KeyId) {
-        if let Some(own) = self.keys.get_mut(&key).and_then(|known| known.own.as_mut()) {
+    pub fn invalidate_question(&mut self, key: KeyId) {
+        if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.yielded = true;
         }
     }
 
     /// Invalidates all open questions after a pause of this process.
-    pub fn distrust_all(&mut self) {
-        for own in self.keys.values_mut().filter_map(|known| known.own.as_mut()) {
+    pub fn invalidate_questions(&mut self) {
+        for own in self.keys.values_mut().filter_map(|state| state.own.as_mut()) {
             own.yielded |= own.phase == Phase::Asking;
         }
     }
 
     /// Stores a claim that `holder` made `age` ago. Returns the key of a waiting delivery that it unblocks.
-    pub fn hear(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
+    pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
         }
-        let known = self.keys.entry(claim.key).or_default();
+        let state = self.keys.entry(claim.key).or_default();
         let at = now.checked_sub(age).unwrap_or(now);
         let began = Duration::from_millis(claim.age.min(86_400_000)) + age;
-        let heard = Heard {
+        let remote = PeerClaim {
             holder: holder.clone(),
             seq: claim.seq,
             phase: claim.phase,
@@ -293,34 +299,34 @@ impl Claims {
             hand_overs: claim.hand_overs,
             incumbent: claim.incumbent,
             agreed: false,
-            told: false,
-            beside: 0,
+            is_logged: false,
+            concurrent_count: 0,
         };
-        if heard.phase == Phase::Failing && heard.started < heard.at {
-            known.orphans.adopt(holder, heard.started, heard.limit, now);
+        if remote.phase == Phase::Failing && remote.started < remote.at {
+            state.orphans.adopt(holder, remote.started, remote.limit, now);
         }
-        match known.others.iter_mut().find(|other| other.holder == *holder) {
-            Some(before) if before.seq > heard.seq => return None,
-            Some(before) if before.seq == heard.seq => {
-                before.at = before.at.max(heard.at);
+        match state.others.iter_mut().find(|other| other.holder == *holder) {
+            Some(before) if before.seq > remote.seq => return None,
+            Some(before) if before.seq == remote.seq => {
+                before.at = before.at.max(remote.at);
                 return None;
             }
             Some(before) => {
                 // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count
                 // from it would never end.
-                let is_same = (before.hand_overs, before.incumbent) == (heard.hand_overs, heard.incumbent);
+                let is_same = (before.hand_overs, before.incumbent) == (remote.hand_overs, remote.incumbent);
                 let has_passed = claim.retry_in == 0 && is_same;
-                let retry_at = if has_passed { before.retry_at.min(heard.retry_at) } else { heard.retry_at };
-                let agreed = before.agreed && heard.phase == Phase::Asking;
-                let is_same_attempt = heard.started < before.started + SAME_ATTEMPT;
-                let told = before.told && is_same_attempt;
-                let beside = if is_same_attempt { before.beside } else { 0 };
-                *before = Heard { agreed, told, beside, retry_at, ..heard };
+                let retry_at = if has_passed { before.retry_at.min(remote.retry_at) } else { remote.retry_at };
+                let agreed = before.agreed && remote.phase == Phase::Asking;
+                let is_same_attempt = remote.started < before.started + SAME_ATTEMPT;
+                let is_logged = before.is_logged && is_same_attempt;
+                let concurrent_count = if is_same_attempt { before.concurrent_count } else { 0 };
+                *before = PeerClaim { agreed, is_logged, concurrent_count, retry_at, ..remote };
             }
-            None => known.others.push(heard),
+            None => state.others.push(remote),
         }
-        let gives_way = matches!(claim.phase, Phase::None | Phase::Failing);
-        gives_way.then(|| known.waiting.take()).flatten()
+        let yields = matches!(claim.phase, Phase::None | Phase::Failing);
+        yields.then(|| state.waiting.take()).flatten()
     }
 
     fn is_full_for(&self, key: KeyId) -> bool {
@@ -328,42 +334,42 @@ impl Claims {
     }
 
     /// `holder` has stopped or is unreachable: its requests in flight become orphans.
-    pub fn lose(&mut self, holder: &Name, now: Instant) {
-        for known in self.keys.values_mut() {
-            let open = known.others.iter().find(|heard| heard.holder == *holder && heard.is_open());
-            if let Some(heard) = open {
-                known.orphans.adopt(holder, heard.started, heard.limit, now);
+    pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
+        for state in self.keys.values_mut() {
+            let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
+            if let Some(remote) = open {
+                state.orphans.adopt(holder, remote.started, remote.limit, now);
             }
         }
     }
 
     /// Stores a claim that a third node relayed. `holder` may be an earlier process of this node.
-    pub fn hear_of(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
-        if Orphans::have(claim) {
+    pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
+        if Orphans::is_orphan(claim) {
             if self.is_full_for(claim.key) {
                 return;
             }
             let started = now.checked_sub(span(claim.age)).unwrap_or(now);
             self.keys.entry(claim.key).or_default().orphans.adopt(holder, started, span(claim.limit), now);
         } else if holder != me {
-            self.hear(holder, claim, age, now);
+            self.receive(holder, claim, age, now);
         }
     }
 
     /// Handles a new log entry. `wrote` says whether it has a notification from a node's attempt that began at the
     /// given instant. Other senders keep their claims: two nodes may both have begun during a partition.
-    pub fn note_told(&mut self, key: KeyId, tells: u64, wrote: impl Fn(&str, Instant) -> bool) {
-        let Some(known) = self.keys.get_mut(&key) else { return };
-        for heard in known.others.iter_mut().filter(|heard| heard.is_open()) {
-            heard.told |= wrote(&heard.holder, heard.started);
-            if heard.phase == Phase::Sending && !heard.told {
-                heard.beside = tells;
+    pub fn note_logged(&mut self, key: KeyId, tells: u64, wrote: impl Fn(&str, Instant) -> bool) {
+        let Some(state) = self.keys.get_mut(&key) else { return };
+        for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
+            remote.is_logged |= wrote(&remote.holder, remote.started);
+            if remote.phase == Phase::Sending && !remote.is_logged {
+                remote.concurrent_count = tells;
             }
         }
-        if let Some(own) = known.own.as_mut().filter(|own| own.phase == Phase::Sending) {
+        if let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Sending) {
             own.tells = own.tells.max(tells);
         }
-        known.orphans.release(wrote);
+        state.orphans.release(wrote);
     }
 
     /// Until when an orphaned request may still reach the receiver.
@@ -374,37 +380,38 @@ impl Claims {
 
     /// Takes the keys of all waiting deliveries, to wake them after a change of membership.
     pub fn waiting(&mut self) -> Vec<LogKey> {
-        self.keys.values_mut().filter_map(|known| known.waiting.take()).collect()
+        self.keys.values_mut().filter_map(|state| state.waiting.take()).collect()
     }
 
     /// Unreachable peers that may still be sending.
-    pub fn unseen_holders(&self, key: KeyId, tells: u64, circle: &Circle, now: Instant) -> Vec<Name> {
-        let Some(known) = self.keys.get(&key) else { return Vec::new() };
-        let may_send = |heard: &&Heard| {
-            heard.is_active()
-                && !heard.is_released(tells)
-                && now < heard.at + HOLDER_ASKED
-                && !circle.live.contains(&heard.holder)
+    pub fn unreachable_holders(&self, key: KeyId, tells: u64, roster: &Roster, now: Instant) -> Vec<Name> {
+        let Some(state) = self.keys.get(&key) else { return Vec::new() };
+        let may_send = |remote: &&PeerClaim| {
+            remote.is_active()
+                && !remote.is_released(tells)
+                && now < remote.at + ASK_UNREACHABLE_FOR
+                && !roster.live.contains(&remote.holder)
         };
-        known.others.iter().filter(may_send).map(|heard| heard.holder.clone()).collect()
+        state.others.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
     }
 
     /// For display: the peer whose claim is valid the longest, and its phase.
     #[must_use]
     pub fn holder(&self, key: KeyId, tells: u64, now: Instant) -> Option<(Name, Phase)> {
-        let standing =
-            |heard: &Heard| heard.stands_until(tells, now).map(|until| (until, heard.holder.clone(), heard.phase));
+        let valid = |remote: &PeerClaim| {
+            remote.valid_until(tells, now).map(|until| (until, remote.holder.clone(), remote.phase))
+        };
         let (_, holder, phase) =
-            self.keys.get(&key)?.others.iter().filter_map(standing).max_by_key(|(until, ..)| *until)?;
+            self.keys.get(&key)?.others.iter().filter_map(valid).max_by_key(|(until, ..)| *until)?;
         Some((holder, phase))
     }
 
     /// For display: the ready nodes by position.
     #[must_use]
-    pub fn order(&self, key: KeyId, tells: u64, circle: &Circle) -> Vec<Name> {
-        let mut names = circle.ready.clone();
-        if let Some(known) = self.keys.get(&key) {
-            names.sort_by(|a, b| known.place_of(a, tells, circle).cmp(&known.place_of(b, tells, circle)));
+    pub fn order(&self, key: KeyId, tells: u64, roster: &Roster) -> Vec<Name> {
+        let mut names = roster.ready.clone();
+        if let Some(state) = self.keys.get(&key) {
+            names.sort_by(|a, b| state.rank_of(a, tells, roster).cmp(&state.rank_of(b, tells, roster)));
         }
         names
     }
@@ -419,8 +426,8 @@ impl Claims {
         if self.sending == 0 {
             return Vec::new();
         }
-        let sending = |(key, known): (&KeyId, &Known)| {
-            known.own.clone().filter(|own| own.phase == Phase::Sending).map(|own| (*key, own))
+        let sending = |(key, state): (&KeyId, &KeyState)| {
+            state.own.clone().filter(|own| own.phase == Phase::Sending).map(|own| (*key, own))
         };
         let own: Vec<_> = self.keys.iter().filter_map(sending).collect();
         own.into_iter().map(|(key, own)| self.next_claim(key, &own, now)).collect()
@@ -428,12 +435,12 @@ impl Claims {
 
     /// Drops expired claims and idle keys.
     pub fn sweep(&mut self, now: Instant) {
-        self.keys.retain(|_, known| {
-            known.others.retain(|heard| heard.is_of_use(now));
-            known.refused_until = known.refused_until.filter(|until| *until > now);
-            known.orphans.expire(now);
-            let is_idle = known.own.is_none() && known.refused_until.is_none() && known.waiting.is_none();
-            !is_idle || !known.others.is_empty() || !known.orphans.is_empty()
+        self.keys.retain(|_, state| {
+            state.others.retain(|remote| remote.is_needed(now));
+            state.refused_until = state.refused_until.filter(|until| *until > now);
+            state.orphans.expire(now);
+            let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();
+            !is_idle || !state.others.is_empty() || !state.orphans.is_empty()
         });
         if self.keys.capacity() > 4 * self.keys.len().max(256) {
             self.keys.shrink_to(2 * self.keys.len());

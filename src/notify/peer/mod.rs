@@ -46,7 +46,7 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     fn order(&self, key: &LogKey, tells: u64) -> Vec<claims::Name>;
     fn name_of(&self, writer: Writer) -> Option<claims::Name>;
 
-    fn out_of_sight(&self) -> Vec<claims::Name> {
+    fn unreachable_peers(&self) -> Vec<claims::Name> {
         Vec::new()
     }
 
@@ -118,9 +118,9 @@ pub struct Answers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// The notification is in the log.
-    Told,
+    Notified,
     /// Nothing is due any more.
-    NotOwed,
+    NotDue,
     /// A peer goes first, or it is too early.
     SteppedBack,
     Failed(Failing),
@@ -133,7 +133,7 @@ pub struct Failing {
     /// The next node may try at once: the request was not sent, was cut off, or was refused permanently.
     pub hand_over: bool,
     /// This node does not try again before the next flush.
-    pub for_good: bool,
+    pub permanent: bool,
     /// The request was cancelled in flight, so the receiver may still accept it.
     pub given_up: bool,
     /// How long the next attempt may take.
@@ -229,8 +229,8 @@ impl Peer {
 
     /// Known peers that cannot be asked. They may still receive alerts that have expired here.
     #[must_use]
-    pub fn out_of_sight(&self) -> Vec<claims::Name> {
-        self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.out_of_sight())
+    pub fn unreachable_peers(&self) -> Vec<claims::Name> {
+        self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.unreachable_peers())
     }
 
     /// For display: the name of the node that wrote to the log.
@@ -239,7 +239,7 @@ impl Peer {
         self.0.as_ref().and_then(|neighbours| neighbours.name_of(writer))
     }
 
-    /// The attempt is over. After [`End::Told`] the log entry, which has to be there already, is what releases
+    /// The attempt is over. After [`End::Notified`] the log entry, which has to be there already, is what releases
     /// the claim.
     pub fn end(&self, key: &LogKey, end: End) {
         if let Some(neighbours) = &self.0 {

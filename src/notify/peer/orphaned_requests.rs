@@ -27,14 +27,14 @@ impl Orphans {
     pub fn adopt(&mut self, holder: &Name, started: Instant, limit: Duration, now: Instant) {
         let until = started + limit.min(LIFE_MAX);
         if until > now {
-            self.0.retain(|known| known.holder != *holder);
+            self.0.retain(|orphan| orphan.holder != *holder);
             self.0.push(Orphan { holder: holder.clone(), started, until });
         }
     }
 
     /// Drops the requests whose notifications are in the log, by node and start time.
-    pub fn release(&mut self, told: impl Fn(&str, Instant) -> bool) {
-        self.0.retain(|orphan| !told(&orphan.holder, orphan.started));
+    pub fn release(&mut self, is_logged: impl Fn(&str, Instant) -> bool) {
+        self.0.retain(|orphan| !is_logged(&orphan.holder, orphan.started));
     }
 
     /// When the last of them expires; `None` if there is none.
@@ -69,7 +69,7 @@ impl Orphans {
     }
 
     /// Whether a relayed claim stands for an orphan.
-    pub fn have(claim: &Claim) -> bool {
+    pub fn is_orphan(claim: &Claim) -> bool {
         claim.seq == ORPHANED
     }
 }

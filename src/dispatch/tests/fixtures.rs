@@ -1,4 +1,4 @@
-//! How the tests make and move what other rooms own.
+//! Fixtures for the modules that the dispatcher depends on.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -1,10 +1,10 @@
-//! Whatever happens to a node, in the end every receiver believes what is true, and nothing that should have been
-//! told stays untold. Random histories, each from a seed.
+//! Whatever happens to a node, in the end every receiver has the current state, and nothing that should have been
+//! notified is lost. Random histories, each from a seed.
 
 use std::collections::{HashMap, HashSet};
 
 use super::{
-    outside,
+    fixtures,
     world::{Answer, Hook, Setup, World},
 };
 use crate::random::Random;
@@ -26,7 +26,7 @@ impl Dice {
         (0..self.below(12))
             .map(|_| match self.below(7) {
                 0 => Answer::Status(400),
-                1 => Answer::TakeAfter(1.0 + f64::from(u32::try_from(self.below(40)).unwrap())),
+                1 => Answer::AcceptAfter(1.0 + f64::from(u32::try_from(self.below(40)).unwrap())),
                 2 => Answer::RetryAfter(self.below(30)),
                 3 => Answer::Hang,
                 4 => Answer::Panic,
@@ -36,14 +36,14 @@ impl Dice {
     }
 }
 
-/// What the receiver heard last of each alert: whether it fires.
-fn beliefs(hook: &Hook) -> HashMap<String, bool> {
-    let mut beliefs = HashMap::new();
-    for heard in hook.heard().iter().filter(|heard| heard.taken) {
-        beliefs.extend(heard.resolved.iter().map(|name| (name.clone(), false)));
-        beliefs.extend(heard.firing.iter().map(|name| (name.clone(), true)));
+/// The last notified state of each alert: whether it fires.
+fn last_states(hook: &Hook) -> HashMap<String, bool> {
+    let mut last_states = HashMap::new();
+    for received in hook.requests().iter().filter(|received| received.accepted) {
+        last_states.extend(received.resolved.iter().map(|name| (name.clone(), false)));
+        last_states.extend(received.firing.iter().map(|name| (name.clone(), true)));
     }
-    beliefs
+    last_states
 }
 
 async fn history(seed: u64) {
@@ -65,7 +65,7 @@ async fn history(seed: u64) {
                 w.resolve(&[name]);
                 firing.remove(name);
             }
-            7 => outside::silence(&w.silences, &format!("alertname={name}"), w.time(now + 15.0)).await,
+            7 => fixtures::silence(&w.silences, &format!("alertname={name}"), w.time(now + 15.0)).await,
             8 => w.hook(0).script(dice.answers()),
             9 => w.hook(1).script(dice.answers()),
             10 => w.reload(Setup { group_by: if dice.below(2) == 0 { vec![] } else { vec!["zone"] }, ..setup.clone() }),
@@ -76,7 +76,7 @@ async fn history(seed: u64) {
     w.hook(1).script([]);
     // A hanging attempt is cut off after a minute, a doubled limit later.
     w.at(now + 3000.0).await;
-    let (all, firing_only) = (beliefs(&w.hook(0)), beliefs(&w.hook(1)));
+    let (all, firing_only) = (last_states(&w.hook(0)), last_states(&w.hook(1)));
     for name in NAMES {
         if firing.contains(name) {
             assert_eq!(all.get(name), Some(&true), "seed {seed}: {name} fires and the receiver does not know");
@@ -87,12 +87,12 @@ async fn history(seed: u64) {
     }
     for (_, alert) in w.shown().iter().flat_map(|group| &group.alerts) {
         let name = alert.alert().name().to_owned();
-        assert!(firing.contains(&*name), "seed {seed}: {name} is over and told, and still held");
+        assert!(firing.contains(&*name), "seed {seed}: {name} is resolved and notified, and still held");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn in_the_end_every_receiver_believes_what_is_true() {
+async fn in_the_end_every_receiver_has_the_current_state() {
     for seed in 0..seeds() {
         history(seed).await;
     }

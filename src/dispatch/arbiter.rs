@@ -1,6 +1,6 @@
 //! Decides whether this node sends a notification now, and with which content ("Order" in docs/notifying.md).
 //!
-//! Settling, claims, positions and the rounds of asking the peers are all behind [`Gate::may_notify`]. Without a cluster
+//! Settling, claims, positions and the rounds of asking the peers are all behind [`Arbiter::may_notify`]. Without a cluster
 //! it returns at once.
 
 use std::{sync::Arc, time::Duration};
@@ -28,7 +28,7 @@ use crate::{
 const ROUNDS_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Gate {
+pub(super) struct Arbiter {
     clock: Clock,
     peer: Peer,
     nflog: Arc<Nflog>,
@@ -51,9 +51,9 @@ pub(super) struct Permit {
     limit: Duration,
 }
 
-impl Gate {
+impl Arbiter {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
-        Gate {
+        Arbiter {
             clock: parts.clock.clone(),
             peer: parts.peer.clone(),
             nflog: parts.nflog.clone(),
@@ -108,7 +108,7 @@ impl Gate {
         if let Some(until) = content.ends_wait_until {
             return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
         }
-        let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.out_of_sight() });
+        let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.unreachable_peers() });
         Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
     }
 
