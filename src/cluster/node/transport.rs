@@ -57,13 +57,11 @@ impl Traffic {
     /// `cluster/tests/transports.rs` measures it.
     fn channels(self, fits: bool, fallback: bool) -> Channels {
         match self {
-            Traffic::Membership
-            | Traffic::Question
-            | Traffic::Answer
-            | Traffic::Ack
-            | Traffic::Notice(Notice::Periodic) => Channels { udp: fits, tcp: !fits || fallback },
+            Traffic::Membership | Traffic::Question | Traffic::Answer | Traffic::Notice(Notice::Periodic) => {
+                Channels { udp: fits, tcp: !fits || fallback }
+            }
             Traffic::Lifecycle | Traffic::Notice(Notice::Once) => Channels { udp: fits, tcp: true },
-            Traffic::QuestionRetry | Traffic::Batch => Channels { udp: false, tcp: true },
+            Traffic::QuestionRetry | Traffic::Batch | Traffic::Ack => Channels { udp: false, tcp: true },
             Traffic::Reconnect => Channels { udp: fits, tcp: false },
         }
     }

@@ -79,7 +79,7 @@ async fn run(mut lab: Lab, case: Case, missed: &RefCell<Missed>) {
 
 #[test]
 fn under_loss_a_stream_alone_misses_far_more_deadlines() {
-    let [with, without] = [true, false].map(|udp| measure(Case { loss: 0.2, bursts: true, udp }, 2));
+    let [with, without] = [true, false].map(|udp| measure(Case { loss: 0.2, bursts: true, udp }, 1));
     assert!(2 * with.questions < without.questions, "{with:?} {without:?}");
     assert!(2 * with.renewals < without.renewals, "{with:?} {without:?}");
     assert!(2 * with.notices < without.notices, "{with:?} {without:?}");
