@@ -198,6 +198,7 @@ impl Env {
         };
         let (started, started_at) = (clock.monotonic(), clock.now());
         let metrics = Metrics::new(metrics_options(&options), BUILD, &clock);
+        metrics.start_integrations(crate::integrations::NAMES);
         metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));
         Env { options, clock, system_clock, correction, random: Random::system(), metrics, started, started_at }
     }

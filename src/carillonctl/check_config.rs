@@ -12,8 +12,7 @@ use super::{
     args::CheckConfigArgs,
     error::CtlError,
     explain::{Note, explain},
-    lint::{self, Cluster},
-    other_errors::{other_errors, unknown_ports},
+    lint::{self, Cluster, unknown_ports},
     template_check, terminal,
 };
 use crate::{
@@ -69,10 +68,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, mode: ParseMode, clock: &Clo
         Ok(loaded) => loaded,
         Err(error) => {
             let mut notes = explain(&error, &places);
-            let others = || other_errors(&text, dir, &LoadOptions { mode }, &places, &notes);
-            // If no thread can be started only the first error is reported.
-            let others = config::with_deep_stack(others).unwrap_or_default();
-            notes.extend(others);
+            notes.extend(unknown_ports(&places));
             notes.sort_by_key(|note| note.line);
             return refused(error.to_string(), notes.iter().map(|note| note.text(&name)).collect());
         }
@@ -211,6 +207,16 @@ mod tests {
         assert!(checked(false).await.is_good);
         assert_eq!(checked(false).await.notes.len(), 1);
         assert_eq!(checked(true).await.result, "  FAILED: 1 warning(s), and --strict is given\n\n");
+    }
+
+    #[tokio::test]
+    async fn an_invalid_mail_port_is_reported_beside_errors() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("am.yml");
+        fs::write(&path, "route: {}\nglobal: {smtp_smarthost: 'mail:no-number'}\n").unwrap();
+        let args = CheckConfigArgs { strict: false, nodes: 1, peer_timeout: Duration::ZERO, files: Vec::new() };
+        let notes = check(&path, &args, ParseMode::Fallback, &Clock::system()).await.notes;
+        assert!(notes[1].contains("am.yml:2: global.smtp_smarthost: "), "{notes:?}");
     }
 
     #[tokio::test]

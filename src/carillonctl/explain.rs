@@ -1,8 +1,12 @@
-//! Adds the place in the file, and what is allowed there, to an error of a configuration.
-//!
-//! `config` makes the checks and their texts. This module finds the place from the line, key or value in the text.
+//! Formats the faults of a configuration, each with its place and with what is allowed there.
 
-use crate::config::{ConfigError, UnknownKey, places::Place};
+use crate::{
+    config::{
+        ConfigError,
+        places::{Place, line_of},
+    },
+    yaml::Fault,
+};
 
 /// An error or warning about a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,109 +29,33 @@ impl Note {
     }
 }
 
-/// One note for each problem in the error.
+/// One note for each fault, in the order of their lines.
 pub fn explain(error: &ConfigError, places: &[Place]) -> Vec<Note> {
-    let ConfigError::Invalid { message, unknown } = error else { return Vec::new() };
-    let parts: Vec<&str> = match message.strip_prefix("yaml: unmarshal errors:") {
-        Some(issues) => issues.lines().map(str::trim).filter(|issue| !issue.is_empty()).collect(),
-        None => vec![message],
-    };
-    let mut notes: Vec<Note> = parts.into_iter().map(|part| note(part, unknown, places)).collect();
-    // The message may be about another error, behind the unknown keys.
-    let issues = unknown.iter().map(|key| format!("line {}: field {} not found", key.line, key.name));
-    let others = issues.map(|issue| note(&issue, unknown, places));
-    let others: Vec<Note> =
-        others.filter(|other| !notes.iter().any(|note| (note.line, &note.path) == (other.line, &other.path))).collect();
-    notes.extend(others);
+    let ConfigError::Invalid { faults, .. } = error else { return Vec::new() };
+    let mut notes: Vec<Note> = faults.iter().map(|fault| note(fault, places)).collect();
     notes.sort_by_key(|note| note.line);
     notes
 }
 
-fn note(part: &str, unknown: &[UnknownKey], places: &[Place]) -> Note {
-    let (line, what) = split_line(part);
-    let of_key = |key: &&UnknownKey| Some(key.line) == line && what.starts_with(&format!("field {} ", key.name));
-    let place = locate(places, line, what);
-    Note {
-        line: place.map(|place| place.line).or(line),
-        path: place.map(|place| place.path.clone()).unwrap_or_default(),
-        what: what.to_owned(),
-        allowed: unknown
-            .iter()
-            .find(of_key)
-            .map_or_else(|| allowed(what, places), |key| of_keys(&key.name, key.allowed)),
+fn note(fault: &Fault, places: &[Place]) -> Note {
+    let (mut path, what) = (fault.path.clone(), fault.reason.clone());
+    let mut line = fault.line.or_else(|| line_of(places, &path));
+    if !fault.allowed_keys.is_empty() {
+        let allowed = of_keys(path.rsplit('.').next().unwrap_or_default(), &fault.allowed_keys);
+        return Note { line, path, what, allowed };
     }
+    if let Some(key) = named_key(fault, places) {
+        (line, path) = (Some(key.line), key.path.clone());
+    }
+    Note { line, path, allowed: allowed(&what, places), what }
 }
 
-/// `line 3: what`, `yaml: line 3: what`, `what (line 3)`.
-fn split_line(text: &str) -> (Option<u32>, &str) {
-    let text = text.strip_prefix("yaml: ").filter(|rest| rest.starts_with("line ")).unwrap_or(text);
-    if let Some((number, what)) = text.strip_prefix("line ").and_then(|rest| rest.split_once(": ")) {
-        return (number.parse().ok(), what);
-    }
-    match text.strip_suffix(')').and_then(|rest| rest.rsplit_once(" (line ")) {
-        Some((what, number)) if number.parse::<u32>().is_ok() => (number.parse().ok(), what),
-        _ => (None, text),
-    }
-}
-
-fn locate<'p>(places: &'p [Place], line: Option<u32>, what: &str) -> Option<&'p Place> {
-    let mentions = |place: &&Place| place.key.len() > 1 && has_word(what, &place.key);
-    if let Some(line) = line {
-        let first = places.iter().find(|place| place.line == line)?;
-        let here = || places.iter().filter(|place| place.line == line);
-        let inside = || places.iter().filter(|place| place.line >= line && place.path.starts_with(&first.path));
-        // The message may end with the value that is wrong.
-        let tail = what.rsplit(": ").next().unwrap_or_default();
-        let is_value = |place: &&Place| !tail.is_empty() && place.value == tail;
-        // The line of a block is that of its first key; the error may concern another key of the block.
-        let block = first.path.rsplit_once('.').map_or("", |(block, _)| block);
-        let mut beside = places.iter().filter(|place| {
-            let key = place.path.strip_prefix(block).map(|rest| rest.trim_start_matches('.'));
-            place.line >= line && key == Some(&*place.key)
-        });
-        let is_url = |place: &&Place| what.contains("URL") && place.key.ends_with("url");
-        return here()
-            .find(mentions)
-            .or_else(|| here().find(is_url))
-            .or_else(|| inside().find(is_value))
-            .or_else(|| inside().find(mentions))
-            .or_else(|| beside.find(mentions))
-            .or(Some(first));
-    }
-    if let Some(integration) = of_receiver(places, what) {
-        return Some(integration);
-    }
-    for value in quoted(what) {
-        let mut having = places.iter().filter(|place| place.value == value);
-        let last = what.contains("not unique");
-        let known = if last { having.next_back() } else { having.find(|place| place.key != "name") };
-        if known.is_some() {
-            return known;
-        }
-    }
-    let of_route = what.starts_with("root route").then_some("route");
-    of_route.and_then(|path| places.iter().find(|place| place.path == path)).or_else(|| places.iter().find(mentions))
-}
-
-/// For texts such as `no Slack API URL … (receiver "x")`: the key that is named, else the list of integrations of that
-/// kind, else the receiver's name.
-fn of_receiver<'p>(places: &'p [Place], what: &str) -> Option<&'p Place> {
-    let (what, name) = what.strip_suffix("\")")?.rsplit_once("(receiver \"")?;
-    let is_receiver =
-        |place: &&Place| place.key == "name" && place.value == name && place.path.starts_with("receivers[");
-    let receiver = places.iter().find(is_receiver)?;
-    let block = receiver.path.strip_suffix("name")?;
-    let is_named =
-        |place: &&Place| place.path.starts_with(block) && place.key.contains('_') && has_word(what, &place.key);
-    if let Some(key) = places.iter().find(is_named) {
-        return Some(key);
-    }
-    let what = what.to_lowercase().replace("smtp", "email");
-    let is_meant = |place: &&Place| {
-        let kind = place.path.strip_prefix(block).and_then(|key| key.strip_suffix("_configs"));
-        kind.is_some_and(|kind| has_word(&what, kind))
-    };
-    places.iter().find(is_meant).or(Some(receiver))
+/// For the fault of a block, such as "at most one of a & b": the block's first key that the reason names.
+fn named_key<'p>(fault: &Fault, places: &'p [Place]) -> Option<&'p Place> {
+    places.iter().find(|place| {
+        let key = place.path.strip_prefix(&fault.path).and_then(|rest| rest.strip_prefix('.'));
+        key.is_some_and(|key| key == place.key && key.len() > 1 && has_word(&fault.reason, key))
+    })
 }
 
 /// Whether `text` contains `word` as a whole word.
@@ -138,11 +66,6 @@ fn has_word(text: &str, word: &str) -> bool {
         let after = text.get(at + word.len()..).and_then(|text| text.chars().next());
         !before.is_some_and(part) && !after.is_some_and(part)
     })
-}
-
-/// The texts between double quotes.
-fn quoted(text: &str) -> impl Iterator<Item = &str> {
-    text.split('"').skip(1).step_by(2)
 }
 
 fn of_keys(name: &str, keys: &[&str]) -> String {
@@ -254,9 +177,9 @@ mod tests {
     #[test]
     fn a_missing_setting_is_reported_at_its_integration() {
         let shown = explained("route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - channel: x\n");
-        assert!(shown.starts_with("f.yml:4: receivers[0].slack_configs: no Slack API URL"), "{shown}");
+        assert!(shown.starts_with("f.yml:5: receivers[0].slack_configs[0]: no Slack API URL"), "{shown}");
         let shown = explained("route: {receiver: r}\nreceivers:\n- name: r\n  email_configs: [{to: a@b.c}]\n");
-        assert!(shown.starts_with("f.yml:4: receivers[0].email_configs: no global SMTP"), "{shown}");
+        assert!(shown.starts_with("f.yml:4: receivers[0].email_configs[0]: no global SMTP"), "{shown}");
         let mail = "to: a@b.c, from: a@b.c, smarthost: 'a:25'";
         let shown = explained(&format!(
             "route: {{receiver: r}}\nreceivers:\n- name: r\n  email_configs:\n  - {{{mail}, auth_oauth2: {{client_id: x}}}}\n"
@@ -285,13 +208,53 @@ mod tests {
     }
 
     #[test]
-    fn unknown_keys_before_the_error_that_stops_parsing_are_reported_too() {
+    fn unknown_keys_and_failed_checks_are_reported_together() {
         let shown = explained(
             "route:\n  receiver: r\n  group_intervall: 3s\n  routes:\n  - receiver: r\n    matchers: [a=b, c]\nreceivers: [{name: r}]\n",
         );
         let lines: Vec<&str> = shown.lines().collect();
         assert!(lines[0].starts_with("f.yml:3: route.group_intervall: field group_intervall not found"), "{shown}");
         assert_eq!(lines[2], "f.yml:6: route.routes[0].matchers[1]: bad matcher format: c", "{shown}");
+    }
+
+    #[test]
+    fn every_fault_is_reported_once_at_its_place() {
+        let text = "route:
+  receiver: a
+  group_wait: 5x
+  group_interval: 0s
+  repeat_interval: forever
+  routes:
+  - {receiver: nobody, matchers: [x, a=b, z]}
+  - {mute_time_intervals: [never]}
+receivers:
+- name: a
+  pagerduty_configs: [{service_key: ''}]
+  slack_configs:
+  - channel: ops
+  - api_uri: http://x/
+  webhook_configs: [{uri: 'http://x/'}, {url: 'ftp://x/'}]
+- name: a
+";
+        let shown = explained(text);
+        let notes = shown.lines().filter_map(|line| line.strip_prefix("f.yml:"));
+        let found: Vec<String> = notes.map(|note| note.split(": ").take(2).collect::<Vec<_>>().join(" ")).collect();
+        let expected = [
+            "3 route.group_wait",
+            "4 route.group_interval",
+            "5 route.repeat_interval",
+            "7 route.routes[0].matchers[0]",
+            "7 route.routes[0].matchers[2]",
+            "7 route.routes[0].receiver",
+            "8 route.routes[1].mute_time_intervals[0]",
+            "11 receivers[0].pagerduty_configs[0]",
+            "13 receivers[0].slack_configs[0]",
+            "14 receivers[0].slack_configs[1].api_uri",
+            "15 receivers[0].webhook_configs[0].uri",
+            "15 receivers[0].webhook_configs[1].url",
+            "16 receivers[1].name",
+        ];
+        assert_eq!(found, expected, "{shown}");
     }
 
     #[test]

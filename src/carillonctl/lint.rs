@@ -223,6 +223,24 @@ fn matches_everything(matcher: &Matcher) -> bool {
     matcher.op().is_regex() && SAMPLES.iter().all(|sample| matcher.matches_value(sample) == wanted)
 }
 
+/// Names of ports that the email integration accepts.
+const PORTS: [&str; 4] = ["smtp", "submission", "submissions", "smtps"];
+
+/// Mail servers with an invalid port: every mail would fail.
+pub fn unknown_ports(places: &[Place]) -> impl Iterator<Item = Note> {
+    let port_of = |place: &Place| place.value.rsplit_once(':').map(|(_, port)| port.to_owned());
+    let servers = places.iter().filter(|place| ["smarthost", "smtp_smarthost"].contains(&place.key.as_str()));
+    servers.filter_map(move |place| {
+        let port = port_of(place).filter(|port| port.parse::<u16>().is_err() && !PORTS.contains(&port.as_str()))?;
+        Some(Note {
+            line: Some(place.line),
+            path: place.path.clone(),
+            what: format!("{port:?} is no port"),
+            allowed: format!("allowed: a number, or {}", PORTS.join(", ")),
+        })
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::path::Path;

@@ -21,7 +21,6 @@ mod explain;
 mod lint;
 mod migrate;
 mod model;
-mod other_errors;
 mod output;
 mod parse;
 mod receiver;

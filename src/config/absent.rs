@@ -16,7 +16,7 @@ pub fn absent_files<'p>(places: &'p [Place], dir: &Path) -> Vec<(&'p Place, io::
 
 fn names_file(place: &Place) -> bool {
     // What users name themselves are no settings.
-    let own = ["payload", "details", "headers", "fields", "custom_fields"];
+    let own = ["payload", "details", "headers", "fields", "custom_fields", "metadata"];
     place.key.ends_with("_file")
         && !place.value.is_empty()
         && !place.path.split(['.', '[']).any(|key| own.contains(&key))

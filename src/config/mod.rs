@@ -4,20 +4,20 @@
 //! reference resolved, together with the masked text that `/api/v2/status` shows. The dialect, the keys, the
 //! defaults and the error texts are Alertmanager's (docs/alertmanager/configuration.md).
 //!
-//! The way: [`yaml`] (nodes) → `schema` (the file's structures, each checked by itself) → `inherit` (one part takes
-//! from another) → dump and `convert` (the [`model`]).
+//! The steps: [`yaml`] (nodes) → `schema` and the integrations' settings (each block checked by itself) → `inherit` and
+//! `references` (across blocks) → dump and `convert` (the [`model`]).
 //!
-//! Secrets are [`Secret`]s from the moment they are read: no error and no dump repeats them. This room reads
-//! the configuration file and no other: files that settings name are read by those who use them.
+//! No error and no dump repeats a secret. Files that the configuration names are read where they are used.
 
 mod absent;
 mod convert;
-mod endings;
+mod deprecations;
 #[cfg(test)]
 pub(crate) mod goldens;
 mod inherit;
 pub mod model;
 pub mod places;
+mod references;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -32,15 +32,14 @@ use crate::{
     alert::matcher::ParseMode,
     settings::{HttpConfig, client::http_config, encoding, http::Http},
     yaml::{
-        self, SyntaxError, Tree,
+        self, FAULTS_MAX, Fault, SyntaxError, Tree,
         decode::{Context, Decode as _, Decoder, Dump as _, Stop, Structure as _},
     },
 };
 use schema::top::File;
 
-pub use crate::yaml::decode::UnknownKey;
 pub use absent::absent_files;
-pub use endings::ending_services;
+pub use deprecations::ending_services;
 pub use model::*;
 
 /// A configuration may nest routes a few hundred deep; a small stack of the caller must not decide how far.
@@ -72,9 +71,10 @@ pub struct Loaded {
 pub enum ConfigError {
     #[error("{message}")]
     Invalid {
+        /// As Alertmanager has it: mostly only the first fault.
         message: String,
-        /// Keys that are not known, with those that are.
-        unknown: Vec<UnknownKey>,
+        /// All faults.
+        faults: Vec<Fault>,
     },
     #[error("open {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
@@ -84,23 +84,15 @@ pub enum ConfigError {
 
 impl From<Stop> for ConfigError {
     fn from(stop: Stop) -> Self {
-        stopped(stop, Vec::new())
+        ConfigError::Invalid { message: stop.reason.clone(), faults: vec![stop.into_fault("")] }
     }
-}
-
-/// Where reading ended, and the keys before it that are not known.
-fn stopped(stop: Stop, unknown: Vec<UnknownKey>) -> ConfigError {
-    let Stop { line, reason } = stop;
-    let message = match line {
-        Some(line) => format!("{reason} (line {line})"),
-        None => reason,
-    };
-    ConfigError::Invalid { message, unknown }
 }
 
 impl From<SyntaxError> for ConfigError {
     fn from(error: SyntaxError) -> Self {
-        ConfigError::Invalid { message: error.to_string(), unknown: Vec::new() }
+        let message = error.to_string();
+        let fault = Fault { line: Some(error.line), reason: error.reason, ..Fault::default() };
+        ConfigError::Invalid { message, faults: vec![fault] }
     }
 }
 
@@ -144,7 +136,7 @@ pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, Co
 ///
 /// # Errors
 /// There is no such thread.
-pub fn with_deep_stack<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
+fn with_deep_stack<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
     std::thread::scope(|scope| {
         let worker = std::thread::Builder::new().name("config".to_owned()).stack_size(STACK_BYTES);
         let worker = worker.spawn_scoped(scope, work)?;
@@ -163,11 +155,13 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
     let dir = path.parent().unwrap_or(Path::new(""));
     let mut decoder = Decoder::new(&tree, Context { dir, mode: ParseMode::default() });
     let mut block = Http::initial();
-    if let Some(root) = tree.root() {
-        block.decode(&mut decoder, root)?;
+    if let Some(root) = tree.root()
+        && let Err(stop) = block.decode(&mut decoder, root)
+    {
+        decoder.fail(stop);
     }
-    refuse_issues(&mut decoder)?;
-    inherit::complete_http(&mut block, dir);
+    refuse_faults(&mut decoder, Vec::new())?;
+    block.join_paths(dir);
     Ok(http_config(&block))
 }
 
@@ -177,16 +171,11 @@ pub fn default_http_config() -> HttpConfig {
     http_config(&Http::initial())
 }
 
-/// What was noted while reading, as one error.
-fn refuse_issues(decoder: &mut Decoder<'_>) -> Result<(), ConfigError> {
-    if decoder.issues().is_empty() {
-        return Ok(());
-    }
-    let issues: Vec<String> = decoder.issues().iter().map(|issue| format!("\n  {issue}")).collect();
-    Err(ConfigError::Invalid {
-        message: format!("yaml: unmarshal errors:{}", issues.concat()),
-        unknown: std::mem::take(&mut decoder.unknown),
-    })
+/// Fails if the decoder has recorded faults, or if there are `others`.
+fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), ConfigError> {
+    let message = decoder.message().or_else(|| others.first().map(|fault| fault.reason.clone()));
+    let Some(message) = message else { return Ok(()) };
+    Err(ConfigError::Invalid { message, faults: decoder.faults.drain(..).chain(others).take(FAULTS_MAX).collect() })
 }
 
 fn parse_here(text: &str, context: Context<'_>) -> Result<Loaded, ConfigError> {
@@ -195,11 +184,15 @@ fn parse_here(text: &str, context: Context<'_>) -> Result<Loaded, ConfigError> {
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
     let mut file = File::default();
-    if let Err(stop) = file.decode(&mut decoder, root) {
-        return Err(stopped(stop, std::mem::take(&mut decoder.unknown)));
+    let mut others = Vec::new();
+    match file.decode(&mut decoder, root) {
+        Ok(_) => {
+            others.extend(inherit::complete(&mut file, context.dir, &decoder.faults));
+            others.extend(references::check(&file, &decoder.faults));
+        }
+        Err(stop) => decoder.fail(stop),
     }
-    refuse_issues(&mut decoder)?;
-    inherit::complete(&mut file, context.dir)?;
+    refuse_faults(&mut decoder, others)?;
     let config = convert::config(&file)?;
     let warnings = std::mem::take(&mut decoder.warnings);
     Ok(Loaded {

@@ -29,6 +29,17 @@ pub fn places(text: &str) -> Vec<Place> {
     found
 }
 
+/// The line of the path, or of the nearest block around it.
+pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
+    let mut path = path;
+    loop {
+        if let Some(place) = places.iter().find(|place| place.path == path) {
+            return Some(place.line);
+        }
+        path = path.rsplit_once(['.', '[']).map(|(above, _)| above)?;
+    }
+}
+
 fn walk(tree: &Tree, id: NodeId, path: &str, depth: usize, found: &mut Vec<Place>) {
     if depth > DEPTH_MAX {
         return;

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
-    integrations::{IntegrationConfig, configs::Settings},
+    integrations::{common::payload, slack::SlackConfig, webhook::WebhookConfig},
     settings::{Secret, SecretSource, TextSource},
     yaml::{Payload, value},
 };
@@ -28,9 +28,10 @@ fn root(route: &str) -> Arc<Route> {
     loaded(&format!("route: {route}\n{RECEIVERS}")).config.route.clone()
 }
 
-fn first_integration(receiver: &str) -> IntegrationConfig {
+fn first_integration<T: Clone + 'static>(receiver: &str) -> T {
     let loaded = loaded(&format!("route: {{receiver: r}}\nreceivers: [{{name: r, {receiver}}}]\n"));
-    loaded.config.receivers[0].integrations[0].clone()
+    let settings: &dyn std::any::Any = &*loaded.config.receivers[0].integrations[0].settings;
+    settings.downcast_ref::<T>().unwrap().clone()
 }
 
 #[test]
@@ -137,34 +138,55 @@ fn only_the_first_document_counts() {
 
 #[test]
 fn files_of_an_http_config_start_at_the_folder_and_others_do_not() {
-    let webhook = first_integration(
+    let webhook: WebhookConfig = first_integration(
         "webhook_configs: [{url_file: u, http_config: {authorization: {credentials_file: c}, tls_config: {ca_file: ca}}}]",
     );
-    let Settings::Webhook(webhook) = webhook.settings else { panic!("a webhook") };
-    assert_eq!(webhook.url, SecretSource::File("u".into()));
-    assert_eq!(webhook.http.authorization.unwrap().credentials, Some(SecretSource::File("/etc/am/c".into())));
-    assert_eq!(webhook.http.tls.ca, Some(TextSource::File("/etc/am/ca".into())));
+    let http = http_config(&webhook.http_config.unwrap());
+    assert_eq!(webhook.url.source(&webhook.url_file), SecretSource::File("u".into()));
+    assert_eq!(http.authorization.unwrap().credentials, Some(SecretSource::File("/etc/am/c".into())));
+    assert_eq!(http.tls.ca, Some(TextSource::File("/etc/am/ca".into())));
 }
 
 #[test]
 fn a_webhook_payload_loses_what_cannot_be_sent() {
-    let webhook =
+    let webhook: WebhookConfig =
         first_integration("webhook_configs: [{url: 'http://x', payload: {a: [1, 0x10, yes, 2001-01-01], n: x, 2: y}}]");
-    let Settings::Webhook(webhook) = webhook.settings else { panic!("a webhook") };
     let list = vec![Payload::Int(1), Payload::Int(16), Payload::Bool(true), Payload::Text("2001-01-01".into())];
-    assert_eq!(webhook.payload, Some(Payload::Map(vec![("a".into(), Payload::List(list))])));
+    let rendered = payload::render(&webhook.payload, &mut |text| Ok::<_, ()>(text.to_owned()));
+    assert_eq!(rendered.ok(), Some(Payload::Map(vec![("a".into(), Payload::List(list))])));
 }
 
 #[test]
 fn an_app_token_of_slack_becomes_a_bearer_token() {
-    let slack = first_integration("slack_configs: [{app_token: t, channel: c}]");
-    let Settings::Slack(slack) = slack.settings else { panic!("slack") };
-    assert_eq!(slack.api_url, SecretSource::Inline(Secret("https://slack.com/api/chat.postMessage".into())));
-    let authorization = slack.http.authorization.unwrap();
+    let slack: SlackConfig = first_integration("slack_configs: [{app_token: t, channel: c}]");
+    assert_eq!(slack.api_url.unwrap().0.to_string(), "https://slack.com/api/chat.postMessage");
+    let authorization = http_config(&slack.http_config.unwrap()).authorization.unwrap();
     assert_eq!(
         (authorization.scheme.as_str(), authorization.credentials),
         ("Bearer", Some(SecretSource::Inline(Secret("t".into()))))
     );
+}
+
+#[test]
+fn slack_threads_and_edits_need_a_bot_which_may_be_inherited() {
+    for key in ["update_message", "post_updates_to_thread"] {
+        let file = |global: &str, own: &str| {
+            let receiver = format!("{{name: r, slack_configs: [{{{key}: true, {own}}}]}}");
+            format!("global: {{{global}}}\nroute: {{receiver: r}}\nreceivers: [{receiver}]")
+        };
+        loaded(&file("", "app_token: t"));
+        loaded(&file("slack_api_url: 'https://slack.com/api/chat.postMessage'", ""));
+        for own in ["api_url: 'http://hook/'", "api_url_file: f"] {
+            assert!(refused(&file("", own)).starts_with(&format!("{key} can only be used with bot tokens")));
+        }
+    }
+}
+
+#[test]
+fn an_own_mail_secret_excludes_the_global_file() {
+    let text = "global: {smtp_auth_secret_file: f, smtp_from: a, smtp_smarthost: 'b:25'}\nroute: {receiver: r}\n";
+    let dump = loaded(&format!("{text}receivers: [{{name: r, email_configs: [{{to: a, auth_secret: s}}]}}]")).original;
+    assert!(dump.contains(" auth_secret:") && !dump.contains(" auth_secret_file:"), "{dump}");
 }
 
 #[test]

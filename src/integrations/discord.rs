@@ -1,13 +1,21 @@
 //! The Discord integration: a message with one embed, for a channel's webhook (docs/alertmanager/receivers.md).
 
 use super::{
-    BuildContext, BuildError, json,
-    room::Room,
-    sender::{Render, Sender},
+    BuildContext, BuildError, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        json,
+        limit::Limit,
+        sender::{Render, Sender},
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::Request,
-    integrations::{Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::DiscordConfig},
+    settings::{SecretSource, exactly_one, http::Http, values::SecretUrl},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
 };
 
 const TITLE_RUNES_MAX: usize = 256;
@@ -16,34 +24,71 @@ const CONTENT_RUNES_MAX: usize = 2000;
 const RED: u32 = 0x99_2D_22;
 const GREEN: u32 = 0x2E_CC_71;
 
+structure! {
+    /// One entry of `discord_configs`.
+    DiscordConfig "discord_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        webhook_url: Option<SecretUrl>;
+        webhook_url_file: String;
+        content: String;
+        title: String = default_template!("discord.default.title");
+        message: String = default_template!("discord.default.message");
+        username: String;
+        avatar_url: String;
+    }
+}
+
+impl DiscordConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        exactly_one([
+            ("webhook_url", self.webhook_url.is_some()),
+            ("webhook_url_file", !self.webhook_url_file.is_empty()),
+        ])
+    }
+}
+
+impl Settings for DiscordConfig {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let mut config = self.clone();
+        // The message is as useful without an avatar.
+        if !could_be_url(&config.avatar_url) {
+            tracing::warn!(integration = "discord", avatar_url = config.avatar_url, "Ignoring invalid avatar_url");
+            config.avatar_url.clear();
+        }
+        let sender = Sender::new("discord", self.http_config.as_deref(), context)?.escaping_markup();
+        Ok(Box::new(Discord {
+            sender,
+            config,
+            url: SecretUrl::source(self.webhook_url.as_ref(), &self.webhook_url_file),
+        }))
+    }
+}
+
 /// One Discord channel.
-pub struct Discord {
+struct Discord {
     sender: Sender,
     config: DiscordConfig,
+    url: SecretSource,
 }
 
 impl Discord {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &DiscordConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        let mut config = config.clone();
-        // An avatar is an ornament: without it the message is as good.
-        if !could_be_url(&config.avatar_url) {
-            tracing::warn!(integration = "discord", avatar_url = config.avatar_url, "avatar_url is no URL: left out");
-            config.avatar_url.clear();
-        }
-        Ok(Discord { sender: Sender::new(&config.http, "discord", context)?, config })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let url = render.url("webhook_url_file", &self.config.webhook_url).await?;
+        let url = render.url("webhook_url_file", &self.url).await?;
         let request = Request::post_json(url, self.message(render, notification)?);
-        self.sender.deliver(request, &[]).await
+        self.sender.deliver(request, &[429]).await
     }
 
     fn message(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
@@ -54,7 +99,7 @@ impl Discord {
             let mut embeds = root.array("embeds");
             let mut embed = embeds.object();
             embed.text("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);
-            embed.text("description", &render.fitted("message", &config.message, Room::Runes(MESSAGE_RUNES_MAX))?);
+            embed.text("description", &render.fitted("message", &config.message, Limit::Runes(MESSAGE_RUNES_MAX))?);
             embed.integer("color", if notification.is_firing() { RED } else { GREEN });
             embed.end();
             embeds.end();

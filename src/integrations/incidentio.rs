@@ -1,15 +1,28 @@
 //! The incident.io integration: the generic message to an alert source (docs/alertmanager/receivers.md).
 
+use std::collections::BTreeMap;
+
 use http::{HeaderValue, header::AUTHORIZATION};
 use serde_json::Value;
 
 use super::{
-    BuildContext, BuildError, http_status, message,
-    sender::{Render, Sender, secret_at_build, secret_header},
+    BuildContext, BuildError, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        http_status, message,
+        sender::{Render, Sender, secret_at_build, secret_header},
+    },
 };
 use crate::{
     http_client::{Request, Response},
-    integrations::{Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::IncidentIoConfig},
+    settings::{
+        SecretSource, at_most_one, exactly_one,
+        http::Http,
+        values::{GoDuration, HttpUrl, SecretText, SecretUrl},
+    },
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
 };
 
 /// `version` of the message.
@@ -17,39 +30,90 @@ const MESSAGE_VERSION: &str = "1";
 const MESSAGE_BYTES_MAX: usize = 512 * 1024;
 const RETRY_CODES: &[u16] = &[429];
 
+structure! {
+    /// One entry of `incidentio_configs`.
+    IncidentIoConfig "incidentio_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        url: Option<HttpUrl>;
+        url_file: String, always;
+        alert_source_token: SecretText;
+        alert_source_token_file: String;
+        max_alerts: u64, always;
+        timeout: GoDuration, always;
+        metadata: BTreeMap<String, String>;
+    }
+}
+
+impl IncidentIoConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        exactly_one([("url", self.url.is_some()), ("url_file", !self.url_file.is_empty())])?;
+        let (token, file) = (!self.alert_source_token.is_empty(), !self.alert_source_token_file.is_empty());
+        at_most_one(&[("alert_source_token", token), ("alert_source_token_file", file)])?;
+        let Some(http) = &self.http_config else { return Ok(()) };
+        match (http.authorization.is_some(), token || file) {
+            (true, true) => Err(Stop::because(
+                "cannot specify alert_source_token or alert_source_token_file when using http_config.authorization",
+            )),
+            (false, false) => Err(Stop::because(
+                "at least one of alert_source_token, alert_source_token_file or http_config.authorization must be configured",
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Settings for IncidentIoConfig {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        // Alertmanager does not resolve the paths of this integration's own block.
+        self.http_config.get_or_insert_with(|| Box::new(shared.http.clone()));
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let source = self.alert_source_token.or_file(&self.alert_source_token_file);
+        let token = source.map(|source| secret_at_build("alert_source_token_file", &source)).transpose()?;
+        let header = |token: &String| secret_header("alert_source_token", &format!("Bearer {token}"));
+        let sender = Sender::new("incidentio", self.http_config.as_deref(), context)?
+            .with_timeout(self.timeout.positive())
+            .requiring(&["metadata"]);
+        Ok(Box::new(IncidentIo {
+            sender,
+            config: self.clone(),
+            url: SecretUrl::source(self.url.clone().map(|url| SecretUrl(url.0)).as_ref(), &self.url_file),
+            authorization: token.as_ref().map(header).transpose()?,
+            token,
+        }))
+    }
+}
+
 /// One alert source of incident.io.
-pub struct IncidentIo {
+struct IncidentIo {
     sender: Sender,
     config: IncidentIoConfig,
+    url: SecretSource,
     /// `Bearer <token>`; without one, the HTTP client authorises, or nobody does.
     authorization: Option<HeaderValue>,
     token: Option<String>,
 }
 
 impl IncidentIo {
-    /// # Errors
-    /// An `http_config` that cannot be used, or a token file that cannot be read.
-    pub fn new(config: &IncidentIoConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        let source = config.alert_source_token.as_ref();
-        let token = source.map(|source| secret_at_build("alert_source_token_file", source)).transpose()?;
-        let header = |token: &String| secret_header("alert_source_token", &format!("Bearer {token}"));
-        Ok(IncidentIo {
-            sender: Sender::new(&config.http, "incidentio", context)?.with_timeout(config.timeout),
-            config: config.clone(),
-            authorization: token.as_ref().map(header).transpose()?,
-            token,
-        })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let mut render = self.sender.render(notification);
+        let truncated = message::truncated(notification, self.config.max_alerts);
+        let mut render = self.sender.render(&truncated);
         render.keep_all(self.token.clone());
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let url = render.url("url_file", &self.config.url).await?;
-        let mut request = Request::post_json(url, self.message(notification));
+        let url = render.url("url_file", &self.url).await?;
+        let mut metadata = Vec::new();
+        for (name, source) in &self.config.metadata {
+            metadata.push((name.as_str(), render.text("metadata", source)?));
+        }
+        let mut request = Request::post_json(url, self.message(notification, &metadata));
         if let Some(authorization) = &self.authorization {
             request.headers.insert(AUTHORIZATION, authorization.clone());
         }
@@ -59,13 +123,13 @@ impl IncidentIo {
     }
 
     /// One that is too long keeps only its first alert.
-    fn message(&self, notification: &Notification) -> String {
+    fn message(&self, notification: &Notification, metadata: &[(&str, String)]) -> String {
         let max_alerts = self.config.max_alerts;
-        let whole = message::generic(notification, max_alerts, MESSAGE_VERSION);
+        let whole = message::generic_listing(notification, max_alerts, usize::MAX, MESSAGE_VERSION, metadata);
         if whole.len() <= MESSAGE_BYTES_MAX {
             return whole;
         }
-        let shortened = message::generic_listing(notification, max_alerts, 1, MESSAGE_VERSION);
+        let shortened = message::generic_listing(notification, max_alerts, 1, MESSAGE_VERSION, metadata);
         let (bytes, limit) = (shortened.len(), MESSAGE_BYTES_MAX);
         let alerts = notification.alerts.len();
         if bytes > limit {

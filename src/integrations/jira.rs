@@ -21,18 +21,31 @@ use http::{
 use serde::{Deserialize, de::DeserializeOwned};
 
 use super::{
-    BuildContext, BuildError, address, http_status,
-    json::{self, push_embedded, push_payload, push_text},
-    room::Room,
-    sender::{LIBRARY_USER_AGENT, Render, Sender},
-    text::key_hash,
+    BuildContext, BuildError, FailureReason, GlobalKeys, Memory, MemoryValue, Notification, Notifier, NotifyError,
+    NotifyFuture, Progress, Receipt, Settings, Shared,
+    common::{
+        address, http_status,
+        inherit::inherit_url,
+        json::{self, push_embedded, push_payload, push_text},
+        limit::Limit,
+        sender::{LIBRARY_USER_AGENT, Render, Sender},
+        text::key_hash,
+    },
+    registry::default_template,
 };
 use crate::{
     alert::text::quote,
     http_client::{Request, Response},
-    integrations::{
-        FailureReason, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
-        configs::{JiraApi, JiraConfig, JiraText},
+    settings::{
+        http::Http,
+        required,
+        values::{HttpUrl, PromDuration},
+    },
+    yaml::{
+        NodeId,
+        decode::{Decode, Decoder, Dump, Stop, View},
+        emit::Doc,
+        structure::structure,
     },
 };
 
@@ -43,10 +56,118 @@ const DONE: &str = "done";
 /// What is kept of a group: the key of its issue.
 const ISSUE: &str = "issueKey";
 
+structure! {
+    /// One entry of `jira_configs`.
+    JiraConfig "jira_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        api_url: Option<HttpUrl>;
+        api_type: String = "auto".to_owned();
+        project: String;
+        summary: JiraField = JiraField::template(default_template!("jira.default.summary"));
+        description: JiraField = JiraField::template(default_template!("jira.default.description"));
+        labels: Vec<String>;
+        priority: String = default_template!("jira.default.priority");
+        issue_type: String;
+        reopen_transition: String;
+        resolve_transition: String;
+        wont_fix_resolution: String;
+        reopen_duration: PromDuration;
+        fields: BTreeMap<String, Doc>;
+    }
+}
+
+impl JiraConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.project.is_empty(), "missing project in jira_config")?;
+        required(!self.issue_type.is_empty(), "missing issue_type in jira_config")?;
+        required(
+            matches!(self.api_type.as_str(), "auto" | "cloud" | "datacenter"),
+            "unknown api_type on jira_config, must be auto, cloud or datacenter",
+        )
+    }
+}
+
+structure! {
+    JiraText "jira field" {
+        template: String;
+        enable_update: Option<bool>;
+    }
+}
+
+/// A template, or a map of it and more. Keys that are not given keep what was there.
+#[derive(Clone, Debug, Default)]
+pub struct JiraField(pub JiraText);
+
+impl JiraField {
+    fn template(template: String) -> Self {
+        JiraField(JiraText { template, enable_update: None })
+    }
+}
+
+impl Decode for JiraField {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        let is_map = decoder.enter(id, |_, view, _| Ok(!matches!(view, View::Scalar { .. })))?;
+        if is_map {
+            return decoder.enter(id, |decoder, view, line| decoder.structure(&view, line, &mut self.0));
+        }
+        if decoder.is_null(id) {
+            self.0 = JiraText::default();
+            return Ok(true);
+        }
+        self.0.template.decode(decoder, id)
+    }
+}
+
+impl Dump for JiraField {
+    fn dump(&self) -> Doc {
+        self.0.dump()
+    }
+
+    fn is_zero(&self) -> bool {
+        self.0.is_zero()
+    }
+}
+
+structure! {
+    /// The keys of `global` that `jira_configs` inherit.
+    JiraGlobal "global" {
+        jira_api_url: Option<HttpUrl>;
+    }
+}
+
+impl GlobalKeys for JiraGlobal {
+    const POSITION: u8 = 0;
+}
+
+impl Settings for JiraConfig {
+    type Global = JiraGlobal;
+
+    fn inherit(&mut self, global: &mut JiraGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_url(&mut self.api_url, &global.jira_api_url, "no global Jira Cloud URL set")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let api_url = HttpUrl::text(self.api_url.as_ref());
+        let path = api_url.split(['?', '#']).next().unwrap_or_default();
+        let sender =
+            Sender::new("jira", self.http_config.as_deref(), context)?.requiring(&["fields", "project", "issue_type"]);
+        Ok(Box::new(Jira {
+            sender,
+            config: self.clone(),
+            search_url: search_url(&api_url, &self.api_type),
+            is_version_3: path.trim_end_matches('/').ends_with("/3"),
+            api_url,
+        }))
+    }
+}
+
 /// One Jira project.
-pub struct Jira {
+struct Jira {
     sender: Sender,
     config: JiraConfig,
+    api_url: String,
     search_url: String,
     /// Descriptions are documents, not texts.
     is_version_3: bool,
@@ -101,25 +222,13 @@ struct Group {
 }
 
 impl Jira {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &JiraConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        let path = config.api_url.split(['?', '#']).next().unwrap_or_default();
-        Ok(Jira {
-            sender: Sender::new(&config.http, "jira", context)?,
-            search_url: search_url(config),
-            is_version_3: path.trim_end_matches('/').ends_with("/3"),
-            config: config.clone(),
-        })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.keep_all(address::secrets(&self.config.api_url));
-        self.tell(&render, notification).await.map_err(|error| render.hide(error))
+        render.keep_all(address::secrets(&self.api_url));
+        self.create_or_update(&render, notification).await.map_err(|error| render.hide(error))
     }
 
-    async fn tell(&self, render: &Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
+    async fn create_or_update(&self, render: &Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
         let group = Group {
             project: render.text("project", &self.config.project)?,
             label: format!("ALERT{{{}}}", key_hash(&notification.group_key)),
@@ -142,7 +251,7 @@ impl Jira {
     /// The issue that was made for this group last, if it is still open.
     async fn remembered(&self, memory: &Memory) -> Option<Issue> {
         let Some(MemoryValue::Text(key)) = memory.get(ISSUE) else { return None };
-        let url = address::join(&self.config.api_url, &format!("issue/{}", address::escape_segment(key)));
+        let url = address::join(&self.api_url, &format!("issue/{}", address::escape_segment(key)));
         let url = address::with_parameter(&url, "fields", "status");
         let what = "failed to look up the issue of the group";
         let issue: Issue = read(what, &self.call(what, Method::GET, url, None).await.ok()?).ok()?;
@@ -179,7 +288,7 @@ impl Jira {
             let resolution = quote(&config.wont_fix_resolution);
             query.push_str(&format!("(resolution is EMPTY or resolution != {resolution}) and "));
         }
-        let reopen_minutes = config.reopen_duration.as_secs() / 60;
+        let reopen_minutes = config.reopen_duration.0.as_secs() / 60;
         if group.firing && !config.reopen_transition.is_empty() && reopen_minutes > 0 {
             query.push_str(&format!("(resolutiondate is EMPTY OR resolutiondate >= -{reopen_minutes}m) and "));
         } else {
@@ -192,7 +301,7 @@ impl Jira {
 
     /// Returns the key of the issue, if Jira says it.
     async fn create(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
-        let url = address::join(&self.config.api_url, "issue");
+        let url = address::join(&self.api_url, "issue");
         let body = self.issue(render, group, true)?;
         let response = self.call("failed to create the issue", Method::POST, url, Some(body)).await?;
         Ok(serde_json::from_slice::<Issue>(&response.body).unwrap_or_default().key)
@@ -233,7 +342,7 @@ impl Jira {
     fn issue(&self, render: &Render<'_>, group: &Group, is_new: bool) -> Result<String, NotifyError> {
         let config = &self.config;
         let mut fields: BTreeMap<&str, String> = BTreeMap::new();
-        let written = |text: &JiraText| is_new || text.enable_update;
+        let written = |field: &JiraField| is_new || field.0.enable_update.unwrap_or(true);
         fields.insert("project", named("key", &group.project));
         fields.insert("issuetype", named("name", &render.text("issue_type", &config.issue_type)?));
         fields.insert("labels", self.labels(render, group)?);
@@ -243,7 +352,7 @@ impl Jira {
         }
         if written(&config.summary) {
             // Jira refuses a summary of several lines.
-            let summary = render.text("summary", &config.summary.template)?;
+            let summary = render.text("summary", &config.summary.0.template)?;
             let summary = summary.trim_end_matches(['\r', '\n']).replace("\r\n", " ").replace(['\r', '\n'], " ");
             fields.insert("summary", text(&render.cut("summary", &summary, SUMMARY_RUNES_MAX)));
         }
@@ -279,10 +388,10 @@ impl Jira {
     }
 
     fn description(&self, render: &Render<'_>) -> Result<Option<String>, NotifyError> {
-        let template = &self.config.description.template;
+        let template = &self.config.description.0.template;
         let description = match self.is_version_3 {
-            true => render.fewer("description", template, Room::Runes(DESCRIPTION_RUNES_MAX))?,
-            false => render.fitted("description", template, Room::Runes(DESCRIPTION_RUNES_MAX))?,
+            true => render.fewer("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
+            false => render.fitted("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
         };
         if description.is_empty() {
             return Ok(None);
@@ -297,7 +406,7 @@ impl Jira {
     }
 
     fn issue_url(&self, issue: &Issue, then: &str) -> String {
-        address::join(&self.config.api_url, &format!("issue/{}{then}", address::escape_segment(&issue.key)))
+        address::join(&self.api_url, &format!("issue/{}{then}", address::escape_segment(&issue.key)))
     }
 
     /// One call, which must succeed; `what` failed otherwise.
@@ -330,19 +439,19 @@ impl Issue {
 }
 
 /// The search of Jira Cloud is another one, which only version 3 has.
-fn search_url(config: &JiraConfig) -> String {
-    let is_cloud = match config.api_type {
-        JiraApi::Cloud => true,
-        JiraApi::DataCenter => false,
-        JiraApi::Auto => {
-            let host = address::host(&config.api_url);
+fn search_url(api_url: &str, api_type: &str) -> String {
+    let is_cloud = match api_type {
+        "cloud" => true,
+        "datacenter" => false,
+        _ => {
+            let host = address::host(api_url);
             host.ends_with("atlassian.net") || host == "api.atlassian.com"
         }
     };
     if is_cloud {
-        address::join(&config.api_url, "search/jql").replacen("/rest/api/2/", "/rest/api/3/", 1)
+        address::join(api_url, "search/jql").replacen("/rest/api/2/", "/rest/api/3/", 1)
     } else {
-        address::join(&config.api_url, "search")
+        address::join(api_url, "search")
     }
 }
 

@@ -3,41 +3,181 @@
 //! The text stands inside the one attachment that the flat keys make, or at the top when `attachments` are given.
 
 use super::{
-    BuildContext, BuildError,
-    json::{self, Object},
-    room::Room,
-    sender::{Render, Sender},
+    BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        json::{self, Object},
+        limit::Limit,
+        sender::{Render, Sender},
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::Request,
-    integrations::{
-        Notification, Notifier, NotifyError, NotifyFuture, Receipt,
-        configs::{MattermostAttachment, MattermostConfig, MattermostField, MattermostPriority},
+    settings::{SecretSource, at_most_one, http::Http, required, values::SecretUrl},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
     },
 };
 
 const TEXT_RUNES_MAX: usize = 16383;
 
+structure! {
+    /// One entry of `mattermost_configs`.
+    MattermostConfig "mattermost_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        webhook_url: Option<SecretUrl>;
+        webhook_url_file: String;
+        channel: String;
+        username: String = default_template!("mattermost.default.username");
+        text: String = default_template!("mattermost.default.text");
+        fallback: String = default_template!("mattermost.default.fallback");
+        color: String = default_template!("mattermost.default.color");
+        pretext: String;
+        author_name: String;
+        author_link: String;
+        author_icon: String;
+        title: String = default_template!("mattermost.default.title");
+        title_link: String = default_template!("mattermost.default.titlelink");
+        fields: Vec<Option<MattermostField>>;
+        thumb_url: String;
+        footer: String;
+        footer_icon: String;
+        image_url: String;
+        icon_url: String;
+        icon_emoji: String;
+        attachments: Vec<Option<MattermostAttachment>>;
+        kind as "type": String;
+        props: Option<MattermostProps>;
+        priority: Option<MattermostPriority>;
+    }
+}
+
+impl MattermostConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        at_most_one(&[
+            ("webhook_url", self.webhook_url.is_some()),
+            ("webhook_url_file", !self.webhook_url_file.is_empty()),
+        ])
+    }
+}
+
+structure! {
+    MattermostAttachment "mattermost attachment" {
+        fallback: String;
+        color: String;
+        pretext: String;
+        text: String;
+        author_name: String;
+        author_link: String;
+        author_icon: String;
+        title: String;
+        title_link: String;
+        fields: Vec<Option<MattermostField>>;
+        thumb_url: String;
+        footer: String;
+        footer_icon: String;
+        image_url: String;
+    }
+}
+
+structure! {
+    MattermostField "mattermost field" checked {
+        title: String;
+        value: String;
+        short: Option<bool>;
+    }
+}
+
+impl MattermostField {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.title.is_empty(), "missing title in Mattermost field configuration")?;
+        required(!self.value.is_empty(), "missing value in Mattermost field configuration")
+    }
+}
+
+structure! {
+    MattermostProps "mattermost props" {
+        card: Option<String>;
+    }
+}
+
+structure! {
+    MattermostPriority "mattermost priority" {
+        priority: String;
+        requested_ack: bool;
+        persistent_notifications: bool;
+    }
+}
+
+structure! {
+    /// The keys of `global` that `mattermost_configs` inherit.
+    MattermostGlobal "global" {
+        mattermost_webhook_url: Option<SecretUrl>;
+        mattermost_webhook_url_file: String;
+    }
+}
+
+impl GlobalKeys for MattermostGlobal {
+    const POSITION: u8 = 10;
+
+    fn check(&self) -> Result<(), Stop> {
+        at_most_one(&[
+            ("mattermost_webhook_url", self.mattermost_webhook_url.is_some()),
+            ("mattermost_webhook_url_file", !self.mattermost_webhook_url_file.is_empty()),
+        ])
+    }
+}
+
+impl Settings for MattermostConfig {
+    type Global = MattermostGlobal;
+
+    fn inherit(&mut self, global: &mut MattermostGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        if self.webhook_url.is_none() && self.webhook_url_file.is_empty() {
+            self.webhook_url.clone_from(&global.mattermost_webhook_url);
+            self.webhook_url_file.clone_from(&global.mattermost_webhook_url_file);
+        }
+        required(
+            self.webhook_url.is_some() || !self.webhook_url_file.is_empty(),
+            "missing webhook_url or webhook_url_file on mattermost_config",
+        )
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let mut attachments: Vec<_> = self.attachments.iter().flatten().cloned().collect();
+        if attachments.is_empty() {
+            attachments.push(flat_attachment(self));
+        }
+        let sender = Sender::new("mattermost", self.http_config.as_deref(), context)?
+            .escaping_markup()
+            .requiring(&["channel", "type"]);
+        Ok(Box::new(Mattermost {
+            sender,
+            config: self.clone(),
+            url: SecretUrl::source(self.webhook_url.as_ref(), &self.webhook_url_file),
+            attachments,
+        }))
+    }
+}
+
 /// One Mattermost receiver.
-pub struct Mattermost {
+struct Mattermost {
     sender: Sender,
     config: MattermostConfig,
+    url: SecretSource,
+    attachments: Vec<MattermostAttachment>,
 }
 
 impl Mattermost {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &MattermostConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(Mattermost { sender: Sender::new(&config.http, "mattermost", context)?, config: config.clone() })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         self.post(&mut render).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>) -> Result<Receipt, NotifyError> {
-        let url = render.url("webhook_url_file", &self.config.webhook_url).await?;
+        let url = render.url("webhook_url_file", &self.url).await?;
         self.sender.deliver(Request::post_json(url, self.message(render)?), &[]).await
     }
 
@@ -45,27 +185,44 @@ impl Mattermost {
         let config = &self.config;
         json::try_body(1024, |out| {
             let mut root = json::object(out);
-            if !config.attachments.is_empty() {
-                root.text_unless_empty("text", &render.fitted("text", &config.text, Room::Runes(TEXT_RUNES_MAX))?);
+            if config.attachments.iter().any(Option::is_some) {
+                root.text_unless_empty("text", &render.fitted("text", &config.text, Limit::Runes(TEXT_RUNES_MAX))?);
             }
             root.text_unless_empty("channel", &render.text("channel", &config.channel)?);
             root.text_unless_empty("username", &render.text("username", &config.username)?);
             root.text_unless_empty("icon_url", &render.text("icon_url", &config.icon_url)?);
             root.text_unless_empty("icon_emoji", &render.text("icon_emoji", &config.icon_emoji)?);
-            let attachments = match config.attachments.as_slice() {
-                [] => std::slice::from_ref(&config.flat),
-                given => given,
-            };
             let mut list = root.array("attachments");
-            attachments.iter().try_for_each(|attachment| push_attachment(render, attachment, list.object()))?;
+            self.attachments.iter().try_for_each(|attachment| push_attachment(render, attachment, list.object()))?;
             list.end();
             root.text_unless_empty("type", &render.text("type", &config.kind)?);
-            let card = config.props_card.as_deref().map(|source| render.text("card", source)).transpose()?;
+            let card = config.props.as_ref().and_then(|props| props.card.as_deref());
+            let card = card.map(|source| render.text("card", source)).transpose()?;
             if let Some(card) = card.filter(|card| !card.is_empty()) {
                 root.object("props").text("card", &card);
             }
             config.priority.iter().try_for_each(|priority| push_priority(render, priority, &mut root))
         })
+    }
+}
+
+/// The attachment that the keys beside `attachments` make.
+fn flat_attachment(config: &MattermostConfig) -> MattermostAttachment {
+    MattermostAttachment {
+        fallback: config.fallback.clone(),
+        color: config.color.clone(),
+        pretext: config.pretext.clone(),
+        text: config.text.clone(),
+        author_name: config.author_name.clone(),
+        author_link: config.author_link.clone(),
+        author_icon: config.author_icon.clone(),
+        title: config.title.clone(),
+        title_link: config.title_link.clone(),
+        fields: config.fields.clone(),
+        thumb_url: config.thumb_url.clone(),
+        footer: config.footer.clone(),
+        footer_icon: config.footer_icon.clone(),
+        image_url: config.image_url.clone(),
     }
 }
 
@@ -84,7 +241,7 @@ fn push_attachment(
         &mut out,
         &[("fallback", &attachment.fallback), ("color", &attachment.color), ("pretext", &attachment.pretext)],
     )?;
-    out.text_unless_empty("text", &render.fitted("text", &attachment.text, Room::Runes(TEXT_RUNES_MAX))?);
+    out.text_unless_empty("text", &render.fitted("text", &attachment.text, Limit::Runes(TEXT_RUNES_MAX))?);
     push(
         &mut out,
         &[
@@ -107,12 +264,16 @@ fn push_attachment(
     )
 }
 
-fn push_fields(render: &Render<'_>, fields: &[MattermostField], out: &mut Object<'_>) -> Result<(), NotifyError> {
-    if fields.is_empty() {
+fn push_fields(
+    render: &Render<'_>,
+    fields: &[Option<MattermostField>],
+    out: &mut Object<'_>,
+) -> Result<(), NotifyError> {
+    if fields.iter().all(Option::is_none) {
         return Ok(());
     }
     let mut list = out.array("fields");
-    for field in fields {
+    for field in fields.iter().flatten() {
         let mut out = list.object();
         out.text_unless_empty("title", &render.text("field title", &field.title)?);
         out.text_unless_empty("value", &render.text("field value", &field.value)?);

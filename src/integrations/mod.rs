@@ -1,37 +1,28 @@
-//! The integrations: one file each, all behind [`Notifier`].
+//! The integrations. Each is one file (e-mail and SNS a folder) with its [`Settings`] as they are read from YAML and its
+//! [`Notifier`]. docs/integrations.md says how to add one.
 //!
-//! [`build`] turns one checked integration of the configuration into something that can deliver. It runs at
-//! start and at every reload, so whatever can be wrong with the settings (certificates, proxies) shows there.
-//! Shared ways of writing, cutting and judging live beside the integrations: [`json`], [`text`], [`payload`],
-//! [`http_status`], [`sender`]. An integration makes one attempt; retries, time limits and the log are the pipeline's.
+//! An integration makes one attempt to send; retries, time limits and the notification log belong to the pipeline.
+//! What integrations share is in [`common`].
 
-pub mod address;
-pub mod configs;
+pub mod common;
+mod notification;
+mod registry;
+pub mod trial;
+
 pub mod discord;
 pub mod email;
-pub mod http_status;
 pub mod incidentio;
 pub mod jira;
-pub mod json;
 pub mod mattermost;
-pub mod message;
 pub mod msteams;
 pub mod msteamsv2;
-mod notification;
 pub mod opsgenie;
 pub mod pagerduty;
-pub mod payload;
 pub mod pushover;
 pub mod rocketchat;
-pub mod room;
-pub mod sender;
 pub mod slack;
 pub mod sns;
-pub mod stand_in;
-pub mod tame;
 pub mod telegram;
-pub mod text;
-pub mod trial;
 pub mod victorops;
 pub mod webex;
 pub mod webhook;
@@ -39,12 +30,12 @@ pub mod wechat;
 
 use std::sync::Arc;
 
-pub use configs::IntegrationConfig;
-use configs::Settings;
+pub use common::inherit::Shared;
 pub use notification::{
     FailureReason, Faults, HandedOver, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
     Progress, Reason, Receipt,
 };
+pub use registry::{GlobalKeys, IntegrationConfig, Settings};
 
 use crate::{
     clock::Clock,
@@ -53,6 +44,28 @@ use crate::{
     random::Random,
     template::Templates,
 };
+
+// In the order of Alertmanager's dump of a receiver.
+registry::integrations! {
+    discord::DiscordConfig,
+    email::EmailConfig,
+    incidentio::IncidentIoConfig,
+    pagerduty::PagerDutyConfig,
+    slack::SlackConfig,
+    webhook::WebhookConfig,
+    opsgenie::OpsGenieConfig,
+    wechat::WeChatConfig,
+    pushover::PushoverConfig,
+    victorops::VictorOpsConfig,
+    sns::SnsConfig,
+    telegram::TelegramConfig,
+    webex::WebexConfig,
+    msteams::MsTeamsConfig,
+    msteamsv2::MsTeamsV2Config,
+    jira::JiraConfig,
+    rocketchat::RocketChatConfig,
+    mattermost::MattermostConfig,
+}
 
 /// What integrations are built with: the same for all of one configuration.
 #[derive(Clone)]
@@ -106,24 +119,5 @@ pub enum BuildError {
 /// # Errors
 /// Certificates, keys or proxies that cannot be used.
 pub fn build(config: &IntegrationConfig, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-    match &config.settings {
-        Settings::Webhook(webhook) => Ok(Box::new(webhook::Webhook::new(webhook, context)?)),
-        Settings::Email(email) => email::build(email, context),
-        Settings::Slack(slack) => Ok(Box::new(slack::Slack::new(slack, context)?)),
-        Settings::PagerDuty(pagerduty) => Ok(Box::new(pagerduty::PagerDuty::new(pagerduty, context)?)),
-        Settings::OpsGenie(opsgenie) => Ok(Box::new(opsgenie::OpsGenie::new(opsgenie, context)?)),
-        Settings::VictorOps(victorops) => Ok(Box::new(victorops::VictorOps::new(victorops, context)?)),
-        Settings::WeChat(wechat) => Ok(Box::new(wechat::WeChat::new(wechat, context)?)),
-        Settings::Sns(sns) => Ok(Box::new(sns::Sns::new(sns, context)?)),
-        Settings::Pushover(pushover) => Ok(Box::new(pushover::Pushover::new(pushover, context)?)),
-        Settings::IncidentIo(incidentio) => Ok(Box::new(incidentio::IncidentIo::new(incidentio, context)?)),
-        Settings::RocketChat(rocketchat) => Ok(Box::new(rocketchat::RocketChat::new(rocketchat, context)?)),
-        Settings::Mattermost(mattermost) => Ok(Box::new(mattermost::Mattermost::new(mattermost, context)?)),
-        Settings::Discord(discord) => Ok(Box::new(discord::Discord::new(discord, context)?)),
-        Settings::MsTeams(msteams) => Ok(Box::new(msteams::MsTeams::new(msteams, context)?)),
-        Settings::MsTeamsV2(msteamsv2) => Ok(Box::new(msteamsv2::MsTeamsV2::new(msteamsv2, context)?)),
-        Settings::Webex(webex) => Ok(Box::new(webex::Webex::new(webex, context)?)),
-        Settings::Telegram(telegram) => Ok(Box::new(telegram::Telegram::new(telegram, context)?)),
-        Settings::Jira(jira) => Ok(Box::new(jira::Jira::new(jira, context)?)),
-    }
+    config.settings.build(context)
 }

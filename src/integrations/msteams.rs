@@ -1,13 +1,21 @@
 //! The Microsoft Teams integration of connectors: a message card (docs/alertmanager/receivers.md).
 
 use super::{
-    BuildContext, BuildError, http_status, json,
-    room::Room,
-    sender::{Render, Sender},
+    BuildContext, BuildError, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        http_status, json,
+        limit::Limit,
+        sender::{Render, Sender},
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::Request,
-    integrations::{Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::MsTeamsConfig},
+    settings::{SecretSource, exactly_one, http::Http, values::SecretUrl},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
 };
 
 /// Of the text, as it is written in the request. Connectors take 28 kB in all.
@@ -17,26 +25,66 @@ const FAILURES: [&str; 2] = ["returned HTTP error", "delivery failed"];
 const RED: &str = "8C1A1A";
 const GREEN: &str = "2DC72D";
 
+structure! {
+    /// One entry of `msteams_configs`.
+    MsTeamsConfig "msteams_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        webhook_url: Option<SecretUrl>;
+        webhook_url_file: String;
+        title: String = default_template!("msteams.default.title");
+        summary: String = default_template!("msteams.default.summary");
+        text: String = default_template!("msteams.default.text");
+    }
+}
+
+impl MsTeamsConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        exactly_one([
+            ("webhook_url", self.webhook_url.is_some()),
+            ("webhook_url_file", !self.webhook_url_file.is_empty()),
+        ])
+    }
+}
+
+impl Settings for MsTeamsConfig {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("msteams", self.http_config.as_deref(), context)?.escaping_markup();
+        Ok(Box::new(MsTeams {
+            sender,
+            config: self.clone(),
+            url: SecretUrl::source(self.webhook_url.as_ref(), &self.webhook_url_file),
+        }))
+    }
+
+    fn deprecation(&self) -> Option<&'static str> {
+        let url = self.webhook_url.as_ref()?.0.to_string();
+        (url.contains("webhook.office.com") || url.contains("outlook.office.com")).then_some("Microsoft has retired the connectors of Office 365: make a workflow, and give its URL to msteamsv2_configs")
+    }
+}
+
 /// One connector of a Teams channel.
-pub struct MsTeams {
+struct MsTeams {
     sender: Sender,
     config: MsTeamsConfig,
+    url: SecretSource,
 }
 
 impl MsTeams {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &MsTeamsConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(MsTeams { sender: Sender::new(&config.http, "msteams", context)?, config: config.clone() })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let url = render.url("webhook_url_file", &self.config.webhook_url).await?;
+        let url = render.url("webhook_url_file", &self.url).await?;
         let request = Request { body_wanted: true, ..Request::post_json(url, self.card(render, notification)?) };
         let response = self.sender.exchange(request).await?;
         http_status::check(&response, &[], self.sender.now())?;
@@ -55,7 +103,7 @@ impl MsTeams {
             root.text("type", "MessageCard");
             root.text("title", &render.text("title", &config.title)?);
             root.text("summary", &render.text("summary", &config.summary)?);
-            root.text("text", &render.fitted("text", &config.text, Room::JsonBytes(TEXT_BYTES_MAX))?);
+            root.text("text", &render.fitted("text", &config.text, Limit::JsonBytes(TEXT_BYTES_MAX))?);
             root.text("themeColor", if notification.is_firing() { RED } else { GREEN });
             Ok(())
         })

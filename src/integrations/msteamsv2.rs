@@ -1,13 +1,21 @@
 //! The Microsoft Teams integration of workflows: an adaptive card (docs/alertmanager/receivers.md).
 
 use super::{
-    BuildContext, BuildError, json,
-    room::Room,
-    sender::{Render, Sender},
+    BuildContext, BuildError, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        json,
+        limit::Limit,
+        sender::{Render, Sender},
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::Request,
-    integrations::{Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::MsTeamsV2Config},
+    settings::{SecretSource, exactly_one, http::Http, values::SecretUrl},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
 };
 
 /// Of the texts, as they are written in the request. A workflow answers 202 at once and fails afterwards: at 28 kB by its
@@ -21,26 +29,71 @@ const CARD_VERSION: &str = "1.2";
 const RED: &str = "Attention";
 const GREEN: &str = "Good";
 
+structure! {
+    /// One entry of `msteamsv2_configs`.
+    MsTeamsV2Config "msteamsv2_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        webhook_url: Option<SecretUrl>;
+        webhook_url_file: String;
+        title: String = default_template!("msteamsv2.default.title");
+        text: String = default_template!("msteamsv2.default.text");
+    }
+}
+
+impl MsTeamsV2Config {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        exactly_one([
+            ("webhook_url", self.webhook_url.is_some()),
+            ("webhook_url_file", !self.webhook_url_file.is_empty()),
+        ])
+    }
+}
+
+impl Settings for MsTeamsV2Config {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        if let Some(own) = &mut self.http_config
+            && own.proxy_url.is_none()
+        {
+            own.proxy_url.clone_from(&shared.http.proxy_url);
+        }
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("msteamsv2", self.http_config.as_deref(), context)?.escaping_markup();
+        Ok(Box::new(MsTeamsV2 {
+            sender,
+            config: self.clone(),
+            url: SecretUrl::source(self.webhook_url.as_ref(), &self.webhook_url_file),
+        }))
+    }
+
+    fn deprecation(&self) -> Option<&'static str> {
+        let url = self.webhook_url.as_ref()?.0.to_string();
+        url.contains("logic.azure.com")
+            .then_some("workflow URLs at logic.azure.com stopped on 30 November 2025: copy the workflow's new URL")
+    }
+}
+
 /// One workflow that posts to Teams.
-pub struct MsTeamsV2 {
+struct MsTeamsV2 {
     sender: Sender,
     config: MsTeamsV2Config,
+    url: SecretSource,
 }
 
 impl MsTeamsV2 {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &MsTeamsV2Config, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(MsTeamsV2 { sender: Sender::new(&config.http, "msteamsv2", context)?, config: config.clone() })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let url = render.url("webhook_url_file", &self.config.webhook_url).await?;
+        let url = render.url("webhook_url_file", &self.url).await?;
         self.sender.deliver(Request::post_json(url, self.message(render, notification)?), &[]).await
     }
 
@@ -48,7 +101,7 @@ impl MsTeamsV2 {
         let title = render.runes("title", &self.config.title, TITLE_RUNES_MAX)?;
         // Teams shows a title that begins with a line break as code.
         let title = title.trim_start_matches(['\r', '\n']);
-        let room = Room::JsonBytes(TEXTS_BYTES_MAX).beside(title);
+        let room = Limit::JsonBytes(TEXTS_BYTES_MAX).beside(title);
         let text = render.fitted("text", &self.config.text, room)?;
         Ok(json::body(1024, |out| {
             let mut root = json::object(out);

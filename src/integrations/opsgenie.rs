@@ -1,29 +1,147 @@
 //! The OpsGenie integration: an alert is created, updated and closed under the hash of the group key
 //! (docs/alertmanager/receivers.md).
 
+use std::collections::BTreeMap;
+
 use http::{HeaderValue, Method, header::AUTHORIZATION};
 
 use super::{
-    BuildContext, BuildError, address, http_status, json,
-    room::Room,
-    sender::{Render, Sender},
-    text::key_hash,
+    BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
+    Settings, Shared,
+    common::{
+        address, http_status,
+        inherit::{inherit_base, inherit_secret},
+        json,
+        limit::Limit,
+        sender::{Render, Sender},
+        text::key_hash,
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::Request,
-    integrations::{
-        Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
-        configs::{OpsGenieConfig, OpsGenieResponder},
+    settings::{
+        http::Http,
+        inline_or_file, required,
+        values::{HttpUrl, SecretText},
+    },
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
     },
 };
 
 const MESSAGE_RUNES_MAX: usize = 130;
 const DESCRIPTION_RUNES_MAX: usize = 15_000;
 
+const RESPONDER_TYPES: [&str; 5] = ["team", "teams", "user", "escalation", "schedule"];
+
+structure! {
+    /// One entry of `opsgenie_configs`.
+    OpsGenieConfig "opsgenie_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        api_key: SecretText;
+        api_key_file: String;
+        api_url: Option<HttpUrl>;
+        message: String = default_template!("opsgenie.default.message");
+        description: String = default_template!("opsgenie.default.description");
+        source: String = default_template!("opsgenie.default.source");
+        details: BTreeMap<String, String>;
+        entity: String;
+        responders: Vec<OpsGenieResponder>;
+        actions: String;
+        tags: String;
+        note: String;
+        priority: String;
+        update_alerts: bool;
+    }
+}
+
+structure! {
+    OpsGenieResponder "opsgenie responder" {
+        id: String;
+        name: String;
+        username: String;
+        kind as "type": String;
+    }
+}
+
+impl OpsGenieConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        inline_or_file("api_key", &self.api_key, &self.api_key_file)?;
+        self.responders.iter().try_for_each(OpsGenieResponder::check)
+    }
+}
+
+impl OpsGenieResponder {
+    fn check(&self) -> Result<(), Stop> {
+        let refused = |reason: &str| {
+            let OpsGenieResponder { id, name, username, kind } = self;
+            Stop::because(format!("opsGenieConfig responder {{{id} {name} {username} {kind}}} {reason}"))
+        };
+        if self.id.is_empty() && self.name.is_empty() && self.username.is_empty() {
+            return Err(refused("has to have at least one of id, username or name specified"));
+        }
+        if self.kind.contains("{{") {
+            return crate::template::check_builtin_syntax(&self.kind)
+                .map_err(|error| refused(&format!("type contains invalid template syntax: {error}")));
+        }
+        if !RESPONDER_TYPES.contains(&self.kind.to_lowercase().as_str()) {
+            return Err(refused("type does not match valid options ^(team|teams|user|escalation|schedule)$"));
+        }
+        Ok(())
+    }
+}
+
+structure! {
+    /// The keys of `global` that `opsgenie_configs` inherit.
+    OpsGenieGlobal "global" {
+        opsgenie_api_url: Option<HttpUrl> = HttpUrl::known("https://api.opsgenie.com/");
+        opsgenie_api_key: SecretText;
+        opsgenie_api_key_file: String;
+    }
+}
+
+impl GlobalKeys for OpsGenieGlobal {
+    const POSITION: u8 = 4;
+
+    fn check(&self) -> Result<(), Stop> {
+        inline_or_file("opsgenie_api_key", &self.opsgenie_api_key, &self.opsgenie_api_key_file)
+    }
+}
+
+impl Settings for OpsGenieConfig {
+    type Global = OpsGenieGlobal;
+
+    fn inherit(&mut self, global: &mut OpsGenieGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_base(&mut self.api_url, &mut global.opsgenie_api_url, "no global OpsGenie URL set")?;
+        let is_given = inherit_secret(
+            (&mut self.api_key, &mut self.api_key_file),
+            (&global.opsgenie_api_key, &global.opsgenie_api_key_file),
+        );
+        required(is_given, "no global OpsGenie API Key set either inline or in a file")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("opsgenie", self.http_config.as_deref(), context)?.with_subject("message");
+        Ok(Box::new(OpsGenie { sender, config: self.clone(), api_url: HttpUrl::text(self.api_url.as_ref()) }))
+    }
+
+    fn deprecation(&self) -> Option<&'static str> {
+        HttpUrl::text(self.api_url.as_ref()).contains("opsgenie.com").then_some(
+            "OpsGenie ends in April 2027: with Jira Service Management set api_url to \
+             https://api.atlassian.com/jsm/ops/integration/",
+        )
+    }
+}
+
 /// One OpsGenie account.
-pub struct OpsGenie {
+struct OpsGenie {
     sender: Sender,
     config: OpsGenieConfig,
+    api_url: String,
 }
 
 /// One call of the API.
@@ -37,12 +155,6 @@ struct Call {
 }
 
 impl OpsGenie {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &OpsGenieConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(OpsGenie { sender: Sender::new(&config.http, "opsgenie", context)?, config: config.clone() })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         let outcome = self.send_all(&mut render, notification).await;
@@ -52,7 +164,7 @@ impl OpsGenie {
     /// Everything is rendered before anything is sent.
     async fn send_all(&self, render: &mut Render<'_>, notification: &Notification) -> Result<(), NotifyError> {
         let calls = self.calls(render, notification)?;
-        let key = render.secret("api_key", &self.config.api_key).await?;
+        let key = render.secret("api_key", &self.config.api_key.source(&self.config.api_key_file)).await?;
         let mut progress = Progress::NotSent;
         for call in calls {
             let delivered = self.sender.deliver(self.request(call, &key)?, &[429]).await;
@@ -75,7 +187,7 @@ impl OpsGenie {
             return Ok(vec![by_alias(Method::POST, "close", body)]);
         }
         let message = render.runes("message", &config.message, MESSAGE_RUNES_MAX)?;
-        let description = render.fitted("description", &config.description, Room::Runes(DESCRIPTION_RUNES_MAX))?;
+        let description = render.fitted("description", &config.description, Limit::Runes(DESCRIPTION_RUNES_MAX))?;
         let body = self.creation(render, &alias, &message, &description)?;
         let mut calls = vec![Call { method: Method::POST, path: "v2/alerts".to_owned(), by_alias: false, body }];
         if config.update_alerts {
@@ -142,7 +254,7 @@ impl OpsGenie {
     }
 
     fn request(&self, call: Call, key: &str) -> Result<Request, NotifyError> {
-        let mut url = address::append(&self.config.api_url, &call.path);
+        let mut url = address::append(&self.api_url, &call.path);
         if call.by_alias {
             url = address::with_parameter(&url, "identifierType", "alias");
         }

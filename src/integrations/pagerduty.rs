@@ -3,23 +3,35 @@
 //! A service key selects API v1, whose address is fixed; otherwise the routing key goes to v2 at the configured
 //! address. Both name the incident by the hash of the group key.
 
-use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
 use super::{
-    BuildContext, BuildError, http_status, json,
-    sender::{Render, Sender},
-    stand_in,
-    text::key_hash,
+    BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        fallback, http_status,
+        inherit::inherit_url,
+        json,
+        sender::{Render, Sender},
+        text::key_hash,
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::{Request, Response},
-    integrations::{
-        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::PagerDutyConfig,
+    settings::{
+        SecretSource, at_most_one,
+        http::Http,
+        required,
+        values::{GoDuration, HttpUrl, SecretText},
     },
-    settings::SecretSource,
-    yaml::Payload,
+    yaml::{
+        Payload,
+        decode::{Decoder, Stop},
+        emit::Doc,
+        structure::structure,
+    },
 };
 
 const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
@@ -33,11 +45,107 @@ const NO_SOURCE: &str = "Alertmanager";
 const DETAILS_DROPPED: &str =
     "Custom details have been removed because the original event exceeds the maximum size of 512KB";
 
+/// What PagerDuty's `details` are completed with.
+const DEFAULT_DETAILS: [(&str, &str); 4] = [
+    ("firing", "{{ .Alerts.Firing | toJson }}"),
+    ("resolved", "{{ .Alerts.Resolved | toJson }}"),
+    ("num_firing", "{{ .Alerts.Firing | len }}"),
+    ("num_resolved", "{{ .Alerts.Resolved | len }}"),
+];
+
+structure! {
+    /// One entry of `pagerduty_configs`.
+    PagerDutyConfig "pagerduty_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        service_key: SecretText;
+        service_key_file: String;
+        routing_key: SecretText;
+        routing_key_file: String;
+        url: Option<HttpUrl>;
+        client: String = default_template!("pagerduty.default.client");
+        client_url: String = default_template!("pagerduty.default.clientURL");
+        description: String = "{{ template \"pagerduty.default.description\" .}}".to_owned();
+        details: BTreeMap<String, Doc>;
+        images: Vec<PagerDutyImage>;
+        links: Vec<PagerDutyLink>;
+        source: String;
+        severity: String;
+        class: String;
+        component: String;
+        group: String;
+        timeout: GoDuration, always;
+    }
+}
+
+structure! {
+    PagerDutyImage "pagerduty image" {
+        src: String;
+        alt: String;
+        href: String;
+    }
+}
+
+structure! {
+    PagerDutyLink "pagerduty link" {
+        href: String;
+        text: String;
+    }
+}
+
+impl PagerDutyConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        let routing =
+            [("routing_key", !self.routing_key.is_empty()), ("routing_key_file", !self.routing_key_file.is_empty())];
+        let service =
+            [("service_key", !self.service_key.is_empty()), ("service_key_file", !self.service_key_file.is_empty())];
+        required(
+            routing.iter().chain(&service).any(|(_, given)| *given),
+            "missing service or routing key in PagerDuty config",
+        )?;
+        at_most_one(&routing)?;
+        at_most_one(&service)?;
+        if self.source.is_empty() {
+            self.source.clone_from(&self.client);
+        }
+        for (name, template) in DEFAULT_DETAILS {
+            self.details.entry(name.to_owned()).or_insert_with(|| Doc::from(template));
+        }
+        Ok(())
+    }
+}
+
+structure! {
+    /// The keys of `global` that `pagerduty_configs` inherit.
+    PagerDutyGlobal "global" {
+        pagerduty_url: Option<HttpUrl> = HttpUrl::known("https://events.pagerduty.com/v2/enqueue");
+    }
+}
+
+impl GlobalKeys for PagerDutyGlobal {
+    const POSITION: u8 = 3;
+}
+
+impl Settings for PagerDutyConfig {
+    type Global = PagerDutyGlobal;
+
+    fn inherit(&mut self, global: &mut PagerDutyGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_url(&mut self.url, &global.pagerduty_url, "no global PagerDuty URL set")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("pagerduty", self.http_config.as_deref(), context)?
+            .with_timeout(self.timeout.positive())
+            .with_subject("description");
+        Ok(Box::new(PagerDuty { sender, config: self.clone() }))
+    }
+}
+
 /// One PagerDuty service.
-pub struct PagerDuty {
+struct PagerDuty {
     sender: Sender,
     config: PagerDutyConfig,
-    v1_url: Cow<'static, str>,
 }
 
 /// What both versions say.
@@ -52,19 +160,11 @@ struct Event {
 }
 
 impl PagerDuty {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &PagerDutyConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(PagerDuty {
-            sender: Sender::new(&config.http, "pagerduty", context)?.with_timeout(config.timeout),
-            config: config.clone(),
-            v1_url: Cow::Borrowed(V1_URL),
-        })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        let outcome = match (&self.config.service_key, &self.config.routing_key) {
+        let service_key = self.config.service_key.or_file(&self.config.service_key_file);
+        let routing_key = self.config.routing_key.or_file(&self.config.routing_key_file);
+        let outcome = match (&service_key, &routing_key) {
             (Some(key), _) => self.send_v1(&mut render, key, notification).await,
             (None, Some(key)) => self.send_v2(&mut render, key, notification).await,
             (None, None) => Err(http_status::unsendable("neither a service key nor a routing key is configured")),
@@ -81,8 +181,7 @@ impl PagerDuty {
         let key = key_of(render, "service_key", key).await?;
         let event = self.event(render, key, notification)?;
         let body = event.within_limit(|event| event.write_v1())?;
-        let answered = self.post(self.v1_url.clone().into_owned(), body, &[403]).await;
-        answered.map_err(|error| NotifyError { reason: FailureReason::Other, ..error })
+        self.post(V1_URL.to_owned(), body, &[403]).await
     }
 
     async fn send_v2(
@@ -94,7 +193,7 @@ impl PagerDuty {
         let key = key_of(render, "routing_key", key).await?;
         let event = self.event(render, key, notification)?;
         let body = event.within_limit(|event| self.write_v2(render, event))?;
-        self.post(self.config.url.clone(), body, &[429]).await
+        self.post(HttpUrl::text(self.config.url.as_ref()), body, &[429]).await
     }
 
     fn event(&self, render: &Render<'_>, key: String, notification: &Notification) -> Result<Event, NotifyError> {
@@ -106,7 +205,7 @@ impl PagerDuty {
             action: if notification.status() == "firing" { "trigger" } else { "resolve" },
             summary: match render.runes("description", &config.description, SUMMARY_RUNES_MAX)? {
                 // The API refuses an event without a summary.
-                summary if summary.trim().is_empty() => stand_in::subject(notification),
+                summary if summary.trim().is_empty() => fallback::subject(notification),
                 summary => summary,
             },
             client: render.text("client", &config.client)?,

@@ -10,28 +10,115 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::{
-    BuildContext, BuildError, http_status, json,
-    room::{Room, without_markup},
-    sender::{LIBRARY_USER_AGENT, Render, Sender},
+    BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt,
+    Settings, Shared,
+    common::{
+        http_status,
+        inherit::{inherit_secret, inherit_url},
+        json,
+        limit::{Limit, without_markup},
+        sender::{LIBRARY_USER_AGENT, Render, Sender},
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::{Request, Response, read_secret},
-    integrations::{
-        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Receipt,
-        configs::{TelegramChat, TelegramConfig},
+    settings::{
+        SecretSource, at_most_one,
+        http::Http,
+        inline_or_file, required,
+        values::{GoDuration, HttpUrl, SecretText},
     },
-    settings::{Secret, SecretSource},
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
 };
 
 const TEXT_RUNES_MAX: usize = 4096;
+const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
 /// What Telegram says of markup that it cannot read, of a `_` in a label for instance.
 const BAD_MARKUP: &str = "can't parse entities";
 
+structure! {
+    /// One entry of `telegram_configs`.
+    TelegramConfig "telegram_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        api_url: Option<HttpUrl>;
+        bot_token: SecretText;
+        bot_token_file: String;
+        chat_id: i64;
+        chat_id_file: String;
+        message_thread_id: i64;
+        message: String = default_template!("telegram.default.message");
+        disable_notifications: bool;
+        parse_mode: String = "HTML".to_owned();
+        timeout: GoDuration;
+    }
+}
+
+impl TelegramConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        inline_or_file("bot_token", &self.bot_token, &self.bot_token_file)?;
+        let (id, file) = (self.chat_id != 0, !self.chat_id_file.is_empty());
+        required(id || file, "missing chat_id or chat_id_file on telegram_config")?;
+        at_most_one(&[("chat_id", id), ("chat_id_file", file)])?;
+        required(
+            matches!(self.parse_mode.as_str(), "" | "Markdown" | "MarkdownV2" | "HTML"),
+            "unknown parse_mode on telegram_config, must be Markdown, MarkdownV2, HTML or empty string",
+        )
+    }
+}
+
+structure! {
+    /// The keys of `global` that `telegram_configs` inherit.
+    TelegramGlobal "global" {
+        telegram_api_url: Option<HttpUrl> = HttpUrl::known("https://api.telegram.org");
+        telegram_bot_token: SecretText;
+        telegram_bot_token_file: String;
+    }
+}
+
+impl GlobalKeys for TelegramGlobal {
+    const POSITION: u8 = 7;
+
+    fn check(&self) -> Result<(), Stop> {
+        inline_or_file("telegram_bot_token", &self.telegram_bot_token, &self.telegram_bot_token_file)
+    }
+}
+
+impl Settings for TelegramConfig {
+    type Global = TelegramGlobal;
+
+    fn inherit(&mut self, global: &mut TelegramGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        let is_given = inherit_secret(
+            (&mut self.bot_token, &mut self.bot_token_file),
+            (&global.telegram_bot_token, &global.telegram_bot_token_file),
+        );
+        required(is_given, "missing bot_token or bot_token_file on telegram_config")?;
+        inherit_url(&mut self.api_url, &global.telegram_api_url, "no global Telegram URL set")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("telegram", self.http_config.as_deref(), context)?
+            .with_timeout(self.timeout.positive())
+            .escaping_markup();
+        Ok(Box::new(Telegram {
+            sender,
+            config: self.clone(),
+            api_url: HttpUrl::text(self.api_url.as_ref()),
+            unreadable: Mutex::default(),
+        }))
+    }
+}
+
 /// One chat.
-pub struct Telegram {
+struct Telegram {
     sender: Sender,
     config: TelegramConfig,
-    chat_id: SecretSource,
+    api_url: String,
     /// The last text whose markup Telegram could not read.
     unreadable: Mutex<String>,
 }
@@ -69,21 +156,6 @@ struct Refusal {
 }
 
 impl Telegram {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &TelegramConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        let chat_id = match &config.chat_id {
-            TelegramChat::Id(id) => SecretSource::Inline(Secret(id.to_string().into())),
-            TelegramChat::File(path) => SecretSource::File(path.clone()),
-        };
-        Ok(Telegram {
-            sender: Sender::new(&config.http, "telegram", context)?,
-            config: config.clone(),
-            chat_id,
-            unreadable: Mutex::default(),
-        })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         self.post(&mut render).await.map_err(|error| render.hide(error))
@@ -91,11 +163,14 @@ impl Telegram {
 
     async fn post(&self, render: &mut Render<'_>) -> Result<Receipt, NotifyError> {
         let text = self.text(render)?;
-        let token = render.plain_secret("bot_token_file", &self.config.bot_token).await.map_err(again)?;
+        let token = render
+            .plain_secret("bot_token_file", &self.config.bot_token.source(&self.config.bot_token_file))
+            .await
+            .map_err(again)?;
         if let Some((_bot, key)) = token.split_once(':') {
             render.keep_all([key.to_owned()]);
         }
-        let url = format!("{}/bot{token}/sendMessage", self.config.api_url.trim_end_matches('/'));
+        let url = format!("{}/bot{token}/sendMessage", self.api_url.trim_end_matches('/'));
         let parse_mode = self.config.parse_mode.clone();
         let mut message = Message { chat_id: self.chat().await?, parse_mode, text };
         let mut moved = false;
@@ -131,15 +206,19 @@ impl Telegram {
 
     fn text(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         match self.config.parse_mode.as_str() {
-            "HTML" => render.fitted_html("message", &self.config.message, Room::Html(TEXT_RUNES_MAX)),
-            _ => render.fitted("message", &self.config.message, Room::Runes(TEXT_RUNES_MAX)),
+            "HTML" => render.fitted_html("message", &self.config.message, HTML_LIMIT),
+            _ => render.fitted("message", &self.config.message, Limit::Runes(TEXT_RUNES_MAX)),
         }
     }
 
     async fn chat(&self) -> Result<i64, NotifyError> {
+        if self.config.chat_id_file.is_empty() {
+            return Ok(self.config.chat_id);
+        }
+        let file = SecretSource::File(self.config.chat_id_file.clone().into());
         let unusable =
             |why: &dyn std::fmt::Display| again(http_status::unsendable(format!("read chat_id_file: {why}")));
-        let text = read_secret(&self.chat_id).await.map_err(|error| unusable(&error))?;
+        let text = read_secret(&file).await.map_err(|error| unusable(&error))?;
         text.parse().map_err(|_| unusable(&"it does not hold a chat's number"))
     }
 
@@ -175,11 +254,13 @@ impl Telegram {
             }
         };
         let parameters = reply.parameters.unwrap_or_default();
-        let told_to_wait = Duration::from_secs(parameters.retry_after.into());
+        let wait = Duration::from_secs(parameters.retry_after.into());
         let refused = http_status::refused(&format!("telegram: {} ({})", reply.description, reply.error_code));
+        // Flood control is recognised by its wait, whatever the code.
+        let code = if wait.is_zero() { u16::try_from(reply.error_code).unwrap_or_default() } else { 429 };
         let error = NotifyError {
-            reason: FailureReason::Other,
-            retry_after: Some(told_to_wait).filter(|wait| !wait.is_zero()),
+            reason: FailureReason::from_status(code),
+            retry_after: Some(wait).filter(|wait| !wait.is_zero()),
             ..again(refused)
         };
         Err(Refusal { error, moved_to: parameters.migrate_to_chat_id })

@@ -2,45 +2,91 @@
 //! (docs/alertmanager/receivers.md).
 
 use super::{
-    BuildContext, BuildError, address, http_status, json, message,
-    sender::{Render, Sender},
+    BuildContext, BuildError, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings, Shared,
+    common::{
+        address, http_status, json, message,
+        sender::{Render, Sender},
+    },
 };
 use crate::{
+    go_url::Url,
     http_client::Request,
-    integrations::{Notification, Notifier, NotifyError, NotifyFuture, Receipt, configs::WebhookConfig},
+    settings::{
+        exactly_one,
+        http::Http,
+        values::{self, GoDuration, SecretText},
+    },
+    yaml::{
+        decode::{Decoder, Stop},
+        emit::Doc,
+        structure::structure,
+    },
 };
 
 /// `version` of the message.
 const MESSAGE_VERSION: &str = "4";
 
+structure! {
+    /// One entry of `webhook_configs`.
+    WebhookConfig "webhook_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        url: SecretText;
+        url_file: String, always;
+        max_alerts: u64, always;
+        timeout: GoDuration, always;
+        payload: Doc;
+    }
+}
+
+impl WebhookConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        exactly_one([("url", !self.url.is_empty()), ("url_file", !self.url_file.is_empty())])?;
+        let url = &*self.url.0.0;
+        if url.is_empty() || url == values::MASK {
+            return Ok(());
+        }
+        if url.contains("{{") {
+            return crate::template::check_builtin_syntax(url)
+                .map_err(|error| Stop::because(format!("invalid template syntax: {error}")).at_key("url"));
+        }
+        Url::parse_http(url)
+            .map(drop)
+            .map_err(|error| Stop::because(format!("invalid URL: {}", values::secret_url_error(&error))).at_key("url"))
+    }
+}
+
+impl Settings for WebhookConfig {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("webhook", self.http_config.as_deref(), context)?
+            .with_timeout(self.timeout.positive())
+            .requiring(&["payload"]);
+        Ok(Box::new(Webhook { sender, config: self.clone() }))
+    }
+}
+
 /// One webhook.
-pub struct Webhook {
+struct Webhook {
     sender: Sender,
     config: WebhookConfig,
 }
 
 impl Webhook {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &WebhookConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(Webhook {
-            sender: Sender::new(&config.http, "webhook", context)?.with_timeout(config.timeout),
-            config: config.clone(),
-        })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
-        // Templates see only the alerts that are kept.
-        let shortened = match message::first_alerts(&notification.alerts, self.config.max_alerts) {
-            (_, 0) => None,
-            (kept, _) => Some(Notification { alerts: kept.to_vec(), ..notification.clone() }),
-        };
-        let mut render = self.sender.render(shortened.as_ref().unwrap_or(notification));
+        let truncated = message::truncated(notification, self.config.max_alerts);
+        let mut render = self.sender.render(&truncated);
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let template = render.plain_secret("url_file", &self.config.url).await?;
+        let template = render.plain_secret("url_file", &self.config.url.source(&self.config.url_file)).await?;
         let url = render.secret_text("URL", template)?;
         if url.is_empty() {
             return Err(http_status::unsendable("webhook URL is empty after templating"));
@@ -50,10 +96,10 @@ impl Webhook {
     }
 
     fn message(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
-        let Some(value) = &self.config.payload else {
+        if self.config.payload == Doc::Null {
             return Ok(message::generic(notification, self.config.max_alerts, MESSAGE_VERSION));
-        };
-        let rendered = render.payload("payload", value)?;
+        }
+        let rendered = render.payload("payload", &self.config.payload)?;
         json::try_body(256, |out| json::push_payload(out, &rendered)).map_err(http_status::unsendable)
     }
 }
@@ -75,9 +121,7 @@ mod tests {
         http_client::tests::support::{self, Answer, Server},
         integrations::{FailureReason, Progress, Reason},
         random::Random,
-        settings::{HttpConfig, Secret, SecretSource},
         template::Templates,
-        yaml::Payload,
     };
 
     fn time(text: &str) -> Time {
@@ -118,23 +162,17 @@ mod tests {
     }
 
     fn config(url: &str) -> WebhookConfig {
-        WebhookConfig {
-            http: support::plain(),
-            url: SecretSource::Inline(Secret(url.into())),
-            max_alerts: 0,
-            timeout: None,
-            payload: None,
-        }
+        WebhookConfig { url: url.into(), ..WebhookConfig::default() }
     }
 
-    fn webhook(config: &WebhookConfig) -> Webhook {
+    fn webhook(config: &WebhookConfig) -> Box<dyn Notifier> {
         let context = BuildContext {
             templates: Arc::new(Templates::load(&[]).unwrap()),
             http: support::options(),
             clock: Clock::system(),
             random: Random::seeded(1),
         };
-        Webhook::new(config, &context).unwrap()
+        config.build(&context).unwrap()
     }
 
     async fn body_sent(config: impl FnOnce(&str) -> WebhookConfig, notification: &Notification) -> String {
@@ -180,20 +218,18 @@ mod tests {
         assert_eq!(body["commonLabels"]["instance"], "a");
         assert_eq!(body["truncatedAlerts"], 2);
 
-        let with_payload = |url: &str| WebhookConfig {
-            payload: Some(Payload::Text("{{ len .Alerts }}".to_owned())),
-            ..with_limit(url)
-        };
+        let with_payload =
+            |url: &str| WebhookConfig { payload: Doc::Text("{{ len .Alerts }}".to_owned()), ..with_limit(url) };
         assert_eq!(body_sent(with_payload, &notification(alerts)).await, "1\n");
     }
 
     #[tokio::test]
     async fn a_payload_replaces_the_message() {
         let with_payload = |url: &str| WebhookConfig {
-            payload: Some(Payload::Map(vec![
-                ("s".to_owned(), Payload::Text("{{ .Status }}".to_owned())),
-                ("count".to_owned(), Payload::Text("{{ len .Alerts }}".to_owned())),
-            ])),
+            payload: Doc::Map(vec![
+                ("s".into(), Doc::Text("{{ .Status }}".to_owned())),
+                ("count".into(), Doc::Text("{{ len .Alerts }}".to_owned())),
+            ]),
             ..config(url)
         };
         let body = body_sent(with_payload, &notification(vec![alert("a", None)])).await;
@@ -208,7 +244,7 @@ mod tests {
         std::fs::write(&path, server.url("/r/{{ .CommonLabels.job }}\n")).unwrap();
         let notification = notification(vec![alert("a", None)]);
         webhook(&config(&server.url("/{{ .Status }}"))).notify(&notification).await.unwrap();
-        let from_file = WebhookConfig { url: SecretSource::File(path), ..config("") };
+        let from_file = WebhookConfig { url_file: path.display().to_string(), ..config("") };
         webhook(&from_file).notify(&notification).await.unwrap();
         let paths: Vec<String> = server.seen().into_iter().map(|seen| seen.uri).collect();
         assert_eq!(paths, ["/firing", "/r/api"]);
@@ -220,9 +256,9 @@ mod tests {
 
     #[tokio::test]
     async fn what_cannot_be_sent_is_final_and_not_sent() {
-        let missing = WebhookConfig { url: SecretSource::File("/no/url".into()), ..config("") };
+        let missing = WebhookConfig { url_file: "/no/url".into(), ..config("") };
         let bad_payload =
-            WebhookConfig { payload: Some(Payload::Text("{{ fail }}".to_owned())), ..config("http://127.0.0.1:1/") };
+            WebhookConfig { payload: Doc::Text("{{ fail }}".to_owned()), ..config("http://127.0.0.1:1/") };
         for (config, text) in [
             (missing, "read url_file: unable to read file /no/url"),
             (config(""), "webhook URL is empty after templating"),
@@ -246,7 +282,7 @@ mod tests {
         ] {
             let server = Server::start(move |_| Answer::status(status).body("why")).await;
             let config = WebhookConfig {
-                http: HttpConfig { follow_redirects: false, ..support::plain() },
+                http_config: Some(Box::new(Http { follow_redirects: false, ..Http::default() })),
                 ..config(&server.url("/"))
             };
             let error = failure(&config).await;
@@ -258,7 +294,7 @@ mod tests {
     #[tokio::test]
     async fn the_configured_timeout_is_named_and_tried_again() {
         let server = Server::start(|_| Answer { delay: Duration::from_secs(60), ..Answer::ok() }).await;
-        let config = WebhookConfig { timeout: Some(Duration::from_millis(150)), ..config(&server.url("/")) };
+        let config = WebhookConfig { timeout: GoDuration(150_000_000), ..config(&server.url("/")) };
         let error = failure(&config).await;
         assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::Other, Progress::Ambiguous));
         assert_eq!(

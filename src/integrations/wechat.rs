@@ -11,15 +11,29 @@ use tokio::{sync::Mutex, time::Instant};
 use url::form_urlencoded::Serializer;
 
 use super::{
-    BuildContext, BuildError, http_status, json,
-    room::Room,
-    sender::{Render, Sender},
+    BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress,
+    Receipt, Settings, Shared,
+    common::{
+        http_status,
+        inherit::{inherit_base, inherit_secret, inherit_text},
+        json,
+        limit::Limit,
+        sender::{Render, Sender},
+    },
+    registry::default_template,
 };
 use crate::{
+    alert::text::quote,
     clock::Clock,
     http_client::{Request, Response},
-    integrations::{
-        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt, configs::WeChatConfig,
+    settings::{
+        http::Http,
+        inline_or_file, required,
+        values::{HttpUrl, SecretText},
+    },
+    yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
     },
 };
 
@@ -34,11 +48,92 @@ const BUSY: i64 = -1;
 /// Too many calls in a minute, or at once.
 const RATE_LIMITED: [i64; 2] = [45009, 45033];
 
+structure! {
+    /// One entry of `wechat_configs`.
+    WeChatConfig "wechat_configs" checked {
+        send_resolved: bool = false, always;
+        http_config: Option<Box<Http>>;
+        api_secret: SecretText;
+        api_secret_file: String;
+        corp_id: String;
+        message: String = default_template!("wechat.default.message");
+        api_url: Option<HttpUrl>;
+        to_user: String = default_template!("wechat.default.to_user");
+        to_party: String = default_template!("wechat.default.to_party");
+        to_tag: String = default_template!("wechat.default.to_tag");
+        agent_id: String = default_template!("wechat.default.agent_id");
+        message_type: String;
+    }
+}
+
+impl WeChatConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        if self.message_type.is_empty() {
+            "text".clone_into(&mut self.message_type);
+        }
+        if !matches!(self.message_type.as_str(), "text" | "markdown") {
+            return Err(Stop::because(format!(
+                "weChat message type {} does not match valid options ^(text|markdown)$",
+                quote(&self.message_type)
+            )));
+        }
+        inline_or_file("api_secret", &self.api_secret, &self.api_secret_file)
+    }
+}
+
+structure! {
+    /// The keys of `global` that `wechat_configs` inherit.
+    WeChatGlobal "global" {
+        wechat_api_url: Option<HttpUrl> = HttpUrl::known("https://qyapi.weixin.qq.com/cgi-bin/");
+        wechat_api_secret: SecretText;
+        wechat_api_secret_file: String;
+        wechat_api_corp_id: String;
+    }
+}
+
+impl GlobalKeys for WeChatGlobal {
+    const POSITION: u8 = 5;
+
+    fn check(&self) -> Result<(), Stop> {
+        inline_or_file("wechat_api_secret", &self.wechat_api_secret, &self.wechat_api_secret_file)
+    }
+}
+
+impl Settings for WeChatConfig {
+    type Global = WeChatGlobal;
+
+    fn inherit(&mut self, global: &mut WeChatGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_base(&mut self.api_url, &mut global.wechat_api_url, "no global Wechat URL set")?;
+        let is_given = inherit_secret(
+            (&mut self.api_secret, &mut self.api_secret_file),
+            (&global.wechat_api_secret, &global.wechat_api_secret_file),
+        );
+        required(is_given, "no global Wechat Api Secret set either inline or in a file")?;
+        inherit_text(&mut self.corp_id, &global.wechat_api_corp_id);
+        required(!self.corp_id.is_empty(), "no global Wechat CorpID set")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("wechat", self.http_config.as_deref(), context)?
+            .escaping_markup()
+            .requiring(&["to_user", "to_party", "to_tag", "agent_id", "corp_id"]);
+        Ok(Box::new(WeChat {
+            sender,
+            config: self.clone(),
+            api_url: HttpUrl::text(self.api_url.as_ref()),
+            clock: context.clock.clone(),
+            token: Mutex::default(),
+        }))
+    }
+}
+
 /// One WeChat corporation.
-pub struct WeChat {
+struct WeChat {
     sender: Sender,
     clock: Clock,
     config: WeChatConfig,
+    api_url: String,
     token: Mutex<Option<Token>>,
 }
 
@@ -60,17 +155,6 @@ struct Reply {
 }
 
 impl WeChat {
-    /// # Errors
-    /// An `http_config` that cannot be used.
-    pub fn new(config: &WeChatConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Ok(WeChat {
-            sender: Sender::new(&config.http, "wechat", context)?,
-            clock: context.clock.clone(),
-            config: config.clone(),
-            token: Mutex::default(),
-        })
-    }
-
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         let outcome = self.send_with_token(&mut render).await;
@@ -80,11 +164,11 @@ impl WeChat {
     async fn send_with_token(&self, render: &mut Render<'_>) -> Result<(), NotifyError> {
         let message = self.message(render)?;
         let corporation = render.text("corp_id", &self.config.corp_id)?;
-        let secret = render.secret("api_secret", &self.config.api_secret).await?;
+        let secret = render.secret("api_secret", &self.config.api_secret.source(&self.config.api_secret_file)).await?;
         let (token, is_new) = self.token(corporation, secret).await?;
         render.keep_all([token.clone()]);
         let query = Serializer::new(String::new()).append_pair("access_token", &token).finish();
-        let url = format!("{}message/send?{query}", self.config.api_url);
+        let url = format!("{}message/send?{query}", self.api_url);
         let request = Request { body_wanted: true, ..Request::post_json(url, message) };
         let response = self.sender.exchange(request).await?;
         let reply = self.read(&response)?;
@@ -134,7 +218,7 @@ impl WeChat {
             .append_pair("corpid", corporation)
             .append_pair("corpsecret", secret)
             .finish();
-        let url = format!("{}gettoken?{query}", self.config.api_url);
+        let url = format!("{}gettoken?{query}", self.api_url);
         // Nothing of the message has left, whatever becomes of this call.
         let not_sent = |error: NotifyError| NotifyError { progress: Progress::NotSent, ..error };
         let response = self.sender.exchange(Request::get(url)).await.map_err(not_sent)?;
@@ -159,7 +243,7 @@ impl WeChat {
 
     fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         let config = &self.config;
-        let content = render.fitted("message", &config.message, Room::Bytes(MESSAGE_BYTES_MAX))?;
+        let content = render.fitted("message", &config.message, Limit::Bytes(MESSAGE_BYTES_MAX))?;
         let (text, markdown) = match config.message_type.as_str() {
             "markdown" => ("", content.as_str()),
             _ => (content.as_str(), ""),

@@ -17,28 +17,6 @@ use table::Registrar;
 
 use crate::clock::Clock;
 
-/// All integrations, sorted. Each has its series from the start.
-pub const INTEGRATIONS: [&str; 18] = [
-    "discord",
-    "email",
-    "incidentio",
-    "jira",
-    "mattermost",
-    "msteams",
-    "msteamsv2",
-    "opsgenie",
-    "pagerduty",
-    "pushover",
-    "rocketchat",
-    "slack",
-    "sns",
-    "telegram",
-    "victorops",
-    "webex",
-    "webhook",
-    "wechat",
-];
-
 /// Values of `reason` in `alertmanager_notifications_failed_total`.
 pub const FAILURE_REASONS: [&str; 7] =
     ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
@@ -161,8 +139,12 @@ impl Metrics {
         for code in ["200", "500", "503"] {
             self.promhttp_requests_total.with_label_values(&[code]);
         }
+    }
+
+    /// Creates the series of these integrations at zero, unless they are labelled by receiver.
+    pub fn start_integrations(&self, names: &[&str]) {
         if !self.options.receiver_name {
-            for integration in INTEGRATIONS {
+            for &integration in names {
                 self.start_integration(&[integration]);
             }
         }
@@ -209,14 +191,12 @@ mod tests {
         tags: "",
     };
 
-    fn text(options: MetricsOptions) -> String {
-        String::from_utf8(Metrics::new(options, BUILD, &Clock::system()).scrape().unwrap()).unwrap()
-    }
-
     #[test]
     fn series_of_every_integration_and_reason_start_at_zero() {
-        let text = text(MetricsOptions::default());
-        for integration in INTEGRATIONS {
+        let metrics = Metrics::new(MetricsOptions::default(), BUILD, &Clock::system());
+        metrics.start_integrations(crate::integrations::NAMES);
+        let text = String::from_utf8(metrics.scrape().unwrap()).unwrap();
+        for integration in crate::integrations::NAMES {
             for reason in FAILURE_REASONS {
                 let line = format!(
                     "alertmanager_notifications_failed_total{{integration=\"{integration}\",reason=\"{reason}\"}} 0"

@@ -1,5 +1,6 @@
 //! Checks that many blocks share, with Alertmanager's messages.
 
+use super::values::SecretText;
 use crate::yaml::decode::Stop;
 
 /// Refuses if more than one of the named keys is given.
@@ -17,6 +18,11 @@ pub fn exactly_one(keys: [(&str, bool); 2]) -> Result<(), Stop> {
     }
     let [(first, _), (second, _)] = keys;
     Err(Stop::because(format!("one of {first} or {second} must be configured")))
+}
+
+/// Refuses if a secret is given both under `key` and under `key` + `_file`.
+pub fn inline_or_file(key: &str, inline: &SecretText, file: &str) -> Result<(), Stop> {
+    at_most_one(&[(key, !inline.is_empty()), (&format!("{key}_file"), !file.is_empty())])
 }
 
 /// `a, b & c`

@@ -105,18 +105,8 @@ pub enum TlsVersion {
 }
 
 /// A path, unless the text is empty.
-pub fn path(text: &str) -> Option<PathBuf> {
+fn path(text: &str) -> Option<PathBuf> {
     (!text.is_empty()).then(|| PathBuf::from(text))
-}
-
-/// The inline secret, else the file.
-pub fn inline_first(inline: &SecretText, file: &str) -> Option<SecretSource> {
-    if inline.is_empty() { path(file).map(SecretSource::File) } else { Some(SecretSource::Inline(inline.0.clone())) }
-}
-
-/// The file, else the inline secret.
-pub fn file_first(inline: &SecretText, file: &str) -> Option<SecretSource> {
-    path(file).map(SecretSource::File).or_else(|| inline_first(inline, ""))
 }
 
 fn text_source(inline: &str, file: &str) -> Option<TextSource> {
@@ -128,11 +118,11 @@ pub fn http_config(file: &Http) -> HttpConfig {
         basic_auth: file.basic_auth.as_ref().map(|auth| BasicAuth {
             username: auth.username.clone(),
             username_file: path(&auth.username_file),
-            password: inline_first(&auth.password, &auth.password_file),
+            password: auth.password.or_file(&auth.password_file),
         }),
         authorization: file.authorization.as_ref().map(|authorization| Authorization {
             scheme: authorization.kind.clone(),
-            credentials: inline_first(&authorization.credentials, &authorization.credentials_file),
+            credentials: authorization.credentials.or_file(&authorization.credentials_file),
         }),
         oauth2: file.oauth2.as_deref().map(|oauth2| Box::new(oauth2_config(oauth2))),
         tls: tls_config(&file.tls_config),
@@ -163,7 +153,7 @@ fn has_secret_ref(file: &Http) -> bool {
 
 pub fn oauth2_config(file: &http::OAuth2) -> OAuth2 {
     let jwt = || OAuth2Jwt {
-        key: inline_first(&file.client_certificate_key, &file.client_certificate_key_file),
+        key: file.client_certificate_key.or_file(&file.client_certificate_key_file),
         key_id: file.client_certificate_key_id.clone(),
         algorithm: if file.signature_algorithm.is_empty() {
             "RS256".to_owned()
@@ -176,7 +166,7 @@ pub fn oauth2_config(file: &http::OAuth2) -> OAuth2 {
     };
     OAuth2 {
         client_id: file.client_id.clone(),
-        client_secret: inline_first(&file.client_secret, &file.client_secret_file),
+        client_secret: file.client_secret.or_file(&file.client_secret_file),
         token_url: file.token_url.0.clone(),
         scopes: file.scopes.clone(),
         endpoint_params: file.endpoint_params.0.clone(),
@@ -214,7 +204,7 @@ pub fn tls_config(file: &Tls) -> TlsConfig {
     TlsConfig {
         ca: text_source(&file.ca, &file.ca_file),
         cert: text_source(&file.cert, &file.cert_file),
-        key: inline_first(&file.key, &file.key_file),
+        key: file.key.or_file(&file.key_file),
         server_name: file.server_name.clone(),
         insecure_skip_verify: file.insecure_skip_verify,
         min_version: tls_version(&file.min_version),

@@ -4,10 +4,11 @@ mod checks;
 pub mod client;
 pub mod encoding;
 pub mod http;
+pub mod paths;
 mod secret;
 pub mod values;
 
-pub use checks::{at_most_one, exactly_one, required};
+pub use checks::{at_most_one, exactly_one, inline_or_file, required};
 pub use client::{
     Authorization, BasicAuth, HeaderValueSource, HttpConfig, OAuth2, OAuth2Jwt, ProxyConfig, TextSource, TlsConfig,
     TlsVersion,

@@ -5,17 +5,19 @@ use std::{collections::BTreeMap, time::Duration};
 
 use chrono::TimeDelta;
 
-use super::Secret;
-use crate::alert::{
-    matcher::{self, Matcher},
-    re2, text,
-};
-use crate::go_url::{Url, UrlError, names_secret};
-use crate::yaml::{
-    NodeId,
-    decode::{Decode, Decoder, Dump, Stop, View},
-    emit::Doc,
-    scalar::Scalar,
+use super::{Secret, SecretSource};
+use crate::{
+    alert::{
+        matcher::{self, Matcher},
+        re2, text,
+    },
+    go_url::{Url, UrlError, names_secret},
+    yaml::{
+        NodeId,
+        decode::{Decode, Decoder, Dump, Stop, View},
+        emit::Doc,
+        scalar::Scalar,
+    },
 };
 
 /// How a secret looks in a dump, and in a dump that is read back.
@@ -165,6 +167,12 @@ impl HttpUrl {
     pub fn known(text: &str) -> Option<Self> {
         Url::parse_http(text).ok().map(HttpUrl)
     }
+
+    /// The URL as it is requested; empty for `None`.
+    #[must_use]
+    pub fn text(url: Option<&Self>) -> String {
+        url.map(|url| url.0.to_string()).unwrap_or_default()
+    }
 }
 
 impl FromText for HttpUrl {
@@ -186,6 +194,17 @@ impl Dump for HttpUrl {
 /// A URL that is a secret as a whole. The mask itself is taken, and is then an empty URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecretUrl(pub Url);
+
+impl SecretUrl {
+    /// The inline URL, else the one in `file`.
+    #[must_use]
+    pub fn source(inline: Option<&Self>, file: &str) -> SecretSource {
+        match inline {
+            Some(url) => SecretSource::Inline(Secret(url.0.to_string().into())),
+            None => SecretSource::File(file.into()),
+        }
+    }
+}
 
 impl FromText for SecretUrl {
     fn from_text(text: &str) -> Result<Self, Stop> {
@@ -296,6 +315,28 @@ impl SecretText {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.0.is_empty()
+    }
+
+    /// This secret, else the one in `file`; `None` if both are empty.
+    #[must_use]
+    pub fn or_file(&self, file: &str) -> Option<SecretSource> {
+        (!self.is_empty() || !file.is_empty()).then(|| self.source(file))
+    }
+
+    /// As [`Self::or_file`], where a check has made sure that one of them is given.
+    #[must_use]
+    pub fn source(&self, file: &str) -> SecretSource {
+        if self.is_empty() && !file.is_empty() {
+            SecretSource::File(file.into())
+        } else {
+            SecretSource::Inline(self.0.clone())
+        }
+    }
+}
+
+impl From<&str> for SecretText {
+    fn from(text: &str) -> Self {
+        SecretText(Secret(text.into()))
     }
 }
 
@@ -413,9 +454,14 @@ impl Decode for MatcherList {
             return Ok(false);
         }
         self.0.clear();
-        for line in &lines {
-            let parsed = matcher::parse_with_notice(decoder.context.mode, line)
-                .map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
+        for (index, line) in lines.iter().enumerate() {
+            let parsed = match matcher::parse_with_notice(decoder.context.mode, line) {
+                Ok(parsed) => parsed,
+                Err(error) => {
+                    decoder.fail(decoder.at(Stop::because(error.to_string()), id).at_key(format!("[{index}]")));
+                    continue;
+                }
+            };
             if let Some(notice) = parsed.notice {
                 decoder.warnings.push(notice.to_string());
             }

@@ -1,7 +1,7 @@
 //! Typed structures from YAML nodes, strictly: what is unknown or doubled is an issue with its line.
 //!
-//! Issues of type (a word for a number, an unknown key) are collected over the whole document; the first
-//! failed check of a complete structure ends the reading ([`Stop`]). A structure with issues is not checked.
+//! Issues of type (a word for a number, an unknown key) and failed checks ([`Stop`]) are collected over the whole
+//! document as [`Fault`]s, each with its path.
 //! No message repeats more of a value than a short scalar given for a number or a boolean.
 
 use std::path::Path;
@@ -10,6 +10,7 @@ use base64::Engine as _;
 
 use super::{
     emit::Doc,
+    fault::{FAULTS_MAX, Fault, push_step},
     scalar::{self, Scalar},
     tree::{Kind, NodeId, Tag, Tree},
 };
@@ -23,16 +24,42 @@ const STEPS_LARGE: f64 = 4_000_000.0;
 /// Aliases can nest deeper than the text does.
 const DEPTH_MAX: u32 = 600;
 
-/// Why reading ended early. `line` is that of the structure, where there is one.
+/// A failed check. It ends the reading of one value; the rest of the document is still read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
+    /// Of the value or block that was checked.
     pub line: Option<u32>,
     pub reason: String,
+    /// See [`Stop::at_key`].
+    pub key: Option<String>,
+    /// Ends the reading of the whole document.
+    pub is_fatal: bool,
 }
 
 impl Stop {
     pub fn because(reason: impl Into<String>) -> Self {
-        Stop { line: None, reason: reason.into() }
+        Stop { line: None, reason: reason.into(), key: None, is_fatal: false }
+    }
+
+    pub(super) fn fatal(line: u32, reason: impl Into<String>) -> Self {
+        Stop { line: Some(line), is_fatal: true, ..Stop::because(reason) }
+    }
+
+    /// The check depends only on this key or `[index]`. It is reported there, even if other keys have faults.
+    #[must_use]
+    pub fn at_key(self, key: impl Into<String>) -> Self {
+        Stop { key: Some(key.into()), ..self }
+    }
+
+    /// `path` is that of the value or block that was checked.
+    #[must_use]
+    pub fn into_fault(self, path: &str) -> Fault {
+        let mut fault = Fault { line: self.line, path: path.to_owned(), reason: self.reason, allowed_keys: Vec::new() };
+        if let Some(key) = &self.key {
+            push_step(&mut fault.path, key);
+            fault.line = None;
+        }
+        fault
     }
 }
 
@@ -55,7 +82,7 @@ pub trait Decode {
     /// `Ok(false)`: it could not be, an issue was noted.
     ///
     /// # Errors
-    /// A check failed; reading ends.
+    /// A check failed.
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop>;
 }
 
@@ -70,12 +97,13 @@ pub trait Dump {
 pub trait Structure: Default {
     /// In messages: the key it stands under.
     const LABEL: &'static str;
-    const KEYS: &'static [&'static str];
+    /// In the order of a dump.
+    fn keys() -> Vec<&'static str>;
     /// With the defaults that hold when the structure is given, but not this key.
     fn initial() -> Self;
     /// # Errors
-    /// A check failed; reading ends.
-    fn decode_field(&mut self, index: usize, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop>;
+    /// A check failed.
+    fn decode_field(&mut self, key: &str, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop>;
 }
 
 /// A node as the decoder sees it, aliases resolved.
@@ -93,22 +121,18 @@ impl View<'_> {
     }
 }
 
-/// A key that a structure does not have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnknownKey {
-    pub line: u32,
-    pub name: String,
-    /// The keys that the structure has.
-    pub allowed: &'static [&'static str],
-}
-
 pub struct Decoder<'t> {
     tree: &'t Tree,
     pub context: Context<'t>,
     /// What was accepted, but should be told to its writer.
     pub warnings: Vec<String>,
-    /// Behind some of the issues.
-    pub unknown: Vec<UnknownKey>,
+    /// Issues and failed checks, at most [`FAULTS_MAX`].
+    pub faults: Vec<Fault>,
+    fault_count: usize,
+    first_stop: Option<Stop>,
+    key_checks: Vec<Stop>,
+    /// Of the value that is being read.
+    path: String,
     issues: Vec<String>,
     steps: u64,
     alias_steps: u64,
@@ -123,7 +147,11 @@ impl<'t> Decoder<'t> {
             tree,
             context,
             warnings: Vec::new(),
-            unknown: Vec::new(),
+            faults: Vec::new(),
+            fault_count: 0,
+            first_stop: None,
+            key_checks: Vec::new(),
+            path: String::new(),
             issues: Vec::new(),
             steps: 0,
             alias_steps: 0,
@@ -138,8 +166,102 @@ impl<'t> Decoder<'t> {
         &self.issues
     }
 
+    /// Records an issue of the value that is being read.
     pub fn issue(&mut self, line: u32, text: impl std::fmt::Display) {
-        self.issues.push(format!("line {line}: {text}"));
+        self.key_issue(line, "", text.to_string(), &[]);
+    }
+
+    fn key_issue(&mut self, line: u32, key: &str, reason: String, allowed: &[&'static str]) {
+        self.issues.push(format!("line {line}: {reason}"));
+        let mut path = self.path.clone();
+        if !key.is_empty() {
+            push_step(&mut path, key);
+        }
+        self.record(Fault { line: Some(line), path, reason, allowed_keys: allowed.to_vec() });
+    }
+
+    /// Records a failed check of the value that is being read.
+    pub fn fail(&mut self, stop: Stop) {
+        self.first_stop.get_or_insert_with(|| stop.clone());
+        self.record(stop.into_fault(&self.path));
+    }
+
+    /// For a structure's `check` that can find several faults: each result counts as if `check` had returned it.
+    pub fn check_key(&mut self, key: &str, result: Result<(), Stop>) {
+        self.key_checks.extend(result.err().map(|stop| stop.at_key(key)));
+    }
+
+    fn record(&mut self, fault: Fault) {
+        self.fault_count += 1;
+        if self.faults.len() < FAULTS_MAX {
+            self.faults.push(fault);
+        }
+    }
+
+    /// Alertmanager's message for the document: the first failed check, else all issues. `None`: it has no faults.
+    #[must_use]
+    pub fn message(&self) -> Option<String> {
+        match &self.first_stop {
+            Some(Stop { line: Some(line), reason, .. }) => Some(format!("{reason} (line {line})")),
+            Some(stop) => Some(stop.reason.clone()),
+            None if self.issues.is_empty() => None,
+            None => Some(format!("yaml: unmarshal errors:\n  {}", self.issues.join("\n  "))),
+        }
+    }
+
+    /// Reads the value at a key or `[index]`, and records its failed check.
+    pub(super) fn within(
+        &mut self,
+        step: &str,
+        read: impl FnOnce(&mut Self) -> Result<bool, Stop>,
+    ) -> Result<bool, Stop> {
+        let length = self.path.len();
+        push_step(&mut self.path, step);
+        let result = match read(self) {
+            Err(stop) if !stop.is_fatal => {
+                self.fail(stop);
+                Ok(false)
+            }
+            result => result,
+        };
+        self.path.truncate(length);
+        result
+    }
+
+    /// Reads a structure and checks it. Returns whether it has no faults.
+    ///
+    /// # Errors
+    /// The document cannot be read further.
+    pub fn checked_structure<T: Structure>(
+        &mut self,
+        id: NodeId,
+        into: &mut T,
+        check: fn(&mut T, &mut Decoder<'_>) -> Result<(), Stop>,
+    ) -> Result<bool, Stop> {
+        self.enter(id, |decoder, view, line| {
+            if view.is_null() {
+                *into = T::default();
+                return Ok(true);
+            }
+            *into = T::initial();
+            let before = decoder.fault_count;
+            decoder.structure(&view, line, into)?;
+            let is_complete = decoder.fault_count == before;
+            let failed = check(into, decoder).err();
+            for mut stop in std::mem::take(&mut decoder.key_checks).into_iter().chain(failed) {
+                stop.line.get_or_insert(line);
+                if is_complete {
+                    decoder.fail(stop);
+                } else if stop.key.is_some() {
+                    // Any other failure may only be a consequence of a key that could not be read.
+                    let fault = stop.into_fault(&decoder.path);
+                    if !decoder.faults.iter().any(|known| known.is_within(&fault.path)) {
+                        decoder.record(fault);
+                    }
+                }
+            }
+            Ok(decoder.fault_count == before)
+        })
     }
 
     #[must_use]
@@ -211,9 +333,8 @@ impl<'t> Decoder<'t> {
     fn view(kind: &'t Kind, line: u32) -> Result<View<'t>, Stop> {
         Ok(match kind {
             Kind::Scalar { text, plain, tag } => {
-                let scalar = scalar::resolve(text, *plain, *tag).map_err(|is| Stop {
-                    line: Some(line),
-                    reason: format!("yaml: cannot decode {} as a {}", is.tag(), tag_name(*tag)),
+                let scalar = scalar::resolve(text, *plain, *tag).map_err(|is| {
+                    Stop::fatal(line, format!("yaml: cannot decode {} as a {}", is.tag(), tag_name(*tag)))
                 })?;
                 View::Scalar { text, scalar }
             }
@@ -227,10 +348,10 @@ impl<'t> Decoder<'t> {
         self.steps += 1;
         self.alias_steps += u64::from(self.alias_depth > 0);
         if self.depth > DEPTH_MAX {
-            return Err(Stop { line: Some(line), reason: "yaml: exceeded max depth".to_owned() });
+            return Err(Stop::fatal(line, "yaml: exceeded max depth"));
         }
         if self.alias_steps > 100 && self.steps > 1000 && self.alias_ratio() > allowed_alias_ratio(self.steps) {
-            return Err(Stop { line: Some(line), reason: "yaml: document contains excessive aliasing".to_owned() });
+            return Err(Stop::fatal(line, "yaml: document contains excessive aliasing"));
         }
         Ok(())
     }
@@ -266,10 +387,11 @@ impl<'t> Decoder<'t> {
     /// Reads a structure's keys into `into`.
     ///
     /// # Errors
-    /// A check failed; reading ends.
+    /// A check failed.
     pub fn structure<T: Structure>(&mut self, view: &View<'t>, line: u32, into: &mut T) -> Result<bool, Stop> {
         let View::Map(entries) = view else { return Ok(self.mismatch(view, line, T::LABEL)) };
-        let mut seen = vec![false; T::KEYS.len()];
+        let keys = T::keys();
+        let mut seen = vec![false; keys.len()];
         for (key, value) in *entries {
             let key_line = self.tree.line(*key);
             if self.is_merge(*key) {
@@ -280,19 +402,18 @@ impl<'t> Decoder<'t> {
             if !name.decode(self, *key)? {
                 continue;
             }
-            let Some(index) = T::KEYS.iter().position(|known| *known == name) else {
-                self.issue(key_line, format_args!("field {name} not found in type {}", T::LABEL));
-                self.unknown.push(UnknownKey { line: key_line, name, allowed: T::KEYS });
+            let Some(index) = keys.iter().position(|known| *known == name) else {
+                self.key_issue(key_line, &name, format!("field {name} not found in type {}", T::LABEL), &keys);
                 continue;
             };
             match seen.get_mut(index) {
                 Some(seen) if !*seen => *seen = true,
                 _ => {
-                    self.issue(key_line, format_args!("field {name} already set in type {}", T::LABEL));
+                    self.key_issue(key_line, &name, format!("field {name} already set in type {}", T::LABEL), &[]);
                     continue;
                 }
             }
-            into.decode_field(index, self, *value)?;
+            self.within(&name, |decoder| into.decode_field(&name, decoder, *value))?;
         }
         Ok(true)
     }
@@ -312,10 +433,7 @@ impl<'t> Decoder<'t> {
         id: NodeId,
         mut read: impl FnMut(&mut Self, View<'t>, u32) -> Result<bool, Stop>,
     ) -> Result<(), Stop> {
-        let not_a_map = |line| Stop {
-            line: Some(line),
-            reason: "yaml: map merge requires map or sequence of maps as the value".to_owned(),
-        };
+        let not_a_map = |line| Stop::fatal(line, "yaml: map merge requires map or sequence of maps as the value");
         self.enter(id, |decoder, view, line| match view {
             View::Map(_) => read(decoder, view, line).map(drop),
             View::List(items) => items.iter().rev().try_for_each(|item| {
@@ -337,10 +455,7 @@ impl<'t> Decoder<'t> {
                     base64::engine::general_purpose::STANDARD.decode(text.split_whitespace().collect::<String>());
                 match bytes.ok().and_then(|bytes| String::from_utf8(bytes).ok()) {
                     Some(text) => Ok(Some(text)),
-                    None => Err(Stop {
-                        line: Some(line),
-                        reason: "yaml: !!binary value contains invalid base64 data".to_owned(),
-                    }),
+                    None => Err(Stop::fatal(line, "yaml: !!binary value contains invalid base64 data")),
                 }
             }
             View::Scalar { text, .. } => Ok(Some((*text).to_owned())),

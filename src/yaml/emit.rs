@@ -20,6 +20,14 @@ pub enum Doc {
     Map(Vec<(Doc, Doc)>),
 }
 
+impl Doc {
+    /// The entries of a map; none for any other value.
+    #[must_use]
+    pub fn into_entries(self) -> Vec<(Doc, Doc)> {
+        if let Doc::Map(entries) = self { entries } else { Vec::new() }
+    }
+}
+
 impl From<&str> for Doc {
     fn from(text: &str) -> Self {
         Doc::Text(text.to_owned())

@@ -112,13 +112,14 @@ impl<T: Decode + Default> Decode for Vec<T> {
                 _ if view.is_null() => return Ok(true),
                 _ => return Ok(decoder.mismatch(&view, line, "a list")),
             };
-            for item in items {
+            // Items with faults are kept, so that later checks see every item at its index.
+            let mut is_complete = true;
+            for (index, item) in items.iter().enumerate() {
                 let mut value = T::default();
-                if value.decode(decoder, *item)? {
-                    self.push(value);
-                }
+                is_complete &= decoder.within(&format!("[{index}]"), |decoder| value.decode(decoder, *item))?;
+                self.push(value);
             }
-            Ok(true)
+            Ok(is_complete)
         })
     }
 }
@@ -148,7 +149,7 @@ fn decode_text_map<'t, T: Decode + Default>(
             continue;
         }
         let (mut name, mut item) = (String::new(), T::default());
-        if !name.decode(decoder, *key)? || !item.decode(decoder, *value)? {
+        if !name.decode(decoder, *key)? || !decoder.within(&name, |decoder| item.decode(decoder, *value))? {
             continue;
         }
         if map.contains_key(&name) {
@@ -249,7 +250,7 @@ impl FreeMap {
             }
             let key_line = decoder.line(*key_id);
             if matches!(key, Doc::List(_) | Doc::Map(_)) {
-                return Err(Stop { line: Some(key_line), reason: "yaml: invalid map key".to_owned() });
+                return Err(Stop::fatal(key_line, "yaml: invalid map key"));
             }
             if !value.decode(decoder, *value_id)? {
                 continue;

@@ -7,11 +7,13 @@
 
 pub mod decode;
 pub mod emit;
+mod fault;
 mod kinds;
 pub mod scalar;
 pub mod structure;
 mod tree;
 
+pub use fault::{FAULTS_MAX, Fault};
 pub use tree::{Kind, NodeId, SyntaxError, Tag, Tree};
 
 use decode::{Context, Decode, Decoder};

@@ -4,7 +4,8 @@
 ///
 /// `Default` is the zero value, which an explicit null leaves behind; `initial` has the defaults.
 /// `always` marks keys that are printed even when empty. `checked` structures have a method
-/// `check(&mut self, &mut Decoder)` that runs when all keys were read without an issue.
+/// `check(&mut self, &mut Decoder)` that runs after all keys were read.
+/// A last line `..field: Type;` includes the keys of another structure.
 macro_rules! structure {
     (@key $field:ident) => { stringify!($field) };
     (@key $field:ident $key:literal) => { $key };
@@ -12,41 +13,48 @@ macro_rules! structure {
     (@initial $initial:expr) => { $initial };
     (@omit $self:ident $field:ident) => { $crate::yaml::decode::Dump::is_zero(&$self.$field) };
     (@omit $self:ident $field:ident always) => { false };
-    (@check $value:ident $decoder:ident) => { Ok(()) };
-    (@check $value:ident $decoder:ident checked) => { $value.check($decoder) };
+    (@check) => { |_, _| Ok(()) };
+    (@check checked) => { Self::check };
     (
         $(#[$meta:meta])*
         $name:ident $label:literal $($checked:ident)? {
             $( $field:ident $(as $key:literal)? : $type:ty $(= $initial:expr)? $(, $always:ident)? ; )*
+            $( .. $included:ident : $included_type:ty ; )?
         }
     ) => {
         $(#[$meta])*
         #[derive(Clone, Debug, Default)]
-        pub struct $name { $( pub $field: $type, )* }
+        pub struct $name { $( pub $field: $type, )* $( pub $included: $included_type, )? }
 
         impl $crate::yaml::decode::Structure for $name {
             const LABEL: &'static str = $label;
-            const KEYS: &'static [&'static str] = &[
-                $( $crate::yaml::structure::structure!(@key $field $($key)?), )*
-            ];
+
+            fn keys() -> Vec<&'static str> {
+                [$( $crate::yaml::structure::structure!(@key $field $($key)?), )*]
+                    .into_iter()
+                    $( .chain(<$included_type>::keys()) )?
+                    .collect()
+            }
 
             fn initial() -> Self {
-                $name { $( $field: $crate::yaml::structure::structure!(@initial $($initial)?), )* }
+                $name {
+                    $( $field: $crate::yaml::structure::structure!(@initial $($initial)?), )*
+                    $( $included: <$included_type>::initial(), )?
+                }
             }
 
             fn decode_field(
                 &mut self,
-                index: usize,
+                key: &str,
                 decoder: &mut $crate::yaml::decode::Decoder<'_>,
                 id: $crate::yaml::NodeId,
             ) -> Result<bool, $crate::yaml::decode::Stop> {
-                let key = Self::KEYS.get(index).copied().unwrap_or_default();
                 $(
                     if key == $crate::yaml::structure::structure!(@key $field $($key)?) {
                         return $crate::yaml::decode::Decode::decode(&mut self.$field, decoder, id);
                     }
                 )*
-                Ok(false)
+                Ok(false $( || self.$included.decode_field(key, decoder, id)? )?)
             }
         }
 
@@ -56,25 +64,7 @@ macro_rules! structure {
                 decoder: &mut $crate::yaml::decode::Decoder<'_>,
                 id: $crate::yaml::NodeId,
             ) -> Result<bool, $crate::yaml::decode::Stop> {
-                decoder.enter(id, |decoder, view, line| {
-                    if view.is_null() {
-                        *self = Self::default();
-                        return Ok(true);
-                    }
-                    *self = <Self as $crate::yaml::decode::Structure>::initial();
-                    let before = decoder.issues().len();
-                    decoder.structure(&view, line, self)?;
-                    if decoder.issues().len() > before {
-                        return Ok(false);
-                    }
-                    let checked: Result<(), $crate::yaml::decode::Stop> =
-                        $crate::yaml::structure::structure!(@check self decoder $($checked)?);
-                    checked.map_err(|mut stop| {
-                        stop.line.get_or_insert(line);
-                        stop
-                    })?;
-                    Ok(true)
-                })
+                decoder.checked_structure(id, self, $crate::yaml::structure::structure!(@check $($checked)?))
             }
         }
 
@@ -89,11 +79,13 @@ macro_rules! structure {
                         ));
                     }
                 )*
+                $( entries.extend($crate::yaml::decode::Dump::dump(&self.$included).into_entries()); )?
                 $crate::yaml::emit::Doc::Map(entries)
             }
 
             fn is_zero(&self) -> bool {
                 true $( && $crate::yaml::decode::Dump::is_zero(&self.$field) )*
+                    $( && $crate::yaml::decode::Dump::is_zero(&self.$included) )?
             }
         }
     };

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use carillon::{
     clock::Clock,
-    integrations::{BuildContext, Notification, configs::EmailConfig, email},
+    integrations::{BuildContext, Notification, Settings as _, email::EmailConfig},
     metrics::{Metrics, MetricsOptions},
     random::Random,
-    settings::TlsConfig,
+    settings::values::HostPort,
     template::Templates,
 };
 use tokio::runtime::Runtime;
@@ -82,23 +82,15 @@ impl Target for Addresses {
         let config = EmailConfig {
             to,
             from,
-            smarthost_host: "127.0.0.1".to_owned(),
-            smarthost_port: "1".to_owned(),
+            smarthost: HostPort { host: "127.0.0.1".to_owned(), port: "1".to_owned() },
             hello: "localhost".to_owned(),
-            auth_username: String::new(),
-            auth_identity: String::new(),
-            auth_oauth2: None,
-            auth_password: None,
-            auth_secret: None,
             headers: BTreeMap::from([("Subject".to_owned(), header)]),
             html: String::new(),
             text: "{{ template \"that is not there\" . }}".to_owned(),
-            require_tls: false,
-            force_implicit_tls: None,
-            tls: TlsConfig::default(),
-            threading: None,
+            require_tls: Some(false),
+            ..EmailConfig::default()
         };
-        let notifier = email::build(&config, &self.context).expect("it is built");
+        let notifier = config.build(&self.context).expect("it is built");
         let error = self.runtime.block_on(notifier.notify(&self.notification)).expect_err("its body fails");
         error.message.contains("that is not there")
     }

@@ -54,6 +54,16 @@ impl Conduct {
         self.secrets_never_show().await;
     }
 
+    /// A 429 is retried after its `Retry-After`, and does not count as a failed notification.
+    pub async fn check_rate_limit(&self) {
+        let (_vendor, notifier) = self.vendor(Answer::status(429).header("retry-after", "17")).await;
+        let error = notifier.notify(&firing()).await.unwrap_err();
+        assert_eq!(
+            (error.retry, error.counts_at_once, error.retry_after),
+            (true, false, Some(Duration::from_secs(17)))
+        );
+    }
+
     async fn vendor(&self, answer: Answer) -> (Vendor, Box<dyn Notifier>) {
         let vendor = Vendor::start(move |_| answer.clone()).await;
         let notifier = build(&(self.config)(&vendor.address.to_string()));
@@ -142,6 +152,26 @@ impl Conduct {
         }
         shows_no_secret(&format!("{errors:?}"));
         shows_no_secret(&logs.text());
+    }
+}
+
+/// The receiver's secret `key` is sent, not the one of `global`, whichever of the two is in a file.
+/// `more` holds the other keys that the integration `name` needs.
+pub async fn own_secret_wins(name: &str, key: &str, more: &str, success: fn() -> Answer) {
+    let vendor = Vendor::start(move |_| success()).await;
+    let dir = tempfile::tempdir().unwrap();
+    let forms = |secret: &str| {
+        let path = dir.path().join(secret);
+        std::fs::write(&path, secret).unwrap();
+        [format!("{key}: {secret}"), format!("{key}_file: '{}'", path.display())]
+    };
+    for own in forms(SECRET) {
+        for global in forms(OTHER_SECRET) {
+            let list = format!("{name}_configs: [{{api_url: 'http://{}/', {own}, {more}}}]", vendor.address);
+            build(&format!("{list}\nglobal: {{{name}_{global}}}")).notify(&firing()).await.unwrap();
+            let sent = format!("{} {:?}", vendor.last().uri, Raw(&vendor.last().headers));
+            assert!(sent.contains(SECRET) && !sent.contains(OTHER_SECRET), "{own}, {global}: {sent}");
+        }
     }
 }
 

@@ -64,3 +64,8 @@ async fn an_avatar_that_is_no_url_is_left_out_with_a_warning() {
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, ..STANDARD }.check().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_429_is_retried() {
+    Conduct { config, ..STANDARD }.check_rate_limit().await;
+}

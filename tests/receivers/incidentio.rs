@@ -3,7 +3,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD},
+    conduct::{Conduct, SECRET, STANDARD, is_unsendable},
     fixture::{build, firing, resolved, try_build, update, with_long},
     vendor::{Answer, Vendor},
 };
@@ -72,4 +72,18 @@ async fn a_token_file_is_read_when_it_is_built() {
 #[tokio::test(start_paused = true)]
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, retried: &[429], ..STANDARD }.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn metadata_is_rendered_and_its_template_error_is_final() {
+    let vendor = vendor().await;
+    let with = |map: &str| build(&config(&vendor.address.to_string()).replace("}]", &format!(", metadata: {map}}}]")));
+    let notifier = with("{state: '{{ .Status }} {{ len .Alerts }}', tier: 1}");
+    for (notification, text) in [(firing(), "firing 1"), (update(), "firing 2"), (resolved(), "resolved 2")] {
+        notifier.notify(&notification).await.unwrap();
+        assert_eq!(vendor.last().json()["metadata"], json!({"state": text, "tier": "1"}));
+    }
+    with("{}").notify(&firing()).await.unwrap();
+    assert_eq!(vendor.last().json().get("metadata"), None);
+    is_unsendable(&*with("{a: '{{ fail }}'}"), &firing(), "failed to template incidentio metadata").await;
 }

@@ -2,7 +2,7 @@ use carillon::integrations::Progress;
 use serde_json::json;
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD},
+    conduct::{Conduct, SECRET, STANDARD, own_secret_wins},
     fixture::{build, firing, resolved, update, with_long},
     vendor::{Answer, Vendor},
 };
@@ -93,4 +93,9 @@ async fn the_message_is_cut_and_a_note_whose_template_fails_is_left_out() {
 #[tokio::test(start_paused = true)]
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, retried: &[429], ..STANDARD }.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_own_secret_excludes_the_global_one() {
+    own_secret_wins("opsgenie", "api_key", "", STANDARD.success).await;
 }

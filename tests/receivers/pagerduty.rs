@@ -114,11 +114,16 @@ async fn a_service_key_selects_the_first_version_of_the_api() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_version_repeats_after_a_403_and_gives_no_reasons() {
-    for (status, again) in [(400, false), (403, true), (429, true), (500, true)] {
+async fn version_1_retries_a_403_and_takes_the_reason_from_the_status() {
+    for (status, again, reason) in [
+        (400, false, FailureReason::ClientError),
+        (403, true, FailureReason::AuthError),
+        (429, true, FailureReason::RateLimited),
+        (500, true, FailureReason::ServerError),
+    ] {
         let vendor = Vendor::start(move |_| Answer::status(status)).await;
         let error = build(&v1(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
-        assert_eq!((error.retry, error.reason, error.progress), (again, FailureReason::Other, Progress::Refused));
+        assert_eq!((error.retry, error.reason, error.progress), (again, reason, Progress::Refused));
     }
 }
 

@@ -88,7 +88,7 @@ async fn texts_are_cut_and_an_empty_message_says_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn keys_from_files_are_templates_and_keep_their_white_space() {
+async fn keys_from_files_are_templates_and_are_trimmed() {
     let vendor = vendor().await;
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("u"), "{{ .CommonLabels.job }}-key\n").unwrap();
@@ -98,7 +98,7 @@ async fn keys_from_files_are_templates_and_keep_their_white_space() {
         through(&vendor.address.to_string())
     );
     build(&list).notify(&firing()).await.unwrap();
-    assert_eq!(parameter(&vendor.last(), "user").as_deref(), Some("api-key\n"));
+    assert_eq!(parameter(&vendor.last(), "user").as_deref(), Some("api-key"));
     is_unsendable(&*build("pushover_configs: [{user_key_file: /no/u, token: t}]"), &firing(), "/no/u").await;
 }
 

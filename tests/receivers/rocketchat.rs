@@ -2,7 +2,7 @@ use carillon::integrations::{FailureReason, Progress};
 use serde_json::json;
 
 use crate::{
-    conduct::{Conduct, OTHER_SECRET, SECRET, STANDARD, is_unsendable},
+    conduct::{Conduct, OTHER_SECRET, SECRET, STANDARD, is_unsendable, own_secret_wins},
     fixture::{build, firing, resolved, try_build, update},
     vendor::{Answer, Vendor},
 };
@@ -66,4 +66,22 @@ async fn without_a_channel_nothing_is_sent() {
 #[tokio::test(start_paused = true)]
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, success, ..STANDARD }.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_own_secret_excludes_the_global_one() {
+    own_secret_wins("rocketchat", "token", "token_id: i", success).await;
+    own_secret_wins("rocketchat", "token_id", "token: t", success).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn message_text_is_sent_beside_the_attachment() {
+    let vendor = Vendor::start(|_| success()).await;
+    let more = ", message_text: '{{ .Status }} {{ len .Alerts }}'}]";
+    let notifier = build(&config(&vendor.address.to_string()).replace("}]", more));
+    for (notification, text) in [(firing(), "firing 1"), (update(), "firing 2"), (resolved(), "resolved 2")] {
+        notifier.notify(&notification).await.unwrap();
+        assert_eq!(vendor.last().json()["text"], text);
+        assert!(vendor.last().json()["attachments"][0].is_object());
+    }
 }

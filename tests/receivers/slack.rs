@@ -189,3 +189,33 @@ async fn what_cannot_be_rendered_or_read_is_not_sent() {
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, success: ok, ..STANDARD }.check().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_429_is_retried() {
+    Conduct { config, ..STANDARD }.check_rate_limit().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn updates_go_to_the_thread_of_the_first_message() {
+    let edit = json!(["/api/chat.update", "C042", "17.1", null]);
+    let reply = json!(["/api/chat.postMessage", "C042", null, "17.1"]);
+    for (edits, expected) in [(false, vec![reply.clone()]), (true, vec![edit, reply])] {
+        let vendor = Vendor::start(|_| posted("17.1")).await;
+        let keys = format!("app_token: t, channel: ops, post_updates_to_thread: true, update_message: {edits}");
+        let http = through(&vendor.address.to_string());
+        let notifier = build(&format!("slack_configs: [{{{keys}, http_config: {http}}}]"));
+        let requests = || -> Vec<_> {
+            let bodies = vendor.seen().into_iter().map(|seen| (seen.json(), seen.uri));
+            bodies.map(|(body, uri)| json!([uri, body["channel"], body["ts"], body["thread_ts"]])).collect()
+        };
+        let memory = notifier.notify(&firing()).await.unwrap().memory.unwrap();
+        assert_eq!(requests(), [json!(["/api/chat.postMessage", "ops", null, null])]);
+        vendor.answer_with(|_| posted("99.9"));
+        for mut notification in [update(), resolved()] {
+            vendor.forget();
+            notification.memory = memory.clone();
+            assert_eq!(notifier.notify(&notification).await.unwrap().memory.as_ref(), Some(&memory));
+            assert_eq!(requests(), expected);
+        }
+    }
+}

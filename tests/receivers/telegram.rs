@@ -86,7 +86,7 @@ async fn the_answer_decides_whatever_its_status_and_every_refusal_is_tried_again
     let vendor = Vendor::start(move |_| Answer::status(429).json(refusal.clone())).await;
     let notifier = build(&config(&vendor.address.to_string()));
     let error = notifier.notify(&firing()).await.unwrap_err();
-    assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::Other, Progress::Refused));
+    assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::RateLimited, Progress::Refused));
     assert_eq!(
         (error.message.as_str(), error.retry_after),
         ("telegram: Too Many Requests (429)", Some(Duration::from_secs(14)))
@@ -120,4 +120,35 @@ async fn files_are_read_for_each_notification() {
 #[tokio::test(start_paused = true)]
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, success, always_again: true, ..STANDARD }.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_configured_timeout_is_retried() {
+    let vendor = Vendor::start(|_| success().late(Duration::from_secs(100))).await;
+    let notifier = build(&config_with(&vendor.address.to_string(), ", timeout: 30s"));
+    let error = notifier.notify(&firing()).await.unwrap_err();
+    assert!(error.retry && error.message.ends_with("configured telegram timeout reached (30s)"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reason_follows_the_error_code() {
+    for (code, reason) in
+        [(400, FailureReason::ClientError), (401, FailureReason::AuthError), (502, FailureReason::ServerError)]
+    {
+        let vendor = Vendor::start(move |_| Answer::status(200).json(json!({"ok": false, "error_code": code}))).await;
+        assert_eq!(build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err().reason, reason);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn link_targets_count_only_towards_the_limit_in_bytes() {
+    let vendor = Vendor::start(|_| success()).await;
+    let message = ", message: '{{ .CommonAnnotations.long | safeHtml }}'";
+    let notifier = build(&config_with(&vendor.address.to_string(), message));
+    let link = format!("<a href=\"http://x/{}\">link</a>", "p".repeat(1000));
+    notifier.notify(&with_long(&link.repeat(30))).await.unwrap();
+    assert_eq!(vendor.last().json()["text"], link.repeat(30));
+    notifier.notify(&with_long(&link.repeat(40))).await.unwrap();
+    let text = vendor.last().json()["text"].as_str().unwrap().to_owned();
+    assert!(text.len() <= 32_768 && text.starts_with(&link.repeat(30)) && text.ends_with("…</a>"), "{text}");
 }

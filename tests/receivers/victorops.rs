@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD, is_unsendable},
+    conduct::{Conduct, SECRET, STANDARD, is_unsendable, own_secret_wins},
     fixture::{build, firing, resolved, update, with_long},
     vendor::{Answer, Vendor},
 };
@@ -67,4 +67,9 @@ async fn the_route_is_a_template_in_the_path() {
 #[tokio::test(start_paused = true)]
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, ..STANDARD }.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_own_secret_excludes_the_global_one() {
+    own_secret_wins("victorops", "api_key", "routing_key: r", STANDARD.success).await;
 }

@@ -53,3 +53,8 @@ async fn a_room_that_cannot_be_rendered_is_final() {
 async fn it_behaves_when_the_vendor_does_not() {
     Conduct { config, ..STANDARD }.check().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_429_is_retried() {
+    Conduct { config, ..STANDARD }.check_rate_limit().await;
+}

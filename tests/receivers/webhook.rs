@@ -72,3 +72,12 @@ async fn what_http_config_reads_from_files_is_not_shown() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn quoted_and_blank_texts_of_a_payload_stay_texts() {
+    let vendor = Vendor::start(|_| Answer::status(200)).await;
+    let payload = r#"{id: '"{{ len .Alerts }}"', count: '{{ len .Alerts }}', team: '{{ .CommonLabels.team }}'}"#;
+    let notifier = build(&format!("webhook_configs: [{{url: 'http://{}/', payload: {payload}}}]", vendor.address));
+    notifier.notify(&firing()).await.unwrap();
+    assert_eq!(vendor.last().json(), serde_json::json!({"id": "1", "count": 1, "team": ""}));
+}

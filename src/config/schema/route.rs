@@ -42,13 +42,13 @@ structure! {
 impl Route {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         let mode = decoder.context.mode;
-        check_classic_names(self.match_equal.keys())?;
-        self.check_group_by(mode)?;
+        decoder.check_key("match", check_classic_names(self.match_equal.keys()));
+        decoder.check_key("group_by", self.check_group_by(mode));
         let zero = |interval: &Option<PromDuration>| interval.is_some_and(|interval| interval.is_zero());
-        required(!zero(&self.group_interval), "group_interval cannot be zero")?;
-        required(!zero(&self.repeat_interval), "repeat_interval cannot be zero")?;
+        decoder.check_key("group_interval", required(!zero(&self.group_interval), "group_interval cannot be zero"));
+        decoder.check_key("repeat_interval", required(!zero(&self.repeat_interval), "repeat_interval cannot be zero"));
         if let Some(name) = self.labels.keys().find(|name| !valid_label_name(mode, name)) {
-            return Err(Stop::because(format!("invalid label name {} in route labels", quote(name))));
+            return Err(Stop::because(format!("invalid label name {} in route labels", quote(name))).at_key("labels"));
         }
         required(!self.routes.iter().any(Option::is_none), "missing route in routes")
     }
@@ -142,10 +142,12 @@ structure! {
 
 impl InhibitRule {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
-        check_classic_names(self.source_match.keys())?;
-        check_classic_names(self.target_match.keys())?;
+        decoder.check_key("source_match", check_classic_names(self.source_match.keys()));
+        decoder.check_key("target_match", check_classic_names(self.target_match.keys()));
         match self.equal.iter().find(|name| !valid_label_name(decoder.context.mode, name)) {
-            Some(name) => Err(Stop::because(format!("invalid label name {} in equal list", quote(name)))),
+            Some(name) => {
+                Err(Stop::because(format!("invalid label name {} in equal list", quote(name))).at_key("equal"))
+            }
             None => Ok(()),
         }
     }

@@ -14,7 +14,7 @@ use md5::Md5;
 use super::encode::hex;
 use crate::{
     http_client::{TokenSource, read_secret, read_text_file},
-    integrations::configs::EmailConfig,
+    integrations::email::EmailConfig,
     settings::{Secret, SecretSource, values::MASK},
 };
 
@@ -89,7 +89,7 @@ impl Mechanism {
     /// The AUTH command, without its line break. A password goes out in it only where nobody can listen:
     /// over TLS, or to this machine.
     pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<String, AuthError> {
-        let may_be_heard = !encrypted && !is_this_machine(&config.smarthost_host);
+        let may_be_heard = !encrypted && !is_this_machine(&config.smarthost.host);
         match self {
             Mechanism::Plain(_) | Mechanism::XOAuth2(_) if may_be_heard => Err(AuthError::Unencrypted),
             Mechanism::XOAuth2(token) => {
@@ -154,14 +154,16 @@ fn keyed_digest(secret: &str, challenge: &[u8]) -> String {
 
 /// The password, or why there is none. Empty is none.
 async fn password(config: &EmailConfig, mechanism: &str) -> Result<Secret, String> {
-    let Some(source) = &config.auth_password else { return Err(missing("password", mechanism)) };
+    let Some(source) = &config.auth_password.or_file(&config.auth_password_file) else {
+        return Err(missing("password", mechanism));
+    };
     let password = read_secret(source).await.map_err(|error| error.to_string())?;
     if password.is_empty() { Err(missing("password", mechanism)) } else { Ok(Secret(password.into())) }
 }
 
 /// As [`password`], but a secret's file is used to the last byte.
 async fn shared_secret(config: &EmailConfig) -> Result<Secret, String> {
-    let secret = match &config.auth_secret {
+    let secret = match &config.auth_secret.or_file(&config.auth_secret_file) {
         None => return Err(missing("secret", "CRAM-MD5")),
         Some(SecretSource::Inline(secret)) => secret.clone(),
         Some(SecretSource::File(path)) => Secret(read_text_file(path).await.map_err(|error| error.to_string())?.into()),
@@ -175,10 +177,8 @@ fn missing(what: &str, mechanism: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::tests::{secret, settings},
-        *,
-    };
+    use super::{super::tests::settings, *};
+    use crate::settings::values::HostPort;
 
     fn offered(list: &str) -> Vec<String> {
         list.split(' ').map(str::to_owned).collect()
@@ -202,8 +202,8 @@ mod tests {
         ];
         for (list, password, shared, expected) in cases {
             let config = EmailConfig {
-                auth_password: password.and_then(secret),
-                auth_secret: shared.and_then(secret),
+                auth_password: password.unwrap_or_default().into(),
+                auth_secret: shared.unwrap_or_default().into(),
                 ..settings()
             };
             let chosen = Mechanism::choose(&offered(list), &config, None).await;
@@ -218,8 +218,8 @@ mod tests {
         let path = dir.path().join("secret");
         std::fs::write(&path, " pw \n").unwrap();
         let config = EmailConfig {
-            auth_password: Some(SecretSource::File(path.clone())),
-            auth_secret: Some(SecretSource::File(path)),
+            auth_password_file: path.display().to_string(),
+            auth_secret_file: path.display().to_string(),
             ..settings()
         };
         assert_eq!(&*password(&config, "PLAIN").await.unwrap().0, "pw");
@@ -228,7 +228,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_missing_file_is_named() {
-        let config = EmailConfig { auth_password: Some(SecretSource::File("/no/such".into())), ..settings() };
+        let config = EmailConfig { auth_password_file: "/no/such".into(), ..settings() };
         assert!(
             Mechanism::choose(&offered("PLAIN"), &config, None).await.unwrap_err().to_string().contains("/no/such")
         );
@@ -237,11 +237,12 @@ mod tests {
     #[test]
     fn plain_is_refused_in_the_clear_except_to_this_machine() {
         let plain = Mechanism::Plain(Secret("pw".into()));
-        let remote = EmailConfig { smarthost_host: "mail.example.org".into(), ..settings() };
+        let remote =
+            EmailConfig { smarthost: HostPort { host: "mail.example.org".into(), port: "25".into() }, ..settings() };
         assert_eq!(plain.command(&remote, false), Err(AuthError::Unencrypted));
         assert!(plain.command(&remote, true).is_ok());
         for host in ["localhost", "127.0.0.1", "::1"] {
-            let local = EmailConfig { smarthost_host: host.into(), ..settings() };
+            let local = EmailConfig { smarthost: HostPort { host: host.into(), port: "25".into() }, ..settings() };
             assert!(plain.command(&local, false).is_ok(), "{host}");
         }
     }

@@ -10,16 +10,13 @@ use chrono::{DateTime, FixedOffset, Offset as _, Utc};
 use sha2::{Digest, Sha256};
 
 use super::{
-    super::{room::largest, sender::ALERTS_URL, stand_in::StandIn},
     address::{Address, AddressError, parse_list},
     encode::{address_value, header_value, hex, push_header, push_quoted_printable},
 };
+use crate::integrations::common::{fallback::Fallback, limit::largest, sender::ALERTS_URL};
 use crate::{
     clock::Time,
-    integrations::{
-        Notification,
-        configs::{EmailConfig, EmailThreading},
-    },
+    integrations::{Notification, email::EmailConfig},
     random::Random,
     template::{Data, TemplateError, Templates, html_escaped},
     time_zones,
@@ -110,15 +107,15 @@ impl Writer<'_> {
     }
 
     /// The text, or what stands in for it if its template fails.
-    fn text_or(&self, stand_in: StandIn, field: &str, template: &str, data: &Data) -> String {
+    fn text_or(&self, fallback: Fallback, field: &str, template: &str, data: &Data) -> String {
         let text = self.occasion.templates.text(template, data);
-        text.unwrap_or_else(|error| self.instead(stand_in, field, &error))
+        text.unwrap_or_else(|error| self.instead(fallback, field, &error))
     }
 
-    fn instead(&self, stand_in: StandIn, field: &str, error: &TemplateError) -> String {
+    fn instead(&self, fallback: Fallback, field: &str, error: &TemplateError) -> String {
         let notification = self.occasion.notification;
-        stand_in.note(notification, "email", field, error);
-        stand_in.text(notification, field, error)
+        fallback.note(notification, "email", field, error);
+        fallback.text(notification, field, error)
     }
 
     fn addresses(&self, what: &'static str, template: &str) -> Result<Vec<Address>, MessageError> {
@@ -130,21 +127,15 @@ impl Writer<'_> {
     /// Those of the settings, then those that the settings leave to us.
     fn headers(&self, out: &mut String) -> Result<(), MessageError> {
         let configured = |name: &str| self.config.headers.contains_key(name);
-        let missing = [
-            ("Subject", r#"{{ template "email.default.subject" . }}"#),
-            ("To", self.config.to.as_str()),
-            ("From", self.config.from.as_str()),
-        ];
-        let missing = missing.into_iter().filter(|(name, _)| !configured(name));
         let headers = self.config.headers.iter().map(|(name, template)| (name.as_str(), template.as_str()));
-        for (name, template) in headers.chain(missing) {
+        for (name, template) in headers.chain(self.config.default_headers()) {
             if ADDRESS_HEADERS.contains(&name) {
                 let value = self.text(&format!("{name:?} header"), template)?;
                 push_header(out, name, &address_value(&one_line(&value)));
                 continue;
             }
-            let stand_in = if name == "Subject" { StandIn::Subject } else { StandIn::Nothing };
-            let value = self.text_or(stand_in, &format!("{name:?} header"), template, &self.data);
+            let fallback = if name == "Subject" { Fallback::Subject } else { Fallback::Nothing };
+            let value = self.text_or(fallback, &format!("{name:?} header"), template, &self.data);
             push_header(out, name, &header_value(&one_line(&value)));
         }
         if !configured("Message-Id") {
@@ -166,9 +157,12 @@ impl Writer<'_> {
     /// The message that all mails of a group claim to answer. Nobody ever sent it: mail programs make up an
     /// empty one to hang the thread on.
     fn thread_root(&self) -> Option<String> {
-        let day = match self.config.threading? {
-            EmailThreading::Daily => self.local_now().format("%Y-%m-%d").to_string(),
-            EmailThreading::None => String::new(),
+        if !self.config.threading.enabled {
+            return None;
+        }
+        let day = match self.config.threading.thread_by_date.as_str() {
+            "daily" => self.local_now().format("%Y-%m-%d").to_string(),
+            _ => String::new(),
         };
         let digest = Sha256::digest(self.occasion.notification.group_key.as_bytes());
         let group = hex(digest.first_chunk::<8>().map_or(&[], |start| start.as_slice()));
@@ -190,7 +184,7 @@ impl Writer<'_> {
 
         let mut opening = format!("--{boundary}\r\n");
         if !self.config.text.is_empty() {
-            let mut body = self.text_or(StandIn::Alerts, "text", &self.config.text, &self.shown);
+            let mut body = self.text_or(Fallback::Alerts, "text", &self.config.text, &self.shown);
             if self.left_out > 0 {
                 body = format!("{}\n… and {} more: {}", body.trim_end(), self.left_out, self.more_at());
             }
@@ -200,7 +194,7 @@ impl Writer<'_> {
         if !self.config.html.is_empty() {
             let html = self.occasion.templates.html(&self.config.html, &self.shown);
             let mut body = html.unwrap_or_else(|error| {
-                html_escaped(&self.instead(StandIn::Alerts, "html", &error)).replace('\n', "<br>\n")
+                html_escaped(&self.instead(Fallback::Alerts, "html", &error)).replace('\n', "<br>\n")
             });
             if self.left_out > 0 {
                 let at = html_escaped(&self.more_at());

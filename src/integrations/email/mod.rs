@@ -15,47 +15,214 @@ mod wire;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use super::{BuildContext, BuildError};
+use super::{
+    BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress,
+    Receipt, Settings, Shared,
+    common::inherit::{inherit_secret, inherit_text},
+    registry::default_template,
+};
 use crate::{
+    alert::text::quote,
     clock::Clock,
     http_client,
-    integrations::{
-        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt, configs::EmailConfig,
-    },
     random::Random,
+    settings::{
+        TlsConfig,
+        client::{oauth2_config, tls_config},
+        http::{OAuth2, Tls, canonical_header},
+        inline_or_file, required,
+        values::{HostPort, SecretText},
+    },
     template::Templates,
+    yaml::{
+        decode::{Decoder, Dump as _, Stop},
+        structure::structure,
+    },
 };
 
-/// Makes the integration ready.
-///
-/// Certificates are read at each notification, so that replaced ones are used; what is wrong with them now
-/// is only said, as the reference accepts such a configuration.
-///
-/// # Errors
-/// TLS or proxy settings of `auth_oauth2` that cannot be used.
-pub fn build(config: &EmailConfig, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-    let encrypts = config.require_tls || smtp::implicit_tls(config);
-    if encrypts && let Err(error) = http_client::client_config(&config.tls, &[]) {
-        tracing::warn!(
-            smarthost = format!("{}:{}", config.smarthost_host, config.smarthost_port),
-            error = error.to_string(),
-            "tls_config of an e-mail receiver cannot be used: its notifications will fail"
-        );
+const DEFAULT_SUBJECT: &str = "{{ template \"email.default.subject\" . }}";
+
+structure! {
+    /// One entry of `email_configs`.
+    EmailConfig "email_configs" checked {
+        send_resolved: bool = false, always;
+        to: String;
+        from: String;
+        hello: String;
+        smarthost: HostPort;
+        auth_username: String;
+        auth_password: SecretText;
+        auth_password_file: String;
+        auth_secret: SecretText;
+        auth_secret_file: String;
+        auth_identity: String;
+        auth_oauth2: Option<Box<OAuth2>>;
+        headers: BTreeMap<String, String>;
+        html: String = default_template!("email.default.html");
+        text: String;
+        require_tls: Option<bool>;
+        tls_config: Option<Box<Tls>>;
+        force_implicit_tls: Option<bool>;
+        threading: Threading;
     }
-    let tokens =
-        config.auth_oauth2.as_deref().map(|oauth2| http_client::TokenSource::new(oauth2, "email", &context.http));
-    Ok(Box::new(Email {
-        tokens: tokens.transpose()?,
-        config: config.clone(),
-        templates: context.templates.clone(),
-        clock: context.clock.clone(),
-        random: context.random.clone(),
-        dialer: http_client::Dialer::new(context.clock.clone()),
-        hostname: hostname(),
-        rehearsal: context.http.rehearsal.clone(),
-    }))
+}
+
+structure! {
+    Threading "threading" {
+        enabled: bool;
+        thread_by_date: String;
+    }
+}
+
+impl EmailConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.to.is_empty(), "missing to address in email config")?;
+        let mut headers = BTreeMap::new();
+        for (name, value) in std::mem::take(&mut self.headers) {
+            let name = canonical_header(&name);
+            if headers.contains_key(&name) {
+                return Err(Stop::because(format!("duplicate header {} in email config", quote(&name))));
+            }
+            headers.insert(name, value);
+        }
+        self.headers = headers;
+        if !self.threading.enabled {
+            return Ok(());
+        }
+        required(
+            matches!(self.threading.thread_by_date.as_str(), "none" | "daily"),
+            "threading.thread_by_date must be either 'none' or 'daily'",
+        )?;
+        for name in ["References", "In-Reply-To"] {
+            if self.headers.contains_key(name) {
+                return Err(Stop::because(format!(
+                    "conflicting configuration: threading.enabled conflicts with custom {name} header"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// The headers that every mail has unless `headers` sets them.
+    fn default_headers(&self) -> impl Iterator<Item = (&str, &str)> {
+        let defaults = [("Subject", DEFAULT_SUBJECT), ("To", self.to.as_str()), ("From", self.from.as_str())];
+        defaults.into_iter().filter(|(name, _)| !self.headers.contains_key(*name))
+    }
+
+    fn requires_tls(&self) -> bool {
+        self.require_tls.unwrap_or(true)
+    }
+
+    fn tls(&self) -> TlsConfig {
+        self.tls_config.as_deref().map(tls_config).unwrap_or_default()
+    }
+}
+
+structure! {
+    /// The keys of `global` that `email_configs` inherit.
+    EmailGlobal "global" {
+        smtp_from: String;
+        smtp_hello: String = "localhost".to_owned();
+        smtp_smarthost: HostPort;
+        smtp_auth_username: String;
+        smtp_auth_password: SecretText;
+        smtp_auth_password_file: String;
+        smtp_auth_secret: SecretText;
+        smtp_auth_secret_file: String;
+        smtp_auth_identity: String;
+        smtp_auth_oauth2: Option<Box<OAuth2>>;
+        smtp_require_tls: bool = true, always;
+        smtp_tls_config: Option<Box<Tls>> = Some(Box::default());
+        smtp_force_implicit_tls: Option<bool>;
+    }
+}
+
+impl GlobalKeys for EmailGlobal {
+    const POSITION: u8 = 1;
+
+    fn check(&self) -> Result<(), Stop> {
+        inline_or_file("smtp_auth_password", &self.smtp_auth_password, &self.smtp_auth_password_file)?;
+        inline_or_file("smtp_auth_secret", &self.smtp_auth_secret, &self.smtp_auth_secret_file)
+    }
+}
+
+impl Settings for EmailConfig {
+    type Global = EmailGlobal;
+
+    fn inherit(&mut self, global: &mut EmailGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        if self.smarthost.is_zero() {
+            required(!global.smtp_smarthost.is_zero(), "no global SMTP smarthost set")?;
+            self.smarthost.clone_from(&global.smtp_smarthost);
+        }
+        inherit_text(&mut self.from, &global.smtp_from);
+        required(!self.from.is_empty(), "no global SMTP from set")?;
+        inherit_text(&mut self.hello, &global.smtp_hello);
+        inherit_text(&mut self.auth_username, &global.smtp_auth_username);
+        inherit_secret(
+            (&mut self.auth_password, &mut self.auth_password_file),
+            (&global.smtp_auth_password, &global.smtp_auth_password_file),
+        );
+        inherit_secret(
+            (&mut self.auth_secret, &mut self.auth_secret_file),
+            (&global.smtp_auth_secret, &global.smtp_auth_secret_file),
+        );
+        inherit_text(&mut self.auth_identity, &global.smtp_auth_identity);
+        if self.auth_oauth2.is_none() {
+            self.auth_oauth2.clone_from(&global.smtp_auth_oauth2);
+        }
+        if let Some(oauth2) = &mut self.auth_oauth2 {
+            oauth2.check_credentials().map_err(|stop| Stop { reason: format!("auth_{}", stop.reason), ..stop })?;
+            required(!self.auth_username.is_empty(), "auth_oauth2 needs auth_username: the mailbox that sends")?;
+            oauth2.join_paths(shared.dir);
+        }
+        self.require_tls.get_or_insert(global.smtp_require_tls);
+        if self.tls_config.is_none() {
+            self.tls_config.clone_from(&global.smtp_tls_config);
+        }
+        self.force_implicit_tls = self.force_implicit_tls.or(global.smtp_force_implicit_tls);
+        Ok(())
+    }
+
+    /// Certificates are read for each notification, so a bad one is only a warning here, as in Alertmanager.
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let encrypts = self.requires_tls() || smtp::implicit_tls(self);
+        if encrypts && let Err(error) = http_client::client_config(&self.tls(), &[]) {
+            tracing::warn!(
+                smarthost = format!("{}:{}", self.smarthost.host, self.smarthost.port),
+                error = error.to_string(),
+                "tls_config of an e-mail receiver cannot be used: its notifications will fail"
+            );
+        }
+        let tokens = self
+            .auth_oauth2
+            .as_deref()
+            .map(|oauth2| http_client::TokenSource::new(&oauth2_config(oauth2), "email", &context.http));
+        Ok(Box::new(Email {
+            tokens: tokens.transpose()?,
+            config: self.clone(),
+            templates: context.templates.clone(),
+            clock: context.clock.clone(),
+            random: context.random.clone(),
+            dialer: http_client::Dialer::new(context.clock.clone()),
+            hostname: hostname(),
+            rehearsal: context.http.rehearsal.clone(),
+        }))
+    }
+
+    fn complete_if_routed(&mut self) {
+        let defaults: Vec<_> =
+            self.default_headers().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        self.headers.extend(defaults);
+    }
+
+    fn deprecation(&self) -> Option<&'static str> {
+        let uses_password =
+            self.auth_oauth2.is_none() && self.auth_password.or_file(&self.auth_password_file).is_some();
+        (uses_password && self.smarthost.host.ends_with("office365.com"))
+            .then_some("Microsoft switches passwords off for SMTP from the end of December 2026: use auth_oauth2")
+    }
 }
 
 struct Email {
@@ -105,7 +272,7 @@ impl Email {
     fn script(&self, message: &message::Message) -> NotifyError {
         let recipients: Vec<String> =
             message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();
-        let server = format!("{}:{}", self.config.smarthost_host, self.config.smarthost_port);
+        let server = format!("{}:{}", self.config.smarthost.host, self.config.smarthost.port);
         NotifyError {
             message: format!(
                 "SMTP {server}\nMAIL FROM:<{}>\n{}\n{}",

@@ -31,7 +31,7 @@ use super::{
 };
 use crate::{
     http_client::{self, Dialer, TokenSource},
-    integrations::{FailureReason, HandedOver, NotifyError, Progress, configs::EmailConfig},
+    integrations::{FailureReason, HandedOver, NotifyError, Progress, email::EmailConfig},
 };
 
 /// For the TLS handshake in the middle of a dialogue.
@@ -207,7 +207,7 @@ impl Abilities {
 
 /// Whether TLS begins with the first byte.
 pub(super) fn implicit_tls(config: &EmailConfig) -> bool {
-    config.force_implicit_tls.unwrap_or(config.smarthost_port == "465")
+    config.force_implicit_tls.unwrap_or(config.smarthost.port == "465")
 }
 
 impl<'a> Session<'a> {
@@ -234,7 +234,7 @@ impl<'a> Session<'a> {
     async fn exchange(&mut self, message: &Message) -> Result<(), Failure> {
         self.greeting().await?;
         self.hello().await?;
-        if self.config.require_tls && !implicit_tls(self.config) {
+        if self.config.requires_tls() && !implicit_tls(self.config) {
             self.starttls().await?;
         }
         if let Some(bytes_max) = self.server.bytes_max.filter(|bytes_max| message.text.len() > *bytes_max) {
@@ -276,7 +276,7 @@ impl<'a> Session<'a> {
     async fn starttls(&mut self) -> Result<(), Failure> {
         const STEP: &str = "send STARTTLS command";
         if !self.server.starttls {
-            let (host, port) = (&self.config.smarthost_host, &self.config.smarthost_port);
+            let (host, port) = (&self.config.smarthost.host, &self.config.smarthost.port);
             let text = format!(
                 "'require_tls' is true (default) but \"{host}:{port}\" does not advertise the STARTTLS extension"
             );
@@ -422,9 +422,9 @@ async fn within<T>(limit: Duration, step: impl Future<Output = Result<T, Cause>>
 
 /// Host and port of the configured server.
 fn server(config: &EmailConfig) -> Result<(&str, u16), String> {
-    let host = if config.smarthost_host.is_empty() { "localhost" } else { &config.smarthost_host };
-    let port = port_number(&config.smarthost_port);
-    port.map(|port| (host, port)).ok_or_else(|| format!("unknown port \"{}\"", config.smarthost_port))
+    let host = if config.smarthost.host.is_empty() { "localhost" } else { &config.smarthost.host };
+    let port = port_number(&config.smarthost.port);
+    port.map(|port| (host, port)).ok_or_else(|| format!("unknown port \"{}\"", config.smarthost.port))
 }
 
 /// A number, or the name of one of the mail services.
@@ -440,10 +440,10 @@ fn port_number(port: &str) -> Option<u16> {
 /// The TLS handshake. The files of `tls_config` are read here, for each connection anew.
 async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Failure> {
     let unusable = |text: String| Failure::permanent("parse TLS configuration", Cause::Ours(text));
-    let name = if config.tls.server_name.is_empty() { &config.smarthost_host } else { &config.tls.server_name };
+    let settings = config.tls();
+    let name = if settings.server_name.is_empty() { &config.smarthost.host } else { &settings.server_name };
     let name = ServerName::try_from(name.trim_end_matches('.').to_owned())
         .map_err(|_| unusable(format!("\"{name}\" is no valid server name")))?;
-    let settings = config.tls.clone();
     let client = spawn_blocking(move || http_client::client_config(&settings, &[]))
         .await
         .map_err(|_| Failure::new("parse TLS configuration", Cause::Ours("interrupted".to_owned())))?
@@ -454,7 +454,10 @@ async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Fa
 
 #[cfg(test)]
 mod tests {
-    use super::{super::tests::settings, *};
+    use super::{
+        super::tests::{local, settings},
+        *,
+    };
 
     #[test]
     fn abilities_are_read_in_any_case_and_the_servers_name_is_none() {
@@ -479,7 +482,7 @@ mod tests {
             ("submissions", None, false),
         ];
         for (port, force, expected) in cases {
-            let config = EmailConfig { smarthost_port: port.into(), force_implicit_tls: force, ..settings() };
+            let config = EmailConfig { smarthost: local(port.into()), force_implicit_tls: force, ..settings() };
             assert_eq!(implicit_tls(&config), expected, "{port} {force:?}");
         }
     }

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     clock::{Time, delta},
-    integrations::{FailureReason, NotifyError, Progress, configs::SigV4Config, sender::Sender},
+    integrations::{FailureReason, NotifyError, Progress, common::sender::Sender, sns::SigV4},
 };
 
 /// Credentials are given up this long before they end.
@@ -109,7 +109,7 @@ pub(super) struct Shop<'a> {
     pub sender: &'a Sender,
     /// For the addresses of the own machine: no proxy, no headers.
     pub local: &'a Sender,
-    pub settings: &'a SigV4Config,
+    pub settings: &'a SigV4,
     pub environment: &'a Environment,
     pub profiles: &'a Profiles,
     pub region: &'a str,
@@ -153,11 +153,11 @@ impl Shop<'_> {
     }
 
     async fn base(&self) -> Result<Credentials, NotifyError> {
-        let SigV4Config { access_key, secret_key, profile, .. } = self.settings;
-        if let Some(secret) = secret_key {
+        let SigV4 { access_key, secret_key, profile, .. } = self.settings;
+        if !secret_key.is_empty() {
             return Ok(Credentials {
                 access_key: access_key.clone(),
-                secret_key: secret.0.as_ref().to_owned(),
+                secret_key: secret_key.0.0.as_ref().to_owned(),
                 session_token: String::new(),
                 expires: None,
             });

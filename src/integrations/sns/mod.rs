@@ -20,18 +20,24 @@ use std::{collections::BTreeMap, fmt::Write as _, path::PathBuf, time::Duration}
 use url::form_urlencoded::Serializer;
 
 use super::{
-    BuildContext, BuildError, http_status,
-    room::Room,
-    sender::{Render, Sender},
-    text::key_hash,
+    BuildContext, BuildError, FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
+    Settings, Shared,
+    common::{
+        http_status,
+        limit::Limit,
+        sender::{Render, Sender},
+        text::key_hash,
+    },
+    registry::default_template,
 };
 use crate::{
     http_client::Response,
-    integrations::{
-        FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt, configs::SnsConfig,
-    },
     random::Random,
-    settings::{HttpConfig, ProxyConfig, TextSource, TlsConfig},
+    settings::{HttpConfig, TextSource, TlsConfig, client::http_config, http::Http, required, values::SecretText},
+    yaml::{
+        decode::{Decoder, Stop, Structure as _},
+        structure::structure,
+    },
 };
 use credentials::{Credentials, Kept, Shop, unavailable};
 use environment::Environment;
@@ -61,8 +67,69 @@ const BUSY: [&str; 7] = [
     "TooManyRequestsException",
 ];
 
+structure! {
+    /// One entry of `sns_configs`.
+    SnsConfig "sns_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        api_url: String;
+        sigv4: SigV4, always;
+        topic_arn: String;
+        phone_number: String;
+        target_arn: String;
+        subject: String = default_template!("sns.default.subject");
+        message: String = default_template!("sns.default.message");
+        attributes: BTreeMap<String, String>;
+        use_aws_http_client: bool;
+    }
+}
+
+impl SnsConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        // By parity: one passes, and so do all three.
+        let given = [&self.topic_arn, &self.phone_number, &self.target_arn].iter().filter(|to| !to.is_empty()).count();
+        required(given % 2 == 1, "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config")
+    }
+}
+
+structure! {
+    SigV4 "sigv4" checked {
+        region: String;
+        access_key: String;
+        secret_key: SecretText;
+        profile: String;
+        role_arn: String;
+        external_id: String;
+        use_fips_sts_endpoint: bool;
+        service_name: String;
+    }
+}
+
+impl SigV4 {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(
+            self.access_key.is_empty() == self.secret_key.is_empty(),
+            "must provide a AWS SigV4 Access key and Secret Key if credentials are specified in the SigV4 config",
+        )?;
+        required(self.external_id.is_empty() || !self.role_arn.is_empty(), "external_id can only be used with role_arn")
+    }
+}
+
+impl Settings for SnsConfig {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        Ok(Box::new(Sns::within(Environment::from_process(), self, context)?))
+    }
+}
+
 /// One SNS topic, target or phone.
-pub struct Sns {
+struct Sns {
     sender: Sender,
     local: Sender,
     config: SnsConfig,
@@ -72,23 +139,21 @@ pub struct Sns {
 }
 
 impl Sns {
-    /// The environment is read here.
-    ///
-    /// # Errors
-    /// An `http_config` or CA bundle that cannot be used.
-    pub fn new(config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
-        Self::within(Environment::from_process(), config, context)
-    }
-
     fn within(environment: Environment, config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
         let bundle = environment.get("AWS_CA_BUNDLE").map(PathBuf::from);
+        let configured = config.http_config.as_deref().map_or_else(direct, http_config);
         let http = match config.use_aws_http_client || bundle.is_some() {
-            true => aws_http(&config.http, bundle),
-            false => config.http.clone(),
+            true => aws_http(&configured, bundle),
+            false => configured,
         };
         Ok(Sns {
-            sender: Sender::new(&http, "sns", context)?,
-            local: Sender::new(&direct(), "sns", context)?,
+            sender: Sender::with_client("sns", &http, context)?.requiring(&[
+                "topic_arn",
+                "phone_number",
+                "target_arn",
+                "api_url",
+            ]),
+            local: Sender::new("sns", None, context)?,
             config: config.clone(),
             environment,
             random: context.random.clone(),
@@ -209,7 +274,7 @@ impl Sns {
             let room = limit.saturating_sub(reserved);
             match notification.alerts.len() {
                 1 => message.truncate(message.floor_char_boundary(room)),
-                _ => message = render.fitted("message", &config.message, Room::Bytes(room))?,
+                _ => message = render.fitted("message", &config.message, Limit::Bytes(room))?,
             }
             attributes.insert("truncated".to_owned(), "true".to_owned());
         }
@@ -291,17 +356,7 @@ fn joined(ca: &str, bundle: &std::path::Path) -> TextSource {
     }
 }
 
-/// No authentication, no proxy, no settings at all.
+/// No authentication, no proxy.
 fn direct() -> HttpConfig {
-    HttpConfig {
-        basic_auth: None,
-        authorization: None,
-        oauth2: None,
-        tls: TlsConfig::default(),
-        follow_redirects: true,
-        enable_http2: true,
-        proxy: ProxyConfig::default(),
-        headers: Vec::new(),
-        has_secret_ref: false,
-    }
+    http_config(&Http::initial())
 }

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     clock::Time,
     http_client::{Request, read_text_file},
-    integrations::{NotifyError, http_status},
+    integrations::{NotifyError, common::http_status},
 };
 
 const VERSION: &str = "2011-06-15";

@@ -7,8 +7,7 @@ use crate::{
     alert::Labels,
     clock::Clock,
     http_client::tests::support::{self, Answer, Authority, Seen, Server},
-    integrations::{Reason, configs::SigV4Config},
-    settings::Secret,
+    integrations::Reason,
     template::Templates,
 };
 
@@ -27,11 +26,12 @@ fn role_xml(access: &str) -> String {
     )
 }
 
-fn config(api_url: &str, sigv4: SigV4Config) -> SnsConfig {
+fn config(api_url: &str, sigv4: SigV4) -> SnsConfig {
     SnsConfig {
-        http: support::plain(),
+        send_resolved: true,
+        http_config: None,
         api_url: api_url.to_owned(),
-        sigv4: SigV4Config { region: "eu-west-1".to_owned(), ..sigv4 },
+        sigv4: SigV4 { region: "eu-west-1".to_owned(), ..sigv4 },
         topic_arn: "arn:t".to_owned(),
         target_arn: String::new(),
         phone_number: String::new(),
@@ -77,7 +77,7 @@ struct Run {
 impl Run {
     async fn new(
         answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
-        sigv4: SigV4Config,
+        sigv4: SigV4,
         environment: impl FnOnce(&Server) -> Environment,
     ) -> Self {
         let server = Server::start(move |seen| if seen.uri == "/sns" { Answer::ok() } else { answer(seen) }).await;
@@ -112,10 +112,10 @@ fn nothing(_: &Seen) -> Answer {
 
 #[tokio::test]
 async fn configured_keys_win_over_the_environment() {
-    let own = SigV4Config { access_key: "OWN".into(), secret_key: Some(Secret("s".into())), ..Default::default() };
+    let own = SigV4 { access_key: "OWN".into(), secret_key: "s".into(), ..Default::default() };
     let keys = |_: &Server| Environment::of([("AWS_ACCESS_KEY_ID", "ENV"), ("AWS_SECRET_ACCESS_KEY", "s")]);
     assert_eq!(Run::new(nothing, own, keys).await.signer(), "OWN");
-    assert_eq!(Run::new(nothing, SigV4Config::default(), keys).await.signer(), "ENV");
+    assert_eq!(Run::new(nothing, SigV4::default(), keys).await.signer(), "ENV");
 }
 
 #[tokio::test]
@@ -131,7 +131,7 @@ async fn a_web_identity_is_exchanged_for_a_role_without_a_signature() {
             ("AWS_ENDPOINT_URL_STS", &server.url("/sts")),
         ])
     };
-    let run = Run::new(|_| Answer::ok().body(role_xml("WEB")), SigV4Config::default(), environment).await;
+    let run = Run::new(|_| Answer::ok().body(role_xml("WEB")), SigV4::default(), environment).await;
     assert_eq!(run.signer(), "WEB");
     let form = run.form(0);
     assert_eq!((form["Action"].as_str(), form["RoleArn"].as_str()), ("AssumeRoleWithWebIdentity", "arn:web"));
@@ -139,7 +139,7 @@ async fn a_web_identity_is_exchanged_for_a_role_without_a_signature() {
     assert_eq!(run.server.seen()[0].header("authorization"), None);
 
     let echo = |seen: &Seen| Answer::status(400).body(seen.body.clone());
-    let run = Run::new(echo, SigV4Config::default(), environment).await;
+    let run = Run::new(echo, SigV4::default(), environment).await;
     assert!(!run.failure().message.contains("web-token"), "{}", run.failure());
 }
 
@@ -154,7 +154,7 @@ async fn a_container_answers_to_its_token() {
             ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token.to_str().unwrap()),
         ])
     };
-    let run = Run::new(|_| Answer::ok().body(json("POD", FAR)), SigV4Config::default(), environment).await;
+    let run = Run::new(|_| Answer::ok().body(json("POD", FAR)), SigV4::default(), environment).await;
     assert_eq!(run.signer(), "POD");
     assert_eq!(run.server.seen()[0].header("authorization"), Some("pod-token"));
     assert_eq!(run.server.last().header("x-amz-security-token"), Some("t"));
@@ -170,12 +170,12 @@ async fn a_machine_is_asked_for_its_role_with_a_session() {
     };
     let environment =
         |server: &Server| Environment::of([("AWS_EC2_METADATA_SERVICE_ENDPOINT", server.url("").as_str())]);
-    let run = Run::new(answer, SigV4Config::default(), environment).await;
+    let run = Run::new(answer, SigV4::default(), environment).await;
     assert_eq!(run.signer(), "EC2");
     assert_eq!(run.server.seen()[2].header("x-aws-ec2-metadata-token"), Some("imds"));
 
     let off = |_: &Server| Environment::of([("AWS_EC2_METADATA_DISABLED", "true")]);
-    let run = Run::new(nothing, SigV4Config::default(), off).await;
+    let run = Run::new(nothing, SigV4::default(), off).await;
     assert!(run.failure().retry && run.failure().message.contains("none are configured"), "{}", run.failure());
 }
 
@@ -195,7 +195,7 @@ async fn a_profile_may_assume_a_role_with_the_keys_of_another() {
     let environment = |server: &Server| {
         Environment::of([("AWS_CONFIG_FILE", path.to_str().unwrap()), ("AWS_ENDPOINT_URL_STS", &server.url("/sts"))])
     };
-    let profile = |name: &str| SigV4Config { profile: name.to_owned(), ..Default::default() };
+    let profile = |name: &str| SigV4 { profile: name.to_owned(), ..Default::default() };
     let sts = |_: &Seen| Answer::ok().body(role_xml("OPS"));
     let run = Run::new(sts, profile("ops"), environment).await;
     assert_eq!(run.signer(), "OPS");
@@ -233,7 +233,7 @@ async fn credentials_that_end_soon_are_fetched_again_and_refused_ones_forgotten(
 
 #[tokio::test]
 async fn without_a_region_nothing_is_sent() {
-    let own = SigV4Config { access_key: "OWN".into(), secret_key: Some(Secret("s".into())), ..Default::default() };
+    let own = SigV4 { access_key: "OWN".into(), secret_key: "s".into(), ..Default::default() };
     let mut config = config("http://127.0.0.1:1/", own);
     config.sigv4.region.clear();
     let send = async |environment: Environment| {

@@ -4,13 +4,13 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use rustls::version::{TLS12, TLS13};
 
 use super::{
-    secret, send,
+    send,
     server::{Script, Server, certificates, say},
     settings,
 };
 use crate::{
-    integrations::configs::EmailConfig,
-    settings::{TextSource, TlsConfig, TlsVersion},
+    integrations::email::EmailConfig,
+    settings::http::{Tls, TlsVersion},
 };
 
 /// Everything heard, the mail left out.
@@ -18,8 +18,8 @@ async fn commands(server: &Server) -> Vec<String> {
     server.heard_all().await.into_iter().filter(|line| !line.starts_with("mail: ")).collect()
 }
 
-fn trusting(ca: &str) -> TlsConfig {
-    TlsConfig { ca: Some(TextSource::Inline(ca.to_owned())), ..TlsConfig::default() }
+fn trusting(ca: &str) -> Tls {
+    Tls { ca: ca.to_owned(), ..Tls::default() }
 }
 
 #[tokio::test]
@@ -78,8 +78,10 @@ async fn starttls_comes_before_everything_that_matters() {
     let tls = certificates("mail.example.org", &[&TLS12, &TLS13]);
     let script = Script { abilities: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
     let server = Server::start(script).await;
-    let tls = TlsConfig { server_name: "mail.example.org".into(), ..trusting(&tls.ca) };
-    send(&server, EmailConfig { require_tls: true, tls, ..settings() }).await.unwrap();
+    let tls = Tls { server_name: "mail.example.org".into(), ..trusting(&tls.ca) };
+    send(&server, EmailConfig { require_tls: Some(true), tls_config: Some(Box::new(tls)), ..settings() })
+        .await
+        .unwrap();
     let heard = commands(&server).await;
     assert_eq!(heard[..3], ["EHLO mon.example.org", "STARTTLS", "EHLO mon.example.org"]);
     assert_eq!(heard.len(), 7);
@@ -105,10 +107,10 @@ async fn what_was_said_in_the_clear_after_starttls_is_forgotten() {
     };
     let server = Server::start(script).await;
     let config = EmailConfig {
-        require_tls: true,
-        tls: trusting(&tls.ca),
+        require_tls: Some(true),
+        tls_config: Some(Box::new(trusting(&tls.ca))),
         auth_username: "us".into(),
-        auth_password: secret("pw"),
+        auth_password: "pw".into(),
         ..settings()
     };
     // Whether the handshake survives depends on how the bytes were cut into packets.
@@ -121,7 +123,12 @@ async fn implicit_tls_encrypts_from_the_first_byte_whatever_else_is_required() {
     for require_tls in [true, false] {
         let tls = certificates("127.0.0.1", &[&TLS12]);
         let server = Server::start(Script { tls: Some(tls.server), implicit: true, ..Script::default() }).await;
-        let config = EmailConfig { force_implicit_tls: Some(true), require_tls, tls: trusting(&tls.ca), ..settings() };
+        let config = EmailConfig {
+            force_implicit_tls: Some(true),
+            require_tls: Some(require_tls),
+            tls_config: Some(Box::new(trusting(&tls.ca))),
+            ..settings()
+        };
         send(&server, config).await.unwrap();
         assert_eq!(commands(&server).await.len(), 5);
     }
@@ -133,17 +140,20 @@ async fn a_certificate_of_an_unknown_authority_or_a_too_old_protocol_is_refused(
     let stranger = certificates("127.0.0.1", &[&TLS12]);
     let cases = [
         trusting(&stranger.ca),
-        TlsConfig { min_version: Some(TlsVersion::Tls13), ..trusting(&tls.ca) },
-        TlsConfig { server_name: "other.example.org".into(), ..trusting(&tls.ca) },
+        Tls { min_version: TlsVersion("TLS13".into()), ..trusting(&tls.ca) },
+        Tls { server_name: "other.example.org".into(), ..trusting(&tls.ca) },
     ];
     for case in cases {
         let server = Server::start(Script { tls: Some(tls.server.clone()), implicit: true, ..Script::default() }).await;
-        let config = EmailConfig { force_implicit_tls: Some(true), tls: case.clone(), ..settings() };
+        let config =
+            EmailConfig { force_implicit_tls: Some(true), tls_config: Some(Box::new(case.clone())), ..settings() };
         let error = send(&server, config).await.unwrap_err();
         assert!(error.retry && error.message.starts_with("establish TLS connection to server: "), "{error:?}");
         assert!(server.heard().is_empty());
-        let blind = TlsConfig { insecure_skip_verify: true, min_version: None, ..case };
-        send(&server, EmailConfig { force_implicit_tls: Some(true), tls: blind, ..settings() }).await.unwrap();
+        let blind = Tls { insecure_skip_verify: true, min_version: TlsVersion::default(), ..case };
+        send(&server, EmailConfig { force_implicit_tls: Some(true), tls_config: Some(Box::new(blind)), ..settings() })
+            .await
+            .unwrap();
     }
 }
 
@@ -158,35 +168,35 @@ async fn authenticated(abilities: &'static str, config: EmailConfig) -> Vec<Stri
 
 #[tokio::test]
 async fn plain_is_one_command() {
-    let config = EmailConfig { auth_identity: "id".into(), auth_password: secret("pä ss"), ..settings() };
+    let config = EmailConfig { auth_identity: "id".into(), auth_password: "pä ss".into(), ..settings() };
     let expected = format!("AUTH PLAIN {}", BASE64_STANDARD.encode("id\0tim\0pä ss"));
     assert_eq!(authenticated("AUTH PLAIN LOGIN", config).await, [expected]);
 }
 
 #[tokio::test]
 async fn login_answers_two_prompts() {
-    let config = EmailConfig { auth_password: secret("pw"), ..settings() };
+    let config = EmailConfig { auth_password: "pw".into(), ..settings() };
     let expected = ["AUTH LOGIN".to_owned(), BASE64_STANDARD.encode("tim"), BASE64_STANDARD.encode("pw")];
     assert_eq!(authenticated("AUTH LOGIN PLAIN", config).await, expected);
 }
 
 #[tokio::test]
 async fn cram_md5_answers_the_challenge() {
-    let config = EmailConfig { auth_secret: secret("tanstaaftanstaaf"), auth_password: secret("pw"), ..settings() };
+    let config = EmailConfig { auth_secret: "tanstaaftanstaaf".into(), auth_password: "pw".into(), ..settings() };
     let expected = ["AUTH CRAM-MD5", "dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw"];
     assert_eq!(authenticated("AUTH CRAM-MD5 PLAIN", config).await, expected);
 }
 
 #[tokio::test]
 async fn a_server_that_does_not_ask_gets_no_password() {
-    let config = EmailConfig { auth_password: secret("pw"), ..settings() };
+    let config = EmailConfig { auth_password: "pw".into(), ..settings() };
     assert!(authenticated("8BITMIME", config).await.is_empty());
 }
 
 #[tokio::test]
 async fn without_a_name_nobody_authenticates() {
     let server = Server::start(Script { abilities: vec!["AUTH PLAIN"], ..Script::default() }).await;
-    send(&server, EmailConfig { auth_password: secret("pw"), ..settings() }).await.unwrap();
+    send(&server, EmailConfig { auth_password: "pw".into(), ..settings() }).await.unwrap();
     assert!(!commands(&server).await.iter().any(|line| line.starts_with("AUTH")));
 }
 

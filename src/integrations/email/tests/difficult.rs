@@ -3,15 +3,15 @@
 use base64::{Engine, prelude::BASE64_STANDARD};
 
 use super::{
-    deliver, email, notification, send,
+    deliver, email, local, notification, send,
     server::{Script, Server, say},
     settings,
 };
 use crate::{
     alert::Labels,
     http_client::tests::support::{Answer, Server as TokenServer},
-    integrations::{Notifier, configs::EmailConfig},
-    settings::{OAuth2, TlsConfig},
+    integrations::{Notifier as _, email::EmailConfig},
+    settings::{http::OAuth2, values::UrlText},
 };
 
 #[tokio::test]
@@ -85,7 +85,7 @@ async fn a_mail_that_is_too_large_for_the_server_names_fewer_alerts() {
         .collect();
     let server = Server::start(Script { abilities: vec!["SIZE 4000"], ..Script::default() }).await;
     let config = EmailConfig {
-        smarthost_port: server.port.to_string(),
+        smarthost: local(server.port.to_string()),
         headers: [("Subject".to_owned(), "{{ .Alerts | len }} alerts".to_owned())].into(),
         html: "<body>{{ range .Alerts }}<p>{{ .Labels.job }} is slow</p>{{ end }}</body>".into(),
         ..settings()
@@ -104,18 +104,15 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
     let tokens = TokenServer::start(|_| Answer::ok().body(r#"{"access_token":"T0","expires_in":3600}"#)).await;
     let oauth2 = OAuth2 {
         client_id: "id".into(),
-        client_secret: super::secret("s"),
-        token_url: tokens.url("/token"),
+        client_secret: "s".into(),
+        token_url: UrlText(tokens.url("/token")),
         scopes: vec!["https://outlook.office365.com/.default".into()],
-        endpoint_params: Default::default(),
-        tls: TlsConfig::default(),
-        proxy: Default::default(),
-        jwt: None,
+        ..OAuth2::default()
     };
     let config = |port: u16| EmailConfig {
         auth_username: "am@example.org".into(),
         auth_oauth2: Some(Box::new(oauth2.clone())),
-        smarthost_port: port.to_string(),
+        smarthost: local(port.to_string()),
         ..settings()
     };
     let server = Server::start(Script { abilities: vec!["AUTH LOGIN XOAUTH2"], ..Script::default() }).await;

@@ -1,14 +1,14 @@
 //! What each kind of failure is taken for: whether it is tried again, and where the message may be.
 
 use super::{
-    deliver, email, notification, secret, send,
+    deliver, email, local, notification, send,
     server::{Act, Script, Server, say},
     settings,
 };
 use crate::{
     http_client::tests::silent::{Vanishing, hushed},
-    integrations::{FailureReason, Notifier, NotifyError, Progress, configs::EmailConfig},
-    settings::{TextSource, TlsConfig},
+    integrations::{FailureReason, Notifier as _, NotifyError, Progress, email::EmailConfig},
+    settings::http::Tls,
 };
 
 async fn failure(script: Script, config: EmailConfig) -> NotifyError {
@@ -64,7 +64,7 @@ async fn a_message_is_handed_over_when_only_the_last_reply_is_missing() {
     for (stage, is_handed_over) in [("RCPT", false), ("DATA", false), ("EOM", true)] {
         let server = Server::start(acting(stage, Act::Close)).await;
         let notification = notification("api");
-        email(EmailConfig { smarthost_port: server.port.to_string(), ..settings() })
+        email(EmailConfig { smarthost: local(server.port.to_string()), ..settings() })
             .notify(&notification)
             .await
             .unwrap_err();
@@ -107,11 +107,11 @@ async fn a_server_that_does_not_speak_smtp_is_an_error() {
 #[tokio::test]
 async fn nobody_listening_is_not_sent() {
     let server = Server::start(Script::default()).await;
-    let config = EmailConfig { smarthost_port: "1".into(), ..settings() };
+    let config = EmailConfig { smarthost: local("1".into()), ..settings() };
     let error = send(&server, config).await.unwrap_err();
     assert_eq!(error.message, "establish connection to server: dial tcp 127.0.0.1:1: connect: connection refused");
     assert_eq!((error.progress, error.retry), (Progress::NotSent, true));
-    let error = send(&server, EmailConfig { smarthost_port: "mail".into(), ..settings() }).await.unwrap_err();
+    let error = send(&server, EmailConfig { smarthost: local("mail".into()), ..settings() }).await.unwrap_err();
     assert_eq!(error.message, "establish connection to server: unknown port \"mail\"");
 }
 
@@ -120,7 +120,7 @@ async fn a_server_that_cannot_be_reached_is_given_up_after_five_seconds() {
     let server = Vanishing::new().await;
     tokio::time::pause();
     let to = server.address;
-    let error = deliver(EmailConfig { smarthost_port: to.port().to_string(), ..settings() }).await.unwrap_err();
+    let error = deliver(EmailConfig { smarthost: local(to.port().to_string()), ..settings() }).await.unwrap_err();
     let text = format!("establish connection to server: not connected to {to} within 5 s: no answer from 127.0.0.1");
     assert_eq!((error.message, error.progress, error.retry), (text, Progress::NotSent, true));
 }
@@ -128,7 +128,7 @@ async fn a_server_that_cannot_be_reached_is_given_up_after_five_seconds() {
 #[tokio::test]
 async fn a_server_that_is_silent_in_implicit_tls_is_given_up_after_five_seconds() {
     let to = hushed().await;
-    let config = EmailConfig { smarthost_port: to.port().to_string(), force_implicit_tls: Some(true), ..settings() };
+    let config = EmailConfig { smarthost: local(to.port().to_string()), force_implicit_tls: Some(true), ..settings() };
     let error = deliver(config).await.unwrap_err();
     let text = format!("not connected to {to} within 5 s: no answer to the TLS handshake");
     assert_eq!(error.message, format!("establish TLS connection to server: {text}"));
@@ -137,7 +137,7 @@ async fn a_server_that_is_silent_in_implicit_tls_is_given_up_after_five_seconds(
 
 #[tokio::test]
 async fn a_server_without_starttls_is_refused_where_tls_is_required() {
-    let error = failure(Script::default(), EmailConfig { require_tls: true, ..settings() }).await;
+    let error = failure(Script::default(), EmailConfig { require_tls: Some(true), ..settings() }).await;
     assert!(
         error.message.starts_with("send STARTTLS command: 'require_tls' is true (default) but \"127.0.0.1:"),
         "{error:?}"
@@ -148,7 +148,7 @@ async fn a_server_without_starttls_is_refused_where_tls_is_required() {
 
 #[tokio::test]
 async fn a_starttls_that_leads_to_nothing_is_tried_again() {
-    let config = EmailConfig { require_tls: true, ..settings() };
+    let config = EmailConfig { require_tls: Some(true), ..settings() };
     let script = |act| Script { abilities: vec!["STARTTLS"], ..acting("STARTTLS", act) };
     let error = failure(script(say("454 not now")), config.clone()).await;
     assert_eq!((error.message.as_str(), error.retry), ("send STARTTLS command: 454 not now", true));
@@ -161,10 +161,14 @@ async fn a_starttls_that_leads_to_nothing_is_tried_again() {
 
 #[tokio::test]
 async fn a_tls_config_that_cannot_be_used_is_permanent() {
-    let tls = TlsConfig { ca: Some(TextSource::File("/no/such/ca".into())), ..TlsConfig::default() };
+    let tls = Tls { ca_file: "/no/such/ca".into(), ..Tls::default() };
     for implicit in [true, false] {
-        let config =
-            EmailConfig { require_tls: true, force_implicit_tls: Some(implicit), tls: tls.clone(), ..settings() };
+        let config = EmailConfig {
+            require_tls: Some(true),
+            force_implicit_tls: Some(implicit),
+            tls_config: Some(Box::new(tls.clone())),
+            ..settings()
+        };
         let error = failure(Script { abilities: vec!["STARTTLS"], ..Script::default() }, config).await;
         assert!(error.message.starts_with("parse TLS configuration: "), "{error:?}");
         assert_eq!((error.progress, error.retry), (Progress::NotSent, false));
@@ -181,8 +185,8 @@ async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
         };
         let config = EmailConfig {
             auth_username: "us".into(),
-            auth_password: secret("hunter2"),
-            auth_secret: secret("hunter2"),
+            auth_password: "hunter2".into(),
+            auth_secret: "hunter2".into(),
             ..settings()
         };
         let error = failure(script, config).await;
@@ -193,7 +197,7 @@ async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
 
 #[tokio::test]
 async fn a_server_that_repeats_the_command_does_not_put_the_password_into_the_log() {
-    let config = EmailConfig { auth_username: "us".into(), auth_password: secret("hunter2"), ..settings() };
+    let config = EmailConfig { auth_username: "us".into(), auth_password: "hunter2".into(), ..settings() };
     // \0us\0hunter2
     for (reply, told) in [
         (r#"500 what? "AUTH PLAIN AHVzAGh1bnRlcjI=""#, r#"500 what? "AUTH PLAIN <secret>""#),
@@ -218,7 +222,7 @@ async fn an_unexpected_prompt_ends_the_exchange_without_the_password() {
     let script =
         Script { abilities: vec!["AUTH LOGIN"], acts: vec![("PROMPT", say("334 U2VjcmV0Pw=="))], ..Script::default() };
     let server = Server::start(script).await;
-    let config = EmailConfig { auth_username: "us".into(), auth_password: secret("pw"), ..settings() };
+    let config = EmailConfig { auth_username: "us".into(), auth_password: "pw".into(), ..settings() };
     let error = send(&server, config).await.unwrap_err();
     assert_eq!(error.message, "LOGIN auth: unexpected server challenge");
     assert_eq!(server.heard_all().await[1..], ["AUTH LOGIN", "*", "QUIT"]);

@@ -7,9 +7,9 @@ use proptest::prelude::*;
 
 use super::{moment, notification, settings, templates};
 use crate::{
-    integrations::{
-        configs::{EmailConfig, EmailThreading},
-        email::message::{Message, Occasion, compose},
+    integrations::email::{
+        EmailConfig, Threading,
+        message::{Message, Occasion, compose},
     },
     random::Random,
     template::Templates,
@@ -91,8 +91,9 @@ fn configured_headers_replace_ours() {
 #[test]
 fn threads_are_named_after_the_group_and_the_day() {
     let day = moment().with_timezone(&Local).format("%Y-%m-%d").to_string();
-    for (threading, day) in [(EmailThreading::Daily, day), (EmailThreading::None, String::new())] {
-        let text = mail(&templates(), &EmailConfig { threading: Some(threading), ..settings() }, "api").text;
+    for (by_date, day) in [("daily", day), ("none", String::new())] {
+        let threading = Threading { enabled: true, thread_by_date: by_date.into() };
+        let text = mail(&templates(), &EmailConfig { threading, ..settings() }, "api").text;
         let root = header(&text, "References").unwrap();
         assert_eq!(root, format!("<alert-f3d6947c9c15e6b3-{day}@alertmanager>"));
         assert_eq!(header(&text, "In-Reply-To"), Some(root));

@@ -16,9 +16,9 @@ use crate::{
     alert::{Alert, Labels},
     clock::{Clock, Time},
     http_client::{Dialer, TokenSource, tests::support::options},
-    integrations::{HandedOver, Memory, Notification, Notifier, NotifyError, Reason, configs::EmailConfig},
+    integrations::{HandedOver, Memory, Notification, Notifier as _, NotifyError, Reason, email::EmailConfig},
     random::Random,
-    settings::{Secret, SecretSource, TlsConfig},
+    settings::{client::oauth2_config, values::HostPort},
     template::Templates,
 };
 use server::Server;
@@ -28,28 +28,19 @@ pub(super) fn settings() -> EmailConfig {
     EmailConfig {
         to: "ops@example.org".into(),
         from: "am@example.org".into(),
-        smarthost_host: "127.0.0.1".into(),
-        smarthost_port: "25".into(),
+        smarthost: local("25".into()),
         hello: "mon.example.org".into(),
-        auth_username: String::new(),
-        auth_identity: String::new(),
-        auth_oauth2: None,
-        auth_password: None,
-        auth_secret: None,
         headers: [("Subject".to_owned(), "High {{ .CommonLabels.job }}".to_owned())].into(),
         html: "<p>{{ .CommonLabels.job }}</p>".into(),
         text: String::new(),
-        require_tls: false,
-        force_implicit_tls: None,
-        tls: TlsConfig::default(),
-        threading: None,
+        require_tls: Some(false),
+        ..EmailConfig::default()
     }
 }
 
-/// A secret given in place.
-#[allow(clippy::unnecessary_wraps, reason = "as the settings have it")]
-pub(super) fn secret(text: &str) -> Option<SecretSource> {
-    Some(SecretSource::Inline(Secret(text.into())))
+/// A port of loopback.
+pub(super) fn local(port: String) -> HostPort {
+    HostPort { host: "127.0.0.1".into(), port }
 }
 
 fn moment() -> Time {
@@ -94,8 +85,8 @@ fn templates() -> Templates {
 
 /// One attempt to send a notification to `server`.
 async fn send(server: &Server, config: EmailConfig) -> Result<(), NotifyError> {
-    let port = if config.smarthost_port == "25" { server.port.to_string() } else { config.smarthost_port.clone() };
-    deliver(EmailConfig { smarthost_port: port, ..config }).await
+    let port = if config.smarthost.port == "25" { server.port.to_string() } else { config.smarthost.port.clone() };
+    deliver(EmailConfig { smarthost: local(port), ..config }).await
 }
 
 /// The same, to whom the settings name.
@@ -104,7 +95,7 @@ async fn deliver(config: EmailConfig) -> Result<(), NotifyError> {
 }
 
 fn email(config: EmailConfig) -> Email {
-    let tokens = |oauth2| TokenSource::new(oauth2, "email", &options()).unwrap();
+    let tokens = |oauth2| TokenSource::new(&oauth2_config(oauth2), "email", &options()).unwrap();
     Email {
         tokens: config.auth_oauth2.as_deref().map(tokens),
         config,

@@ -21,20 +21,21 @@ use parking_lot::Mutex;
 use url::form_urlencoded;
 
 use super::{
-    BuildContext, BuildError, address, http_status, payload,
-    room::{Room, largest},
-    stand_in::StandIn,
-    tame,
+    address,
+    fallback::Fallback,
+    http_status,
+    limit::{Limit, largest},
+    markup, payload,
     text::truncate_runes,
 };
 use crate::{
     alert::{Labels, text::format_go_duration},
     clock::{Clock, Time, delta},
-    http_client::{Client, ErrorKind, Request, Response, read_secret, read_secret_now, read_text_file},
-    integrations::{Notification, NotifyError, Receipt},
-    settings::{HttpConfig, SecretSource},
+    http_client::{Client, ErrorKind, Request, Response, read_secret, read_secret_now},
+    integrations::{BuildContext, BuildError, Notification, NotifyError, Receipt},
+    settings::{HttpConfig, SecretSource, client::http_config, http::Http},
     template::{Data, TemplateError, Templates, html_escaped},
-    yaml::Payload,
+    yaml::{Payload, decode::Structure as _, emit::Doc},
 };
 
 /// For integrations that do not go by the name of Alertmanager.
@@ -52,20 +53,42 @@ pub struct Sender {
     clock: Clock,
     templates: Arc<Templates>,
     timeout: Option<Duration>,
+    rules: Rules,
     /// What the HTTP client showed vendors last, of its own: from files and token servers too.
     shown: Mutex<Vec<String>>,
+}
+
+/// How an integration's fields are rendered; set by methods of [`Sender`].
+#[derive(Clone, Copy, Default)]
+struct Rules {
+    escapes_markup: bool,
+    required: &'static [&'static str],
+    subject: Option<&'static str>,
 }
 
 impl Sender {
     /// # Errors
     /// An `http_config` that cannot be used.
-    pub fn new(http: &HttpConfig, integration: &'static str, context: &BuildContext) -> Result<Self, BuildError> {
+    pub fn new(integration: &'static str, http: Option<&Http>, context: &BuildContext) -> Result<Self, BuildError> {
+        Self::with_client(integration, &http_config(http.unwrap_or(&Http::initial())), context)
+    }
+
+    /// For an integration that changes its `http_config`.
+    ///
+    /// # Errors
+    /// As [`Sender::new`].
+    pub fn with_client(
+        integration: &'static str,
+        http: &HttpConfig,
+        context: &BuildContext,
+    ) -> Result<Self, BuildError> {
         Ok(Sender {
             integration,
             client: Client::new(http, integration, &context.http)?,
             clock: context.clock.clone(),
             templates: Arc::clone(&context.templates),
             timeout: None,
+            rules: Rules::default(),
             shown: Mutex::default(),
         })
     }
@@ -74,6 +97,27 @@ impl Sender {
     #[must_use]
     pub fn with_timeout(self, timeout: Option<Duration>) -> Self {
         Sender { timeout, ..self }
+    }
+
+    /// For chats: mentions and links in labels have no effect in the default templates.
+    #[must_use]
+    pub fn escaping_markup(mut self) -> Self {
+        self.rules.escapes_markup = true;
+        self
+    }
+
+    /// Fields whose template error fails the notification. All others get a [`Fallback`].
+    #[must_use]
+    pub fn requiring(mut self, fields: &'static [&'static str]) -> Self {
+        self.rules.required = fields;
+        self
+    }
+
+    /// The field that holds the one-line subject, if [`Fallback::of`] cannot tell by its name.
+    #[must_use]
+    pub fn with_subject(mut self, field: &'static str) -> Self {
+        self.rules.subject = Some(field);
+        self
     }
 
     #[must_use]
@@ -86,10 +130,11 @@ impl Sender {
     pub fn render<'a>(&'a self, notification: &'a Notification) -> Render<'a> {
         Render {
             integration: self.integration,
+            rules: self.rules,
             templates: &self.templates,
             notification,
             data: OnceLock::new(),
-            tame_data: OnceLock::new(),
+            escaped_data: OnceLock::new(),
             secrets: Vec::new(),
             shown: &self.shown,
         }
@@ -175,12 +220,13 @@ pub const ALERTS_URL: &str = r#"{{ template "__alertmanagerURL" . }}"#;
 /// Renders the templates of one integration for one notification, and knows the secrets that were used.
 pub struct Render<'a> {
     integration: &'static str,
+    rules: Rules,
     templates: &'a Templates,
     notification: &'a Notification,
     /// Made when the first template is rendered: some integrations need none.
     data: OnceLock<Data>,
     /// For the templates of ours: without markup in labels. `None`: there is none.
-    tame_data: OnceLock<Option<Data>>,
+    escaped_data: OnceLock<Option<Data>>,
     secrets: Vec<String>,
     shown: &'a Mutex<Vec<String>>,
 }
@@ -194,7 +240,7 @@ impl Render<'_> {
         if !source.contains("{{") {
             return Ok(source.to_owned());
         }
-        self.or_stand_in(field, self.templates.text(source, self.data_for(source)))
+        self.or_fallback(field, self.templates.text(source, self.data_for(source)))
     }
 
     /// As [`Render::text`], with the values escaped for HTML.
@@ -204,7 +250,7 @@ impl Render<'_> {
     pub fn html(&self, field: &str, source: &str) -> Result<String, NotifyError> {
         let rendered = self.templates.html(source, self.data());
         let is_ours = rendered.is_err();
-        let text = self.or_stand_in(field, rendered)?;
+        let text = self.or_fallback(field, rendered)?;
         Ok(if is_ours { html_escaped(&text) } else { text })
     }
 
@@ -212,7 +258,7 @@ impl Render<'_> {
     ///
     /// # Errors
     /// As those of [`Render::text`].
-    pub fn fitted(&self, field: &str, source: &str, room: Room) -> Result<String, NotifyError> {
+    pub fn fitted(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
         let whole = self.text(field, source)?;
         if room.holds(&whole) {
             return Ok(whole);
@@ -225,7 +271,7 @@ impl Render<'_> {
     ///
     /// # Errors
     /// As those of [`Render::text`].
-    pub fn fitted_html(&self, field: &str, source: &str, room: Room) -> Result<String, NotifyError> {
+    pub fn fitted_html(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
         let whole = self.html(field, source)?;
         if room.holds(&whole) {
             return Ok(whole);
@@ -238,7 +284,7 @@ impl Render<'_> {
     ///
     /// # Errors
     /// As those of [`Render::text`], and if there is no room even for one alert.
-    pub fn fewer(&self, field: &str, source: &str, room: Room) -> Result<String, NotifyError> {
+    pub fn fewer(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
         let whole = self.text(field, source)?;
         if room.holds(&whole) {
             return Ok(whole);
@@ -258,7 +304,7 @@ impl Render<'_> {
         &self,
         field: &str,
         whole: &str,
-        room: Room,
+        room: Limit,
         more_at: &str,
         render: impl Fn(usize) -> Result<String, TemplateError>,
     ) -> String {
@@ -286,14 +332,14 @@ impl Render<'_> {
     /// The text of as many alerts as there is room for, but not of all; and their number.
     fn most_alerts(
         &self,
-        room: Room,
+        room: Limit,
         render: impl Fn(usize) -> Result<String, TemplateError>,
     ) -> Option<(String, usize)> {
         let fits = |count| render(count).ok().filter(|text| room.holds(text));
         largest(self.notification.alerts.len().saturating_sub(1), fits)
     }
 
-    fn note_fewer(&self, field: &str, room: Room, told: usize) {
+    fn note_fewer(&self, field: &str, room: Limit, told: usize) {
         let (alerts, limit) = (self.notification.alerts.len(), room.limit());
         tracing::warn!(
             integration = self.integration,
@@ -328,11 +374,17 @@ impl Render<'_> {
     ///
     /// # Errors
     /// A template fails.
-    pub fn payload(&self, field: &str, value: &Payload) -> Result<Payload, NotifyError> {
+    pub fn payload(&self, field: &str, value: &Doc) -> Result<Payload, NotifyError> {
         payload::render(value, &mut |source: &str| self.text(field, source))
     }
 
-    /// What all alerts have alike.
+    /// The receiver's name.
+    #[must_use]
+    pub fn receiver(&self) -> &str {
+        &self.notification.receiver
+    }
+
+    /// The labels that all alerts have in common.
     #[must_use]
     pub fn common_labels(&self) -> &Labels {
         &self.data().common_labels
@@ -344,17 +396,6 @@ impl Render<'_> {
     /// The file cannot be read, or the template fails: final.
     pub async fn secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
         let template = self.read(field, source).await?;
-        self.secret_text(field, template)
-    }
-
-    /// As [`Render::secret`], but a file's content is taken with its surrounding white space.
-    ///
-    /// # Errors
-    /// The file cannot be read, or the template fails: final.
-    pub async fn untrimmed_secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
-        let SecretSource::File(path) = source else { return self.secret(field, source).await };
-        let template = read_text_file(path).await;
-        let template = template.map_err(|error| http_status::unsendable(format!("read {field}: {error}")))?;
         self.secret_text(field, template)
     }
 
@@ -427,21 +468,24 @@ impl Render<'_> {
 
     /// What is told of the alerts by a template of ours must not work as markup; users may want theirs to.
     fn data_for(&self, source: &str) -> &Data {
-        if !self.templates.is_default(source) {
+        if !self.rules.escapes_markup || !self.templates.is_default(source) {
             return self.data();
         }
-        let tame = || tame::tamed(self.integration, self.notification).map(|notification| notification.template_data());
-        self.tame_data.get_or_init(tame).as_ref().unwrap_or_else(|| self.data())
+        let escaped = || markup::escaped(self.notification).map(|notification| notification.template_data());
+        self.escaped_data.get_or_init(escaped).as_ref().unwrap_or_else(|| self.data())
     }
 
-    fn or_stand_in(&self, field: &str, rendered: Result<String, TemplateError>) -> Result<String, NotifyError> {
+    fn or_fallback(&self, field: &str, rendered: Result<String, TemplateError>) -> Result<String, NotifyError> {
         let error = match rendered {
             Ok(text) => return Ok(text),
             Err(error) => error,
         };
-        let Some(stand_in) = StandIn::of(self.integration, field) else { return Err(self.failed(field, &error)) };
-        stand_in.note(self.notification, self.integration, field, &error);
-        Ok(stand_in.text(self.notification, field, &error))
+        if self.rules.required.contains(&field) {
+            return Err(self.failed(field, &error));
+        }
+        let fallback = if self.rules.subject == Some(field) { Fallback::Subject } else { Fallback::of(field) };
+        fallback.note(self.notification, self.integration, field, &error);
+        Ok(fallback.text(self.notification, field, &error))
     }
 
     async fn read(&self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {

@@ -16,8 +16,9 @@
 
 use std::fmt::Write as _;
 
-pub use crate::go_json::{is_plain, push_embedded, push_float, push_inner, push_text};
 use crate::{alert::Labels, yaml::Payload};
+
+pub use crate::go_json::{is_plain, push_embedded, push_float, push_inner, push_text};
 
 /// Opens an object in `out`.
 #[must_use]

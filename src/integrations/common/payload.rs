@@ -4,33 +4,39 @@
 //! A rendered text is read as YAML, so that `{{ .Alerts | len }}` becomes a number and the output of `toJson` a
 //! structure. What such a text holds is final: it comes from alerts, and is never taken for a template again.
 
-use crate::yaml::{self, Payload};
+use crate::yaml::{self, Payload, emit::Doc};
 
-/// Renders every key and text of `value` with `render`.
+/// Renders every key and text of `value`. Entries whose key is not a string are dropped, as in Alertmanager.
 ///
 /// # Errors
-/// The first error of `render`.
-pub fn render<E>(value: &Payload, render_text: &mut impl FnMut(&str) -> Result<String, E>) -> Result<Payload, E> {
+/// The first error of `render_text`.
+pub fn render<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<String, E>) -> Result<Payload, E> {
     Ok(match value {
-        Payload::Text(source) => read(render_text(source)?),
-        Payload::List(items) => {
+        Doc::Text(source) => read(render_text(source)?),
+        Doc::List(items) | Doc::FlowList(items) => {
             Payload::List(items.iter().map(|item| render(item, render_text)).collect::<Result<_, E>>()?)
         }
-        Payload::Map(entries) => {
-            let rendered = entries.iter().map(|(key, value)| Ok((render_text(key)?, render(value, render_text)?)));
-            Payload::Map(rendered.collect::<Result<_, E>>()?)
+        Doc::Map(entries) => {
+            let mut rendered = Vec::with_capacity(entries.len());
+            for (key, value) in entries {
+                if let Doc::Text(key) = key {
+                    rendered.push((render_text(key)?, render(value, render_text)?));
+                }
+            }
+            Payload::Map(rendered)
         }
-        scalar => scalar.clone(),
+        scalar => yaml::payload(scalar),
     })
 }
 
-/// The value that a rendered text stands for; itself, if it is no YAML or a YAML string.
+/// The value that a rendered text stands for; itself, if it is blank, no YAML or a YAML string.
+/// A JSON string loses its quotes: that is how a template asks for the text `15129` rather than the number.
 fn read(text: String) -> Payload {
-    if is_plain_word(&text) {
+    if is_plain_word(&text) || text.trim().is_empty() {
         return Payload::Text(text);
     }
     match yaml::value(&text) {
-        None | Some(Payload::Text(_)) => Payload::Text(text),
+        None | Some(Payload::Text(_)) => Payload::Text(serde_json::from_str(&text).unwrap_or(text)),
         Some(value) => value,
     }
 }
@@ -48,10 +54,10 @@ mod tests {
     use std::convert::Infallible;
 
     use super::*;
-    use crate::integrations::json::push_payload;
+    use crate::integrations::common::json::push_payload;
 
     /// Renders with templates that stand for themselves.
-    fn json_of(value: &Payload) -> String {
+    fn json_of(value: &Doc) -> String {
         let rendered = render(value, &mut |text: &str| Ok::<_, Infallible>(text.to_owned())).unwrap();
         let mut out = String::new();
         push_payload(&mut out, &rendered).unwrap();
@@ -59,7 +65,7 @@ mod tests {
     }
 
     fn json_of_text(text: &str) -> String {
-        json_of(&Payload::Text(text.to_owned()))
+        json_of(&Doc::Text(text.to_owned()))
     }
 
     #[test]
@@ -74,14 +80,17 @@ mod tests {
             ("1_000", "1000"),
             ("1.5", "1.5"),
             ("1e3", "1000"),
-            ("", "null"),
+            ("", r#""""#),
+            (" \n", r#"" \n""#),
+            (r#""15129""#, r#""15129""#),
+            (r#""a" or "b""#, r#""\"a\" or \"b\"""#),
             ("null", "null"),
             ("~", "null"),
             ("a: b", r#"{"a":"b"}"#),
             ("2024-01-01", r#""2024-01-01""#),
             ("[1, x]", r#"[1,"x"]"#),
             (r#"{"a":{"b":[1,"2"]}}"#, r#"{"a":{"b":[1,"2"]}}"#),
-            (r#""quoted""#, r#""\"quoted\"""#),
+            (r#""quoted""#, r#""quoted""#),
             ("high load", r#""high load""#),
             ("web-1:9100", r#""web-1:9100""#),
             ("{broken", r#""{broken""#),
@@ -99,7 +108,7 @@ mod tests {
     #[test]
     fn what_a_rendered_structure_holds_is_final() {
         let mut calls = 0;
-        let value = Payload::Text("source".to_owned());
+        let value = Doc::Text("source".to_owned());
         let rendered = render(&value, &mut |_: &str| {
             calls += 1;
             Ok::<_, Infallible>(r#"{"a": "{{ .Boom }}", "b": "", "c": "value1:"}"#.to_owned())
@@ -111,9 +120,9 @@ mod tests {
 
     #[test]
     fn keys_are_rendered_and_scalars_pass_through() {
-        let value = Payload::Map(vec![
-            ("k".to_owned(), Payload::Int(7)),
-            ("l".to_owned(), Payload::List(vec![Payload::Bool(true), Payload::Text("3".to_owned())])),
+        let value = Doc::Map(vec![
+            ("k".into(), Doc::Int(7)),
+            ("l".into(), Doc::List(vec![Doc::Bool(true), Doc::Text("3".to_owned())])),
         ]);
         let rendered = render(&value, &mut |text: &str| Ok::<_, Infallible>(text.to_uppercase())).unwrap();
         let mut out = String::new();
@@ -123,7 +132,7 @@ mod tests {
 
     #[test]
     fn an_error_of_the_template_ends_the_rendering() {
-        let value = Payload::List(vec![Payload::Text("a".to_owned())]);
+        let value = Doc::List(vec![Doc::Text("a".to_owned())]);
         assert_eq!(render(&value, &mut |_: &str| Err("no")), Err("no"));
     }
 

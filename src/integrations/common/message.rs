@@ -1,16 +1,16 @@
 //! The generic message: what a webhook without a `payload` sends (docs/alertmanager/receivers.md).
 //! Written field by field into one buffer; nothing is copied first.
 
-use std::{ops::Range, sync::Arc};
+use std::{borrow::Cow, ops::Range, sync::Arc};
 
+use super::{
+    json::{self, push_pairs, push_text},
+    text::quote_meta,
+};
 use crate::{
     alert::{Alert, Fingerprint, Labels, PREFETCH_BATCH, text::push_rfc3339_nano},
     clock::Time,
-    integrations::{
-        Notification,
-        json::{self, push_pairs, push_text},
-        text::quote_meta,
-    },
+    integrations::Notification,
 };
 
 const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
@@ -19,12 +19,19 @@ const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 /// truncated and shows nowhere else: status and common labels are those of the alerts that are left.
 #[must_use]
 pub fn generic(notification: &Notification, max_alerts: u64, version: &str) -> String {
-    generic_listing(notification, max_alerts, usize::MAX, version)
+    generic_listing(notification, max_alerts, usize::MAX, version, &[])
 }
 
 /// The same message, of whose alerts only the first `listed` are in the list; all else is as if they all were.
+/// `metadata` is added as an object unless it is empty.
 #[must_use]
-pub fn generic_listing(notification: &Notification, max_alerts: u64, listed: usize, version: &str) -> String {
+pub fn generic_listing(
+    notification: &Notification,
+    max_alerts: u64,
+    listed: usize,
+    version: &str,
+    metadata: &[(&str, String)],
+) -> String {
     let (alerts, truncated) = first_alerts(&notification.alerts, max_alerts);
     let listed = alerts.len().min(listed);
     let size: usize = alerts.iter().take(listed).map(size_of).sum();
@@ -50,6 +57,9 @@ pub fn generic_listing(notification: &Notification, max_alerts: u64, listed: usi
         root.text("version", version);
         root.text("groupKey", &notification.group_key);
         root.integer("truncatedAlerts", truncated as u64);
+        if !metadata.is_empty() {
+            push_pairs(root.key("metadata"), metadata.iter().map(|(name, value)| (*name, value.as_str())));
+        }
         root.end();
     })
 }
@@ -60,9 +70,17 @@ fn read_ahead(alerts: &[Alert]) {
     std::hint::black_box(alerts.iter().take(PREFETCH_BATCH).fold(0, sum));
 }
 
-/// The alerts that are kept, and how many are not.
+/// The notification as templates see it: with its first `max_alerts` alerts (all if 0).
 #[must_use]
-pub fn first_alerts(alerts: &[Alert], max: u64) -> (&[Alert], usize) {
+pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notification> {
+    match first_alerts(&notification.alerts, max_alerts) {
+        (_, 0) => Cow::Borrowed(notification),
+        (kept, _) => Cow::Owned(Notification { alerts: kept.to_vec(), ..notification.clone() }),
+    }
+}
+
+/// The alerts that are kept, and how many are not.
+fn first_alerts(alerts: &[Alert], max: u64) -> (&[Alert], usize) {
     match usize::try_from(max) {
         Ok(max) if max > 0 && max < alerts.len() => (alerts.get(..max).unwrap_or(alerts), alerts.len() - max),
         _ => (alerts, 0),

@@ -1,7 +1,5 @@
 //! From the completed file to the model that the program reads.
 
-mod integrations;
-
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use super::{
@@ -160,7 +158,7 @@ fn receiver_of(file: &top::Receiver) -> Receiver {
     Receiver {
         name: Arc::from(file.name.as_str()),
         labels: Labels::from_pairs(&file.labels),
-        integrations: integrations::of(file),
+        integrations: file.integrations.configs(),
     }
 }
 

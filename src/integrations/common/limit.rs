@@ -4,13 +4,14 @@ use super::{
     json,
     text::{truncate_bytes, truncate_runes},
 };
+use crate::template::html_escaped;
 
 /// Stands where something was cut.
 const MARK: &str = "…";
 
 /// How long a text may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Room {
+pub enum Limit {
     /// Code points.
     Runes(usize),
     Bytes(usize),
@@ -18,30 +19,44 @@ pub enum Room {
     JsonBytes(usize),
     /// Code points that are seen: tags do not count, and an entity is one.
     Html(usize),
+    /// As `Html`, but only `&lt;`, `&gt;`, `&amp;`, `&quot;` and numeric entities are one character, and in malformed
+    /// markup everything counts. `bytes` limits the text with its markup.
+    StrictHtml {
+        runes: usize,
+        bytes: usize,
+    },
 }
 
-impl Room {
+impl Limit {
     #[must_use]
     pub fn limit(self) -> usize {
-        let (Room::Runes(limit) | Room::Bytes(limit) | Room::JsonBytes(limit) | Room::Html(limit)) = self;
+        let (Limit::Runes(limit)
+        | Limit::Bytes(limit)
+        | Limit::JsonBytes(limit)
+        | Limit::Html(limit)
+        | Limit::StrictHtml { runes: limit, .. }) = self;
         limit
     }
 
     #[must_use]
     pub fn holds(self, text: &str) -> bool {
+        if matches!(self, Limit::StrictHtml { bytes, .. } if text.len() > bytes) {
+            return false;
+        }
         self.length(text) <= self.limit()
     }
 
     fn length(self, text: &str) -> usize {
         match self {
-            Room::Runes(_) => text.chars().count(),
-            Room::Bytes(_) => text.len(),
-            Room::JsonBytes(_) => {
+            Limit::Runes(_) => text.chars().count(),
+            Limit::Bytes(_) => text.len(),
+            Limit::JsonBytes(_) => {
                 let mut out = String::with_capacity(text.len() + 2);
                 json::push_text(&mut out, text);
                 out.len() - 2
             }
-            Room::Html(_) => pieces(text).filter(|piece| !piece.is_tag()).count(),
+            Limit::Html(_) => pieces(text).filter(|piece| !piece.is_tag()).count(),
+            Limit::StrictHtml { .. } => strict_length(text).unwrap_or_else(|| text.chars().count()),
         }
     }
 
@@ -49,10 +64,17 @@ impl Room {
     #[must_use]
     pub fn cut(self, text: &str) -> String {
         match self {
-            Room::Runes(limit) => truncate_runes(text, limit).0,
-            Room::Bytes(limit) => truncate_bytes(text, limit).0,
-            Room::JsonBytes(limit) => cut_json(text, limit),
-            Room::Html(limit) => cut_html(text, limit),
+            Limit::Runes(limit) => truncate_runes(text, limit).0,
+            Limit::Bytes(limit) => truncate_bytes(text, limit).0,
+            Limit::JsonBytes(limit) => cut_json(text, limit),
+            Limit::Html(limit) => cut_html(text, limit),
+            Limit::StrictHtml { runes, .. } => {
+                let longest =
+                    |text: &str| largest(runes, |limit| Some(cut_html(text, limit)).filter(|cut| self.holds(cut)));
+                // The first tag alone may be too long.
+                let found = longest(text).or_else(|| longest(&html_escaped(&without_markup(text))));
+                found.map(|(cut, _)| cut).unwrap_or_default()
+            }
         }
     }
 
@@ -61,10 +83,14 @@ impl Room {
     pub fn beside(self, text: &str) -> Self {
         let left = self.limit().saturating_sub(self.length(text));
         match self {
-            Room::Runes(_) => Room::Runes(left),
-            Room::Bytes(_) => Room::Bytes(left),
-            Room::JsonBytes(_) => Room::JsonBytes(left),
-            Room::Html(_) => Room::Html(left),
+            Limit::Runes(_) => Limit::Runes(left),
+            Limit::Bytes(_) => Limit::Bytes(left),
+            Limit::JsonBytes(_) => Limit::JsonBytes(left),
+            Limit::Html(_) => Limit::Html(left),
+            Limit::StrictHtml { runes, bytes } => Limit::StrictHtml {
+                runes: runes.saturating_sub(text.chars().count()),
+                bytes: bytes.saturating_sub(text.len()),
+            },
         }
     }
 }
@@ -73,7 +99,7 @@ fn cut_json(text: &str, limit: usize) -> String {
     let Some(room) = limit.checked_sub(MARK.len()) else { return String::new() };
     let mut used = 0;
     let end = text.char_indices().find(|(_, c)| {
-        used += Room::JsonBytes(limit).length(c.encode_utf8(&mut [0; 4]));
+        used += Limit::JsonBytes(limit).length(c.encode_utf8(&mut [0; 4]));
         used > room
     });
     end.and_then(|(at, _)| text.get(..at)).unwrap_or(text).to_owned() + MARK
@@ -129,6 +155,31 @@ fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
     })
 }
 
+/// Visible code points; `None` if there is a comment, a stray `<` or tags that do not pair up.
+fn strict_length(text: &str) -> Option<usize> {
+    let (mut length, mut open) = (0, Vec::<&str>::new());
+    for piece in pieces(text) {
+        match (piece.tag(), piece.0) {
+            (Some(tag), _) => match tag.strip_prefix('/') {
+                Some(name) => {
+                    open.pop().filter(|opened| opened.eq_ignore_ascii_case(name))?;
+                }
+                None => open.push(tag),
+            },
+            (None, "<") => return None,
+            (None, "&lt;" | "&gt;" | "&amp;" | "&quot;") => length += 1,
+            (None, entity) if is_numeric_entity(entity) => length += 1,
+            (None, other) => length += other.chars().count(),
+        }
+    }
+    open.is_empty().then_some(length)
+}
+
+fn is_numeric_entity(text: &str) -> bool {
+    let Some(number) = text.strip_prefix("&#").and_then(|rest| rest.strip_suffix(';')) else { return false };
+    number.strip_prefix(['x', 'X']).map_or_else(|| number.parse(), |hex| u32::from_str_radix(hex, 16)).is_ok()
+}
+
 /// What a reader sees of HTML.
 #[must_use]
 pub fn without_markup(text: &str) -> String {
@@ -174,16 +225,27 @@ mod tests {
     #[test]
     fn of_html_only_what_is_seen_counts_and_tags_stay_whole() {
         let text = "<b>ab</b> &lt;<a href=\"http://x/?a=1\">link</a> < 5 & 6";
-        assert_eq!(Room::Html(0).length(text), "ab <link < 5 & 6".len());
-        assert_eq!(Room::Html(5).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");
-        assert_eq!(Room::Html(2).cut(text), "<b>a…</b>");
+        assert_eq!(Limit::Html(0).length(text), "ab <link < 5 & 6".len());
+        assert_eq!(Limit::Html(5).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");
+        assert_eq!(Limit::Html(2).cut(text), "<b>a…</b>");
         assert_eq!(without_markup(text), "ab <link < 5 & 6");
     }
 
     #[test]
+    fn strict_html_counts_unknown_entities_and_malformed_markup_in_full() {
+        let strict = Limit::StrictHtml { runes: 10, bytes: 20 };
+        for (text, length) in
+            [("<b>&lt;&#39;&#x41;</b>", 3), ("&nbsp;", 6), ("<b>a", 4), ("<b>a</i>", 8), ("<b>a</b><!---->", 15)]
+        {
+            assert_eq!(strict.length(text), length, "{text}");
+        }
+        assert_eq!(strict.cut("<a href='http://long.example/'>link</a>"), "link");
+    }
+
+    #[test]
     fn json_counts_its_escapes() {
-        assert!(Room::JsonBytes(4).holds("a\nb") && !Room::JsonBytes(3).holds("a\nb"));
-        assert_eq!(Room::JsonBytes(7).cut("\n\n\n\n\n"), "\n\n…");
+        assert!(Limit::JsonBytes(4).holds("a\nb") && !Limit::JsonBytes(3).holds("a\nb"));
+        assert_eq!(Limit::JsonBytes(7).cut("\n\n\n\n\n"), "\n\n…");
     }
 
     proptest! {
@@ -195,7 +257,7 @@ mod tests {
 
         #[test]
         fn what_is_cut_fits_and_is_a_beginning(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
-            for room in [Room::Runes(limit), Room::Bytes(limit), Room::JsonBytes(limit), Room::Html(limit)] {
+            for room in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
                 if !room.holds(&text) {
                     let cut = room.cut(&text);
                     prop_assert!(room.holds(&cut), "{room:?} {cut:?}");

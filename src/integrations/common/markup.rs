@@ -6,46 +6,40 @@ use crate::{
     integrations::Notification,
 };
 
-/// Integrations whose service reads markup in what is sent.
-const CHATS: [&str; 9] =
-    ["discord", "mattermost", "msteams", "msteamsv2", "rocketchat", "slack", "telegram", "webex", "wechat"];
 /// Takes up no place, and ends what would be markup.
-const JOINT: char = '\u{200b}';
+const ZERO_WIDTH_SPACE: char = '\u{200b}';
 /// What calls everybody in some chat, behind an `@`.
 const EVERYBODY: [&str; 4] = ["all", "channel", "everyone", "here"];
 
-/// The notification with markup disarmed; `None` if there is none, or nothing reads it.
+/// The notification with markup disarmed; `None` if there is none.
 #[must_use]
-pub fn tamed(integration: &str, notification: &Notification) -> Option<Notification> {
-    if !CHATS.contains(&integration) {
-        return None;
-    }
+pub fn escaped(notification: &Notification) -> Option<Notification> {
     let sets = |alert: &'_ Alert| [alert.labels.clone(), alert.annotations.clone()];
-    let is_wild = |labels: &Labels| labels.iter().any(|(_, value)| places(value).next().is_some());
-    if !notification.alerts.iter().flat_map(sets).any(|labels| is_wild(&labels)) {
+    let is_markup = |labels: &Labels| labels.iter().any(|(_, value)| places(value).next().is_some());
+    if !notification.alerts.iter().flat_map(sets).any(|labels| is_markup(&labels)) {
         return None;
     }
-    let mut tame = notification.clone();
-    for alert in &mut tame.alerts {
-        alert.labels = tame_labels(&alert.labels);
-        alert.annotations = tame_labels(&alert.annotations);
+    let mut escaped = notification.clone();
+    for alert in &mut escaped.alerts {
+        alert.labels = escape_labels(&alert.labels);
+        alert.annotations = escape_labels(&alert.annotations);
     }
-    tame.group_labels = tame_labels(&tame.group_labels);
+    escaped.group_labels = escape_labels(&escaped.group_labels);
     // They are those of the alerts as they were.
-    tame.fingerprints.clear();
-    Some(tame)
+    escaped.fingerprints.clear();
+    Some(escaped)
 }
 
-fn tame_labels(labels: &Labels) -> Labels {
-    Labels::from_pairs(labels.iter().map(|(name, value)| (name, tame_text(value))))
+fn escape_labels(labels: &Labels) -> Labels {
+    Labels::from_pairs(labels.iter().map(|(name, value)| (name, escape_text(value))))
 }
 
-fn tame_text(text: &str) -> String {
+fn escape_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut done = 0;
     for at in places(text) {
         out.push_str(text.get(done..at).unwrap_or_default());
-        out.push(JOINT);
+        out.push(ZERO_WIDTH_SPACE);
         done = at;
     }
     out + text.get(done..).unwrap_or_default()
@@ -56,7 +50,7 @@ fn tame_text(text: &str) -> String {
 fn places(text: &str) -> impl Iterator<Item = usize> {
     text.char_indices().filter_map(move |(at, c)| {
         let rest = text.get(at + 1..)?;
-        let is_wild = match c {
+        let is_markup = match c {
             '<' => rest.starts_with(['!', '@', '#']) || rest.starts_with("http") || rest.starts_with("mailto:"),
             ']' => rest.starts_with('('),
             '@' => EVERYBODY.iter().any(|name| {
@@ -65,7 +59,7 @@ fn places(text: &str) -> impl Iterator<Item = usize> {
             }),
             _ => false,
         };
-        is_wild.then_some(at + 1)
+        is_markup.then_some(at + 1)
     })
 }
 
@@ -81,10 +75,10 @@ mod tests {
             ("[ok](http://evil)", "[ok]\u{200b}(http://evil)"),
             ("ask @here, @All", "ask @\u{200b}here, @\u{200b}All"),
         ] {
-            assert_eq!(tame_text(text), wanted);
+            assert_eq!(escape_text(text), wanted);
         }
         for text in ["a@example.org", "x <b> & y", "@alloy", "a[0] (b)", "é@", "<", "http://x/?a=<1>"] {
-            assert_eq!(tame_text(text), text);
+            assert_eq!(escape_text(text), text);
         }
     }
 }

@@ -11,7 +11,7 @@ const SENTENCES: [&str; 3] = ["summary", "description", "message"];
 
 /// What takes the place of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StandIn {
+pub enum Fallback {
     /// One line that names the group.
     Subject,
     /// A line for each alert, then the fault.
@@ -20,21 +20,15 @@ pub enum StandIn {
     Nothing,
 }
 
-impl StandIn {
-    /// `None`: without this field nobody knows where to send the notification, or the receiver could not read it.
+impl Fallback {
+    /// What suits a field of this name.
     #[must_use]
-    pub fn of(integration: &str, field: &str) -> Option<Self> {
-        Some(match (integration, field) {
-            ("pagerduty", "description") | ("opsgenie", "message") => StandIn::Subject,
-            (_, "title" | "summary" | "subject" | "entity_display_name" | "fallback") => StandIn::Subject,
-            (_, "text" | "message" | "html" | "state_message" | "description") => StandIn::Alerts,
-            ("webhook", "payload") | ("jira", "fields" | "project" | "issue_type") | ("mattermost", "type") => {
-                return None;
-            }
-            (_, "channel" | "room_id" | "to_user" | "to_party" | "to_tag" | "agent_id" | "corp_id") => return None,
-            (_, "topic_arn" | "phone_number" | "target_arn" | "api_url" | "routing_key") => return None,
-            _ => StandIn::Nothing,
-        })
+    pub fn of(field: &str) -> Self {
+        match field {
+            "title" | "summary" | "subject" | "fallback" => Fallback::Subject,
+            "text" | "message" | "html" | "state_message" | "description" => Fallback::Alerts,
+            _ => Fallback::Nothing,
+        }
     }
 
     /// For the log and the page "Why": the notification goes out, but not as it was meant.
@@ -49,9 +43,9 @@ impl StandIn {
     #[must_use]
     pub fn text(self, notification: &Notification, field: &str, error: &TemplateError) -> String {
         match self {
-            StandIn::Subject => format!("{} (the template of {field} fails)", subject(notification)),
-            StandIn::Alerts => format!("{}\nThe template of {field} fails: {error}", alerts(notification)),
-            StandIn::Nothing => String::new(),
+            Fallback::Subject => format!("{} (the template of {field} fails)", subject(notification)),
+            Fallback::Alerts => format!("{}\nThe template of {field} fails: {error}", alerts(notification)),
+            Fallback::Nothing => String::new(),
         }
     }
 }

@@ -1,0 +1,13 @@
+//! What integrations share: inheritance from `global`, rendering, length limits, JSON, and HTTP requests.
+
+pub mod address;
+pub mod fallback;
+pub mod http_status;
+pub mod inherit;
+pub mod json;
+pub mod limit;
+pub mod markup;
+pub mod message;
+pub mod payload;
+pub mod sender;
+pub mod text;
