@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Limit for one integration, in case that it waits for something.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One note for each integration with a template that fails.
 pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, places: &[Place]) -> Vec<Note> {
@@ -57,7 +57,7 @@ async fn fault(
         is_resolved: false,
     };
     let notification = trial.notification(clock.now());
-    let outcome = tokio::time::timeout(PATIENCE, notifier.notify(&notification)).await.ok()?;
+    let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await.ok()?;
     let is_of_template = |error: &String| error.contains("failed to template") || error.starts_with("execute ");
     notification.faults.text().or_else(|| outcome.err().map(|error| error.message).filter(is_of_template))
 }

@@ -1,21 +1,20 @@
-//! Files of secrets and certificates that cannot be read now. They are needed at the first notification only, which is a
-//! bad moment to find out.
+//! Finds unreadable files of secrets and certificates at load time, rather than at the first notification.
 
 use std::{fs, io, path::Path};
 
 use super::places::Place;
 
-/// Their number is bounded by the text; more than a person reads are not looked at.
-const TOLD_MAX: usize = 20;
+/// Unreadable files that are reported.
+const REPORTED_MAX: usize = 20;
 
 /// Each key that names such a file, and why it cannot be read. `dir` is the folder of the configuration.
 pub fn absent_files<'p>(places: &'p [Place], dir: &Path) -> Vec<(&'p Place, io::Error)> {
     let named = places.iter().filter(|place| names_file(place));
-    named.filter_map(|place| Some((place, try_to_open(&place.value, dir).err()?))).take(TOLD_MAX).collect()
+    named.filter_map(|place| Some((place, try_to_open(&place.value, dir).err()?))).take(REPORTED_MAX).collect()
 }
 
 fn names_file(place: &Place) -> bool {
-    // What users name themselves are no settings.
+    // Keys in these maps are chosen by users and are not settings.
     let own = ["payload", "details", "headers", "fields", "custom_fields", "metadata"];
     place.key.ends_with("_file")
         && !place.value.is_empty()
@@ -37,14 +36,14 @@ mod tests {
     use crate::config::places::places;
 
     #[test]
-    fn a_file_that_is_not_there_is_told_and_what_users_name_so_is_not() {
+    fn a_missing_file_is_reported_unless_its_key_is_user_defined() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("there"), "x").unwrap();
         let text = "global:\n  smtp_auth_password_file: there\n  slack_api_url_file: ''\nreceivers:\n- name: r\n  \
                     pagerduty_configs:\n  - routing_key_file: /not/there\n    details: {core_file: nowhere}\n";
         let places = places(text);
         let absent = absent_files(&places, dir.path());
-        let told: Vec<_> = absent.iter().map(|(place, error)| (&*place.path, place.line, error.kind())).collect();
-        assert_eq!(told, [("receivers[0].pagerduty_configs[0].routing_key_file", 7, io::ErrorKind::NotFound)]);
+        let reported: Vec<_> = absent.iter().map(|(place, error)| (&*place.path, place.line, error.kind())).collect();
+        assert_eq!(reported, [("receivers[0].pagerduty_configs[0].routing_key_file", 7, io::ErrorKind::NotFound)]);
     }
 }

@@ -42,7 +42,7 @@ pub use absent::absent_files;
 pub use deprecations::ending_services;
 pub use model::*;
 
-/// A configuration may nest routes a few hundred deep; a small stack of the caller must not decide how far.
+/// Routes may nest a few hundred deep, which must not depend on the caller's stack size.
 const STACK_BYTES: usize = 64 << 20;
 
 /// What the flags say about reading configuration.
@@ -58,7 +58,7 @@ pub struct Loaded {
     pub config: Arc<Config>,
     /// The effective configuration, secrets masked: `config.original` of `/api/v2/status`.
     pub original: Arc<str>,
-    /// Of the file as read: `alertmanager_config_hash`.
+    /// Hash of the file: `alertmanager_config_hash`.
     pub hash: u64,
     /// For the log: what was accepted but is likely meant otherwise.
     pub warnings: Vec<String>,
@@ -135,7 +135,7 @@ pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, Co
 /// Does the work on a thread whose stack is large enough for documents of any depth that is accepted.
 ///
 /// # Errors
-/// There is no such thread.
+/// The thread cannot be started.
 fn with_deep_stack<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
     std::thread::scope(|scope| {
         let worker = std::thread::Builder::new().name("config".to_owned()).stack_size(STACK_BYTES);
@@ -165,7 +165,7 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
     Ok(http_config(&block))
 }
 
-/// The `http_config` of who configures nothing.
+/// The `http_config` with all defaults.
 #[must_use]
 pub fn default_http_config() -> HttpConfig {
     http_config(&Http::initial())

@@ -35,10 +35,10 @@ impl Config {
     }
 }
 
-/// What of `global` is used at run time. Everything that integrations inherit is resolved into them at load.
+/// The parts of `global` that are used at run time. Integrations inherit theirs at load time.
 #[derive(Clone, Debug)]
 pub struct Global {
-    /// Until when an alert posted without `endsAt` fires. Zero: it is over as it arrives.
+    /// How long an alert without `endsAt` fires. Zero: it is resolved on arrival.
     pub resolve_timeout: Duration,
     pub http: HttpConfig,
 }

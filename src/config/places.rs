@@ -1,4 +1,4 @@
-//! Where things stand in a YAML file: each key and list element with its path, its line and its value.
+//! The path, line and value of each key and list element of a YAML file.
 
 use crate::yaml::{Kind, NodeId, Tree};
 

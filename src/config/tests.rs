@@ -35,7 +35,7 @@ fn first_integration<T: Clone + 'static>(receiver: &str) -> T {
 }
 
 #[test]
-fn a_route_has_defaults_and_hands_them_down() {
+fn routes_inherit_defaults() {
     let root = root("{receiver: r, group_by: [x], routes: [{receiver: a, group_wait: 1s, routes: [{group_by: []}]}]}");
     let child = &root.routes[0];
     let grandchild = &child.routes[0];
@@ -62,7 +62,7 @@ fn route_labels_are_merged_and_the_child_wins() {
 }
 
 #[test]
-fn intervals_are_not_handed_down() {
+fn time_intervals_are_not_inherited() {
     let text =
         "route: {receiver: r, routes: [{mute_time_intervals: [t], routes: [{}]}]}\ntime_intervals: [{name: t}]\n";
     let loaded = loaded(&format!("{text}{RECEIVERS}"));
@@ -93,7 +93,7 @@ fn a_null_is_a_zero_value_for_scalars_and_absence_for_blocks() {
 }
 
 #[test]
-fn a_merge_acts_where_it_stands() {
+fn a_merge_key_overrides_earlier_keys_but_not_later_ones() {
     let root = root(
         "{receiver: r, routes: [&a {group_wait: 1s, continue: true}, {<<: *a, group_wait: 2s}, {group_wait: 2s, <<: *a}]}",
     );
@@ -103,7 +103,7 @@ fn a_merge_acts_where_it_stands() {
 }
 
 #[test]
-fn all_wrong_keys_of_a_file_are_told_at_once() {
+fn all_wrong_keys_are_reported_at_once() {
     let text =
         "route:\n  receiver: r\n  recievers: []\n  group_wait: 1s\n  group_wait: 1s\n  continue: maybe\nglobl: {}\n";
     assert_eq!(
@@ -117,7 +117,7 @@ fn all_wrong_keys_of_a_file_are_told_at_once() {
 }
 
 #[test]
-fn a_failed_check_tells_line_or_receiver() {
+fn a_failed_check_names_the_line_or_the_receiver() {
     let slack = "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - fields:\n    - title: x\n";
     assert_eq!(refused(slack), "missing value in Slack field configuration (line 6)");
     let email = "route: {receiver: r}\nreceivers: [{name: r, email_configs: [{to: x}]}]\n";

@@ -110,7 +110,7 @@ impl Discord {
     }
 }
 
-/// Few texts are none: those with control characters or broken percent-encoding.
+/// Only control characters and invalid percent-encoding are rejected.
 fn could_be_url(text: &str) -> bool {
     let encodes = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     !text.chars().any(|c| c.is_ascii_control()) && text.split('%').skip(1).all(encodes)

@@ -94,7 +94,7 @@ struct IncidentIo {
     sender: Sender,
     config: IncidentIoConfig,
     url: SecretSource,
-    /// `Bearer <token>`; without one, the HTTP client authorises, or nobody does.
+    /// `Bearer <token>`; `None` leaves authorization to `http_config`.
     authorization: Option<HeaderValue>,
     token: Option<String>,
 }
@@ -103,7 +103,7 @@ impl IncidentIo {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let truncated = message::truncated(notification, self.config.max_alerts);
         let mut render = self.sender.render(&truncated);
-        render.keep_all(self.token.clone());
+        render.add_secrets(self.token.clone());
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
@@ -118,11 +118,11 @@ impl IncidentIo {
             request.headers.insert(AUTHORIZATION, authorization.clone());
         }
         let response = self.sender.exchange(request).await?;
-        http_status::check_with(&response, RETRY_CODES, self.sender.now(), complaint)?;
+        http_status::check_with(&response, RETRY_CODES, self.sender.now(), error_detail)?;
         Ok(Receipt::default())
     }
 
-    /// One that is too long keeps only its first alert.
+    /// A message that is too large keeps only its first alert.
     fn message(&self, notification: &Notification, metadata: &[(&str, String)]) -> String {
         let max_alerts = self.config.max_alerts;
         let whole = message::generic_listing(notification, max_alerts, usize::MAX, MESSAGE_VERSION, metadata);
@@ -146,8 +146,8 @@ impl IncidentIo {
     }
 }
 
-/// What the answer says of the failure: its texts `message` and `error`, and its `errors` whatever they are.
-fn complaint(response: &Response) -> String {
+/// The fields `message`, `error` and `errors` of an error response.
+fn error_detail(response: &Response) -> String {
     let Ok(Value::Object(fields)) = serde_json::from_slice::<Value>(&response.body) else {
         return String::from_utf8_lossy(&response.body).into_owned();
     };
@@ -172,10 +172,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_complains_in_several_fields() {
+    fn error_details_are_joined_from_several_fields() {
         let said = |body: &'static str| {
             let body = Bytes::from_static(body.as_bytes());
-            complaint(&Response {
+            error_detail(&Response {
                 status: 400,
                 headers: Default::default(),
                 body,

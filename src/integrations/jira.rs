@@ -10,7 +10,7 @@
 //! The search of Jira Cloud lags behind by seconds to minutes. So the key of an issue that was made here is kept, and the
 //! issue is asked for by it when the search finds none: the group must not get a second one.
 //!
-//! A call without an answer is final: whether Jira did something is unknown, and the search of the next flush tells.
+//! A call without a response is not retried: its effect is unknown until the search of the next flush.
 
 use std::collections::BTreeMap;
 
@@ -224,7 +224,7 @@ struct Group {
 impl Jira {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.keep_all(address::secrets(&self.api_url));
+        render.add_secrets(address::secrets(&self.api_url));
         self.create_or_update(&render, notification).await.map_err(|error| render.hide(error))
     }
 
@@ -338,7 +338,7 @@ impl Jira {
         self.call(&what, Method::POST, url, Some(body)).await.map(drop)
     }
 
-    /// What an issue is made of; configured `fields` come before ours.
+    /// The request body of an issue; configured `fields` override the generated ones.
     fn issue(&self, render: &Render<'_>, group: &Group, is_new: bool) -> Result<String, NotifyError> {
         let config = &self.config;
         let mut fields: BTreeMap<&str, String> = BTreeMap::new();
@@ -409,7 +409,7 @@ impl Jira {
         address::join(&self.api_url, &format!("issue/{}{then}", address::escape_segment(&issue.key)))
     }
 
-    /// One call, which must succeed; `what` failed otherwise.
+    /// Makes one API call; `what` is the prefix of its error.
     async fn call(
         &self,
         what: &str,
@@ -438,7 +438,7 @@ impl Issue {
     }
 }
 
-/// The search of Jira Cloud is another one, which only version 3 has.
+/// Jira Cloud has a different search endpoint, only in version 3.
 fn search_url(api_url: &str, api_type: &str) -> String {
     let is_cloud = match api_type {
         "cloud" => true,

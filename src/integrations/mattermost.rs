@@ -284,7 +284,7 @@ fn push_fields(
     Ok(())
 }
 
-/// Only urgent messages may insist until they are read, and a standard one asks for nothing.
+/// Only urgent messages may be persistent, and standard ones cannot request an acknowledgement.
 fn push_priority(render: &Render<'_>, priority: &MattermostPriority, root: &mut Object<'_>) -> Result<(), NotifyError> {
     let rendered = render.text("priority", &priority.priority)?.to_lowercase();
     let level = match rendered.as_str() {

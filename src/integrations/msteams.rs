@@ -20,7 +20,7 @@ use crate::{
 
 /// Of the text, as it is written in the request. Connectors take 28 kB in all.
 const TEXT_BYTES_MAX: usize = 20_000;
-/// A connector answers 200 whatever Teams says, and tells of it in the text.
+/// A connector responds with 200 even if Teams fails, and reports the failure in the body.
 const FAILURES: [&str; 2] = ["returned HTTP error", "delivery failed"];
 const RED: &str = "8C1A1A";
 const GREEN: &str = "2DC72D";
@@ -88,9 +88,9 @@ impl MsTeams {
         let request = Request { body_wanted: true, ..Request::post_json(url, self.card(render, notification)?) };
         let response = self.sender.exchange(request).await?;
         http_status::check(&response, &[], self.sender.now())?;
-        let said = String::from_utf8_lossy(&response.body);
-        match FAILURES.iter().any(|words| said.to_lowercase().contains(&words.to_lowercase())) {
-            true => Err(NotifyError { retry: said.contains("429"), ..http_status::refused(&format!("Teams: {said}")) }),
+        let body = String::from_utf8_lossy(&response.body);
+        match FAILURES.iter().any(|words| body.to_lowercase().contains(&words.to_lowercase())) {
+            true => Err(NotifyError { retry: body.contains("429"), ..http_status::refused(&format!("Teams: {body}")) }),
             false => Ok(Receipt::default()),
         }
     }

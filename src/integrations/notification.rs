@@ -67,8 +67,8 @@ pub struct Notification {
     /// Already without resolved ones where `send_resolved` is off; sorted by job, instance, label order.
     /// Firing alerts have `ends_at: None`.
     pub alerts: Vec<Alert>,
-    /// Of these alerts, in their order, as far as they are known already: to compute one costs as much as to write half
-    /// of the alert.
+    /// The fingerprints of the first alerts, where already known: computing one costs half as much as writing the
+    /// alert.
     pub fingerprints: Vec<Fingerprint>,
     pub reason: Reason,
     /// The moment against which "resolved" is judged.
@@ -81,12 +81,12 @@ pub struct Notification {
     pub faults: Faults,
 }
 
-/// What was wrong with the templates of a notification that went out all the same. Clones are the same.
+/// Template errors for which a fallback text was sent. Clones share the list.
 #[derive(Clone, Debug, Default)]
 pub struct Faults(Arc<Mutex<Vec<String>>>);
 
 impl Faults {
-    /// Whether this one is new.
+    /// Records a fault; returns whether it is new.
     pub fn note(&self, fault: String) -> bool {
         let mut faults = self.0.lock();
         let is_new = !faults.contains(&fault);
@@ -104,8 +104,8 @@ impl Faults {
     }
 }
 
-/// Set by an integration when the receiver has the whole message and is bound to deliver it, but has not confirmed it
-/// yet: to give up early then means to send it twice. Clones are the same.
+/// Set when the receiver has the whole message but has not confirmed it yet; abandoning the attempt then causes a
+/// duplicate. Clones share the flag.
 #[derive(Clone, Debug, Default)]
 pub struct HandedOver(Arc<AtomicBool>);
 
@@ -158,7 +158,7 @@ impl Notification {
     }
 }
 
-/// The receiver took it.
+/// The result of a successful attempt.
 #[derive(Clone, Debug, Default)]
 pub struct Receipt {
     /// Replaces the group's memory for this integration when given.
@@ -219,7 +219,7 @@ impl FailureReason {
 pub enum Progress {
     /// Nothing of the message left this node: template error, connect, DNS or TLS failure.
     NotSent,
-    /// The receiver said no.
+    /// The receiver rejected the message.
     Refused,
     /// The message may have been taken: time-out or broken connection after it was written.
     Ambiguous,
@@ -236,8 +236,8 @@ pub struct NotifyError {
     pub progress: Progress,
     /// `Retry-After` of the answer, where the vendor sends it.
     pub retry_after: Option<Duration>,
-    /// Counts as a failed notification at once, although it is tried again: Alertmanager gives up here, and who has an
-    /// alert on that metric shall hear of it as before.
+    /// Counts as a failed notification although it is retried. Alertmanager gives up here, and alerts on that metric
+    /// have to fire as they do with Alertmanager.
     pub counts_at_once: bool,
 }
 

@@ -273,7 +273,7 @@ impl Notifier for OpsGenie {
     }
 }
 
-/// A failed call says nothing of the ones before it: with those, part of the notification has arrived.
+/// If an earlier call succeeded, part of the notification has arrived even though this call was not sent.
 fn after(before: Progress, error: NotifyError) -> NotifyError {
     match error.progress {
         Progress::NotSent => NotifyError { progress: before, ..error },

@@ -148,7 +148,7 @@ struct PagerDuty {
     config: PagerDutyConfig,
 }
 
-/// What both versions say.
+/// The fields that both API versions have.
 struct Event {
     key: String,
     incident: String,
@@ -260,7 +260,7 @@ impl PagerDuty {
         Ok(())
     }
 
-    /// Those that lead nowhere are left out.
+    /// Links with an empty `href` are left out.
     fn write_links(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let mut links = Vec::new();
         for link in &self.config.links {
@@ -282,7 +282,7 @@ impl PagerDuty {
 
     async fn post(&self, url: String, body: String, retry_codes: &[u16]) -> Result<(), NotifyError> {
         let response = self.sender.exchange(Request::post_json(url, body)).await?;
-        http_status::check_with(&response, retry_codes, self.sender.now(), complaint)
+        http_status::check_with(&response, retry_codes, self.sender.now(), error_detail)
     }
 }
 
@@ -303,7 +303,7 @@ impl Event {
             integration = "pagerduty",
             bytes = body.len(),
             limit = EVENT_BYTES_MAX,
-            "an event is too large: it is sent without its details"
+            "Truncated Details because the event exceeds the size limit"
         );
         self.details = Payload::Map(vec![("error".to_owned(), Payload::Text(DETAILS_DROPPED.to_owned()))]);
         write(&self)
@@ -316,7 +316,7 @@ impl Event {
             root.text_unless_empty("incident_key", &self.incident);
             root.text("event_type", self.action);
             root.text_unless_empty("description", &self.summary);
-            // The reference writes v1 and v2 from one structure, in which these two always show.
+            // Alertmanager writes v1 and v2 from one structure, in which these two always show.
             root.text("event_action", "");
             root.null("payload");
             if self.action == "trigger" {
@@ -332,13 +332,13 @@ impl Event {
     }
 }
 
-/// What the API knows. Alerts of different severities in one group, for instance, have none in common.
+/// Replaces a severity that the API would reject, such as the empty one of a group with mixed severities.
 fn known_severity(rendered: &str) -> String {
     let severity = rendered.trim().to_lowercase();
     if SEVERITIES.contains(&severity.as_str()) {
         return severity;
     }
-    tracing::warn!(integration = "pagerduty", severity = rendered, "PagerDuty knows no such severity: error is sent");
+    tracing::warn!(integration = "pagerduty", severity = rendered, "Unknown severity, using error");
     "error".to_owned()
 }
 
@@ -350,10 +350,10 @@ async fn key_of(render: &mut Render<'_>, what: &str, source: &SecretSource) -> R
     Ok(key)
 }
 
-/// What a refused event is blamed for: only status 400 comes with reasons.
-fn complaint(response: &Response) -> String {
+/// The error details of a response; only status 400 has them.
+fn error_detail(response: &Response) -> String {
     #[derive(Deserialize)]
-    struct Complaint {
+    struct ErrorBody {
         #[serde(default)]
         message: String,
         #[serde(default)]
@@ -362,8 +362,8 @@ fn complaint(response: &Response) -> String {
     if response.status != 400 {
         return String::new();
     }
-    match serde_json::from_slice::<Complaint>(&response.body) {
-        Ok(said) => format!("{}: {}", said.message, said.errors.join(",")),
+    match serde_json::from_slice::<ErrorBody>(&response.body) {
+        Ok(body) => format!("{}: {}", body.message, body.errors.join(",")),
         Err(_) => String::new(),
     }
 }

@@ -100,14 +100,14 @@ impl Pushover {
         if response.status == URL_TOO_LONG {
             response = self.sender.exchange(self.form(query)).await?;
         }
-        // 429 is the quota of a month.
+        // 429 means that the monthly quota is used up.
         let outcome = http_status::check(&response, &[], self.sender.now());
         let is_final = |error: &NotifyError| error.reason == FailureReason::RateLimited;
         outcome.map_err(|error| NotifyError { retry: error.retry && !is_final(&error), ..error })?;
         Ok(Receipt::default())
     }
 
-    /// Texts of many bytes a letter make long URLs.
+    /// The parameters as a form body, for when non-ASCII text makes the URL too long.
     fn form(&self, query: String) -> Request {
         let form = HeaderValue::from_static("application/x-www-form-urlencoded");
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, form)]);

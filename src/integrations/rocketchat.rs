@@ -154,7 +154,7 @@ struct RocketChat {
     secrets: [String; 2],
 }
 
-/// What Rocket.Chat says.
+/// The response body.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -165,8 +165,8 @@ struct Reply {
 impl RocketChat {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.keep_all(address::secrets(&self.url));
-        render.keep_all(self.secrets.iter().cloned());
+        render.add_secrets(address::secrets(&self.url));
+        render.add_secrets(self.secrets.iter().cloned());
         self.post(&render).await.map_err(|error| render.hide(error))
     }
 
@@ -175,7 +175,7 @@ impl RocketChat {
         request.headers.extend(self.credentials());
         let response = self.sender.exchange(Request { body_wanted: true, ..request }).await?;
         http_status::check(&response, &[], self.sender.now())?;
-        judge(&response)?;
+        check_response(&response)?;
         Ok(Receipt::default())
     }
 
@@ -237,7 +237,7 @@ fn push_action(render: &Render<'_>, action: &RocketChatAction, mut out: Object<'
 }
 
 /// A good status is not enough: errors come with 200 as well.
-fn judge(response: &Response) -> Result<(), NotifyError> {
+fn check_response(response: &Response) -> Result<(), NotifyError> {
     match serde_json::from_slice::<Reply>(&response.body) {
         Ok(reply) if reply.success => Ok(()),
         Ok(reply) => Err(http_status::refused(&format!("error response from Rocket.Chat: {}", reply.error))),

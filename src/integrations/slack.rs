@@ -54,14 +54,14 @@ const MESSAGE_LOST: [&str; 6] = [
     "channel_not_found",
 ];
 
-/// Texts of a message, by the documentation.
+/// The documented limit of a message's texts.
 const TEXT_RUNES_MAX: usize = 40_000;
-/// Of a message that was too long all the same: Slack does not say what it counts.
+/// The limit for a second try when Slack still finds the message too long.
 const SHORT_RUNES_MAX: usize = 3_000;
-/// Errors that another attempt may cure.
+/// Errors that are retried.
 const TRANSIENT: [&str; 6] =
     ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable", "request_timeout"];
-/// Errors about the length, in words or as an HTTP status 400.
+/// Errors which mean that the message is too long.
 const TOO_LONG: [&str; 3] = ["msg_too_long", "invalid_attachments", "msg_blocks_too_long"];
 
 structure! {
@@ -283,7 +283,7 @@ enum Target<'a> {
     Thread(FirstMessage<'a>),
 }
 
-/// What Slack says in JSON.
+/// The JSON response body.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -295,7 +295,7 @@ struct Reply {
 
 /// Why a message was not taken.
 enum Refusal {
-    /// There is nothing left to edit.
+    /// The first message is gone.
     Lost(NotifyError),
     Final(NotifyError),
 }
@@ -363,7 +363,7 @@ impl Slack {
         let body = self.message(render, &channel, target, Limit::Runes(runes_max)).map_err(Refusal::Final)?;
         let request = Request { body_wanted: true, ..Request::post_json(url, body) };
         let response = self.sender.exchange(request).await.map_err(Refusal::Final)?;
-        self.judge(&response).map_err(|refusal| refusal.in_channel(&channel))
+        self.check_response(&response).map_err(|refusal| refusal.in_channel(&channel))
     }
 
     fn message(
@@ -430,17 +430,17 @@ impl Slack {
     }
 
     /// A good status is not enough: errors come with 200 as well.
-    fn judge(&self, response: &Response) -> Result<Reply, Refusal> {
+    fn check_response(&self, response: &Response) -> Result<Reply, Refusal> {
         http_status::check(response, &[429], self.sender.now()).map_err(Refusal::Final)?;
         let content_type = response.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         if !content_type.starts_with("application/json") {
-            let said = String::from_utf8_lossy(&response.body);
-            return match &*said {
+            let body = String::from_utf8_lossy(&response.body);
+            return match &*body {
                 "ok" if response.body_complete => Ok(Reply::default()),
                 _ if !response.body_complete => {
                     Err(Refusal::Final(http_status::unreadable("could not read the answer")))
                 }
-                said => Err(Refusal::Final(http_status::refused(&format!("error response from Slack: {said}")))),
+                body => Err(Refusal::Final(http_status::refused(&format!("error response from Slack: {body}")))),
             };
         }
         match serde_json::from_slice::<Reply>(&response.body) {

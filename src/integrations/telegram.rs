@@ -1,7 +1,7 @@
 //! The Telegram integration: a bot's message to a chat (docs/alertmanager/receivers.md).
 //!
-//! Whether a message was taken is said in the answer's JSON, whatever its status. Every failure may be tried
-//! again, even those that will not go away: so does Alertmanager.
+//! The JSON body says whether a message was accepted, whatever the status. As in Alertmanager, every failure is
+//! retried.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ use crate::{
 
 const TEXT_RUNES_MAX: usize = 4096;
 const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
-/// What Telegram says of markup that it cannot read, of a `_` in a label for instance.
+/// Telegram's error for invalid markup, such as a `_` from a label.
 const BAD_MARKUP: &str = "can't parse entities";
 
 structure! {
@@ -123,7 +123,7 @@ struct Telegram {
     unreadable: Mutex<String>,
 }
 
-/// What the bot API says.
+/// The response body of the bot API.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -138,11 +138,11 @@ struct Reply {
 struct ReplyParameters {
     /// Seconds.
     retry_after: u32,
-    /// The group has become a larger one, under another id.
+    /// The group was upgraded to a supergroup with this id.
     migrate_to_chat_id: Option<i64>,
 }
 
-/// What is sent, and may have to be sent in another way.
+/// Changed for a second request if the chat has moved or the markup is rejected.
 struct Message {
     chat_id: i64,
     parse_mode: String,
@@ -166,9 +166,9 @@ impl Telegram {
         let token = render
             .plain_secret("bot_token_file", &self.config.bot_token.source(&self.config.bot_token_file))
             .await
-            .map_err(again)?;
+            .map_err(retryable)?;
         if let Some((_bot, key)) = token.split_once(':') {
-            render.keep_all([key.to_owned()]);
+            render.add_secrets([key.to_owned()]);
         }
         let url = format!("{}/bot{token}/sendMessage", self.api_url.trim_end_matches('/'));
         let parse_mode = self.config.parse_mode.clone();
@@ -177,8 +177,10 @@ impl Telegram {
         loop {
             let mut request = Request { body_wanted: true, ..Request::post_json(url.clone(), self.body(&message)) };
             request.headers.insert(USER_AGENT, HeaderValue::from_static(LIBRARY_USER_AGENT));
-            let response = self.sender.exchange(request).await.map_err(again)?;
-            let Err(Refusal { error, moved_to }) = self.judge(&response) else { return Ok(Receipt::default()) };
+            let response = self.sender.exchange(request).await.map_err(retryable)?;
+            let Err(Refusal { error, moved_to }) = self.check_response(&response) else {
+                return Ok(Receipt::default());
+            };
             match moved_to.filter(|_| !moved) {
                 Some(chat_id) => {
                     tracing::warn!(integration = "telegram", chat_id, "the group has a new id: set chat_id to it");
@@ -196,7 +198,7 @@ impl Telegram {
         }
     }
 
-    /// Once may be an accident: the second time the markup is at fault.
+    /// The markup is dropped only when the same text is rejected twice.
     fn is_refused_again(&self, message: &Message) -> bool {
         let mut unreadable = self.unreadable.lock();
         let is_known = *unreadable == message.text;
@@ -217,7 +219,7 @@ impl Telegram {
         }
         let file = SecretSource::File(self.config.chat_id_file.clone().into());
         let unusable =
-            |why: &dyn std::fmt::Display| again(http_status::unsendable(format!("read chat_id_file: {why}")));
+            |why: &dyn std::fmt::Display| retryable(http_status::unsendable(format!("read chat_id_file: {why}")));
         let text = read_secret(&file).await.map_err(|error| unusable(&error))?;
         text.parse().map_err(|_| unusable(&"it does not hold a chat's number"))
     }
@@ -240,14 +242,14 @@ impl Telegram {
         })
     }
 
-    fn judge(&self, response: &Response) -> Result<(), Refusal> {
+    fn check_response(&self, response: &Response) -> Result<(), Refusal> {
         let of = |error| Refusal { error, moved_to: None };
         let reply = match serde_json::from_slice::<Reply>(&response.body) {
             Ok(reply) if reply.ok => return Ok(()),
             Ok(reply) => reply,
             Err(error) => {
                 let checked = http_status::check(response, &[], self.sender.now());
-                let checked = checked.map_err(|error| NotifyError { reason: FailureReason::Other, ..again(error) });
+                let checked = checked.map_err(|error| NotifyError { reason: FailureReason::Other, ..retryable(error) });
                 return checked
                     .and_then(|()| Err(http_status::unreadable(&format!("could not read the answer: {error}"))))
                     .map_err(of);
@@ -261,13 +263,13 @@ impl Telegram {
         let error = NotifyError {
             reason: FailureReason::from_status(code),
             retry_after: Some(wait).filter(|wait| !wait.is_zero()),
-            ..again(refused)
+            ..retryable(refused)
         };
         Err(Refusal { error, moved_to: parameters.migrate_to_chat_id })
     }
 }
 
-fn again(error: NotifyError) -> NotifyError {
+fn retryable(error: NotifyError) -> NotifyError {
     NotifyError { retry: true, ..error }
 }
 

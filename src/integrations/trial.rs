@@ -1,4 +1,4 @@
-//! One notification beside the pipeline: to test a receiver, or to see what its templates make of an alert.
+//! A notification outside the pipeline, to test a receiver or its templates.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::{
     template::Templates,
 };
 
-/// One alert that says of itself what it is.
+/// The alert of a test notification.
 pub struct Trial<'a> {
     pub receiver: &'a str,
     /// With `alertname`, by which it is grouped.

@@ -78,7 +78,7 @@ struct Webex {
 impl Webex {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.keep_all(address::secrets(&self.api_url));
+        render.add_secrets(address::secrets(&self.api_url));
         self.post(&render).await.map_err(|error| render.hide(error))
     }
 

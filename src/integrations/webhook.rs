@@ -91,7 +91,7 @@ impl Webhook {
         if url.is_empty() {
             return Err(http_status::unsendable("webhook URL is empty after templating"));
         }
-        render.keep_all(address::secrets(&url));
+        render.add_secrets(address::secrets(&url));
         self.sender.deliver(Request::post_json(url, self.message(render, notification)?), &[]).await
     }
 
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_configured_timeout_is_named_and_tried_again() {
+    async fn the_configured_timeout_is_named_and_retried() {
         let server = Server::start(|_| Answer { delay: Duration::from_secs(60), ..Answer::ok() }).await;
         let config = WebhookConfig { timeout: GoDuration(150_000_000), ..config(&server.url("/")) };
         let error = failure(&config).await;

@@ -40,7 +40,7 @@ use crate::{
 /// The service refuses longer ones, or cuts them itself.
 const MESSAGE_BYTES_MAX: usize = 2048;
 const TOKEN_LIFE: Duration = Duration::from_hours(2);
-/// Error codes by which a token is no good, or no good any more.
+/// Error codes for an invalid or expired token.
 const TOKEN_INVALID: i64 = 40014;
 const TOKEN_EXPIRED: i64 = 42001;
 /// "Busy, try again".
@@ -145,7 +145,7 @@ struct Token {
     good_until: Instant,
 }
 
-/// What the API says to either call.
+/// The response body of both calls.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -166,7 +166,7 @@ impl WeChat {
         let corporation = render.text("corp_id", &self.config.corp_id)?;
         let secret = render.secret("api_secret", &self.config.api_secret.source(&self.config.api_secret_file)).await?;
         let (token, is_new) = self.token(corporation, secret).await?;
-        render.keep_all([token.clone()]);
+        render.add_secrets([token.clone()]);
         let query = Serializer::new(String::new()).append_pair("access_token", &token).finish();
         let url = format!("{}message/send?{query}", self.api_url);
         let request = Request { body_wanted: true, ..Request::post_json(url, message) };
@@ -195,7 +195,7 @@ impl WeChat {
         }
     }
 
-    /// A good token, and whether it was fetched for this.
+    /// A valid token, and whether it was just fetched.
     async fn token(&self, corporation: String, secret: String) -> Result<(String, bool), NotifyError> {
         let mut kept = self.token.lock().await;
         let now = self.clock.monotonic();

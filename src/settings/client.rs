@@ -113,6 +113,8 @@ fn text_source(inline: &str, file: &str) -> Option<TextSource> {
     if inline.is_empty() { path(file).map(TextSource::File) } else { Some(TextSource::Inline(inline.to_owned())) }
 }
 
+/// Converts a checked `http_config` block.
+#[must_use]
 pub fn http_config(file: &Http) -> HttpConfig {
     HttpConfig {
         basic_auth: file.basic_auth.as_ref().map(|auth| BasicAuth {
@@ -151,6 +153,8 @@ fn has_secret_ref(file: &Http) -> bool {
         || file.oauth2.as_deref().is_some_and(oauth2)
 }
 
+/// Converts a checked `oauth2` block, with its defaults.
+#[must_use]
 pub fn oauth2_config(file: &http::OAuth2) -> OAuth2 {
     let jwt = || OAuth2Jwt {
         key: file.client_certificate_key.or_file(&file.client_certificate_key_file),
@@ -190,6 +194,8 @@ fn connect_header(file: &BTreeMap<String, Vec<SecretText>>) -> Vec<(String, Vec<
     file.iter().map(|(name, values)| (name.clone(), values.iter().map(|value| value.0.clone()).collect())).collect()
 }
 
+/// Canonical names, each with its values in sending order.
+#[must_use]
 pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
     let sources = |header: &http::Header| {
         let values = header.values.iter().map(|value| HeaderValueSource::Plain(value.clone()));
@@ -200,6 +206,8 @@ pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
     file.0.iter().map(|(name, header)| (http::canonical_header(name), sources(header))).collect()
 }
 
+/// Converts a checked `tls_config` block.
+#[must_use]
 pub fn tls_config(file: &Tls) -> TlsConfig {
     TlsConfig {
         ca: text_source(&file.ca, &file.ca_file),

@@ -1,6 +1,6 @@
-//! Text of files as people save them: UTF-8, or UTF-16 with the mark that Windows puts in front.
+//! Decodes text files: UTF-8, or UTF-16 with a byte order mark.
 
-/// The text of a file; `Err`: the byte at which it is none.
+/// The text of a file; `Err` holds the offset of the first invalid byte.
 ///
 /// # Errors
 /// It is neither UTF-8 nor marked UTF-16.
@@ -12,7 +12,7 @@ pub fn text_of(bytes: Vec<u8>) -> Result<String, usize> {
     }
 }
 
-/// Without its mark.
+/// Skips the byte order mark.
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
     let (units, rest) = bytes.as_chunks();
     if !rest.is_empty() {

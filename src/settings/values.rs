@@ -128,7 +128,7 @@ impl Dump for GoDuration {
     }
 }
 
-/// As [`GoDuration`], but a bare number lacks its unit.
+/// As [`GoDuration`], but a number without a unit is an error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PushoverDuration(pub GoDuration);
 
@@ -162,7 +162,7 @@ impl Dump for PushoverDuration {
 pub struct HttpUrl(pub Url);
 
 impl HttpUrl {
-    /// Of the program's own defaults.
+    /// For built-in defaults.
     #[must_use]
     pub fn known(text: &str) -> Option<Self> {
         Url::parse_http(text).ok().map(HttpUrl)

@@ -124,7 +124,7 @@ impl View<'_> {
 pub struct Decoder<'t> {
     tree: &'t Tree,
     pub context: Context<'t>,
-    /// What was accepted, but should be told to its writer.
+    /// Warnings about values that were accepted.
     pub warnings: Vec<String>,
     /// Issues and failed checks, at most [`FAULTS_MAX`].
     pub faults: Vec<Fault>,

@@ -266,7 +266,7 @@ fn is_break(c: char) -> bool {
     matches!(c, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
-/// Whether a character may stand outside double quotes. Beyond the basic plane none does, as in the reference.
+/// Whether a character may stand outside double quotes. Beyond the basic plane none does, as in Alertmanager.
 fn is_printable(c: char) -> bool {
     matches!(c, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')
 }

@@ -20,7 +20,7 @@ use decode::{Context, Decode, Decoder};
 use emit::Doc;
 
 /// A free-form YAML value (webhook `payload`, PagerDuty `details`, Jira `fields`).
-/// Map entries whose key is not a string have been dropped, as the reference drops them at rendering.
+/// Map entries whose key is not a string have been dropped, as Alertmanager drops them at rendering.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Payload {
     Null,
@@ -28,13 +28,13 @@ pub enum Payload {
     Int(i64),
     UInt(u64),
     Float(f64),
-    /// A template.
+    /// Already rendered, where it comes from a template.
     Text(String),
     List(Vec<Payload>),
     Map(Vec<(String, Payload)>),
 }
 
-/// Reads one text as a free-form value, as the reference reads a rendered payload string.
+/// Reads one text as a free-form value, as Alertmanager reads a rendered payload string.
 /// `None` if it is no YAML. Map entries whose key is not a string are dropped.
 #[must_use]
 pub fn value(text: &str) -> Option<Payload> {

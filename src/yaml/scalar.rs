@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_told_from_text() {
+    fn dates_are_distinguished_from_text() {
         for text in
             ["2001-12-14", "2001-1-2", "2001-12-14 21:59:43", "2001-12-14t21:59:43.10-05:00", "2001-12-14T21:59:43Z"]
         {

@@ -9,9 +9,9 @@ const DEPTH_MAX: usize = 512;
 /// Nodes of one document: more than 100,000 routes make.
 const NODES_MAX: usize = 8_000_000;
 
-/// Comments without a space before them, after which the next one is an error: each costs a look at the text so far.
+/// Comments without a space before them that are tolerated: each one makes the text be parsed again.
 const GLUED_COMMENTS_MAX: usize = 100;
-/// Line breaks of YAML 1.1 that are text in 1.2. They come with what was copied from a page, and nobody sees them.
+/// Line breaks in YAML 1.1 that are text in 1.2. They are invisible, and get in by copying from web pages.
 const OLD_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 
 /// Place of a node in its [`Tree`].

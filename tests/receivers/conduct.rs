@@ -1,4 +1,4 @@
-//! What every integration does alike when a vendor misbehaves, and what it never shows.
+//! Checks that apply to every integration: handling of vendor failures, and redaction of secrets.
 
 use std::{
     io,
@@ -26,14 +26,14 @@ pub const OTHER_SECRET: &str = "oth3r-9876543210-mark";
 pub struct Conduct {
     /// The receiver's list of integrations, for a vendor at this `host:port`.
     pub config: fn(&str) -> String,
-    /// The vendor is content.
+    /// The vendor's response to an accepted message.
     pub success: fn() -> Answer,
     /// Other than 5xx.
     pub retried: &'static [u16],
     /// Everything is tried again, with the reason `other`.
-    pub always_again: bool,
+    pub always_retried: bool,
     /// Without an answer, another attempt is made.
-    pub again_without_answer: bool,
+    pub retried_without_response: bool,
 }
 
 /// The usual: only 429 and 5xx are tried again, the status is enough, no answer is worth another attempt.
@@ -41,8 +41,8 @@ pub const STANDARD: Conduct = Conduct {
     config: |_| String::new(),
     success: || Answer::status(200),
     retried: &[429],
-    always_again: false,
-    again_without_answer: true,
+    always_retried: false,
+    retried_without_response: true,
 };
 
 impl Conduct {
@@ -82,8 +82,8 @@ impl Conduct {
             let answer = Answer::status(status).body("the vendor's words").header("retry-after", "17");
             let (_vendor, notifier) = self.vendor(answer).await;
             let error = notifier.notify(&firing()).await.unwrap_err();
-            let again = self.always_again || status >= 500 || self.retried.contains(&status);
-            let reason = if self.always_again { FailureReason::Other } else { reason };
+            let again = self.always_retried || status >= 500 || self.retried.contains(&status);
+            let reason = if self.always_retried { FailureReason::Other } else { reason };
             assert_eq!((error.retry, error.reason, error.progress), (again, reason, Progress::Refused), "{status}");
             assert!(error.message.contains(&format!("unexpected status code {status}")), "{error}");
             assert_eq!(error.retry_after, Some(Duration::from_secs(17)));
@@ -101,7 +101,7 @@ impl Conduct {
     async fn no_answer_is_no_verdict(&self) {
         let (vendor, notifier) = self.vendor(Answer::none()).await;
         let error = notifier.notify(&firing()).await.unwrap_err();
-        assert_eq!((error.retry, error.reason), (self.again_without_answer, FailureReason::Other), "{error}");
+        assert_eq!((error.retry, error.reason), (self.retried_without_response, FailureReason::Other), "{error}");
         assert_eq!(error.progress, Progress::Ambiguous);
         assert!(error.message.contains("<redacted>") && !error.message.contains("127.0.0.1"), "{error}");
 
@@ -119,10 +119,10 @@ impl Conduct {
         let nobody = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
         let unreachable = build(&(self.config)(&nobody.to_string()));
         let error = unreachable.notify(&firing()).await.unwrap_err();
-        assert_eq!((error.retry, error.progress), (self.again_without_answer, Progress::NotSent), "{error}");
+        assert_eq!((error.retry, error.progress), (self.retried_without_response, Progress::NotSent), "{error}");
     }
 
-    /// The vendor repeats everything it was sent, in all ways to say no.
+    /// The vendor echoes the request in every kind of error response.
     async fn secrets_never_show(&self) {
         let logs = Logs::default();
         let _guard = logs.capture();

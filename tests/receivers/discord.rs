@@ -61,7 +61,7 @@ async fn an_avatar_that_is_no_url_is_left_out_with_a_warning() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }
 

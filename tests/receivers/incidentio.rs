@@ -23,12 +23,12 @@ async fn each_notification_is_one_message_with_the_token() {
     for notification in [firing(), update(), resolved()] {
         notifier.notify(&notification).await.unwrap();
     }
-    let told: Vec<(Value, usize)> = vendor
+    let notified: Vec<(Value, usize)> = vendor
         .seen()
         .iter()
         .map(|seen| (seen.json()["status"].clone(), seen.json()["alerts"].as_array().unwrap().len()))
         .collect();
-    assert_eq!(told, [(json!("firing"), 1), (json!("firing"), 2), (json!("resolved"), 2)]);
+    assert_eq!(notified, [(json!("firing"), 1), (json!("firing"), 2), (json!("resolved"), 2)]);
     let seen = vendor.last();
     assert_eq!(seen.line(), "POST /v2/alerts/1");
     assert_eq!(seen.header("authorization"), format!("Bearer {SECRET}"));
@@ -70,7 +70,7 @@ async fn a_token_file_is_read_when_it_is_built() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, retried: &[429], ..STANDARD }.check().await;
 }
 

@@ -174,7 +174,7 @@ async fn an_answer_that_cannot_be_read_is_final() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     let success = || Answer::status(200).json(json!({"issues": []}));
-    Conduct { config, success, retried: &[429], again_without_answer: false, ..STANDARD }.check().await;
+    Conduct { config, success, retried: &[429], retried_without_response: false, ..STANDARD }.check().await;
 }

@@ -1,10 +1,10 @@
 //! Each integration against a mock of its vendor, in virtual time: what is sent when alerts fire, change and
 //! resolve, what refusals and silence lead to, and that secrets show nowhere. What goes out to the byte is
-//! compared with the reference elsewhere (the golden suite).
+//! compared with Alertmanager elsewhere (the golden suite).
 
 mod conduct;
+mod edge_cases;
 mod fixture;
-mod hard;
 #[path = "../support/mod.rs"]
 mod support;
 mod tunnel;
@@ -18,12 +18,12 @@ mod msteams;
 mod msteamsv2;
 mod opsgenie;
 mod pagerduty;
-mod post;
 mod pushover;
 mod restart;
 mod rocketchat;
 mod services;
 mod slack;
+mod smtp;
 mod sns;
 mod telegram;
 mod victorops;

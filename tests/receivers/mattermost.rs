@@ -81,6 +81,6 @@ async fn a_missing_url_file_is_named_and_final() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }

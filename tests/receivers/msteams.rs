@@ -44,6 +44,6 @@ async fn a_url_file_is_read_for_each_notification() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }

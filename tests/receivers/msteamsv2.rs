@@ -34,6 +34,6 @@ async fn each_notification_is_a_card_in_the_colour_of_its_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }

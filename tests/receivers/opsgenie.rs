@@ -91,7 +91,7 @@ async fn the_message_is_cut_and_a_note_whose_template_fails_is_left_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, retried: &[429], ..STANDARD }.check().await;
 }
 

@@ -146,6 +146,6 @@ async fn the_configured_timeout_is_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, retried: &[429], ..STANDARD }.check().await;
 }

@@ -103,6 +103,6 @@ async fn keys_from_files_are_templates_and_are_trimmed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, retried: &[], ..STANDARD }.check().await;
 }

@@ -38,7 +38,7 @@ receivers:
     let server = Server::start(dir.path(), &[]);
     fire(&server, "a");
     assert_eq!(requests(1).line(), "POST /api/chat.postMessage");
-    // Told is what is on disk, not what was sent: the log entry is written behind the answer.
+    // The log entry is written after the response, so wait for it.
     crate::support::pass(Duration::from_millis(500));
     server.kill();
 

@@ -64,7 +64,7 @@ async fn without_a_channel_nothing_is_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, success, ..STANDARD }.check().await;
 }
 

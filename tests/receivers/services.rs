@@ -1,11 +1,11 @@
-//! Mocks that judge as the vendors document it: by their limits, in their units, with their errors.
+//! Mocks that enforce each vendor's documented limits and return its errors.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
 use crate::{
-    post::readable,
+    smtp::readable,
     tunnel::through,
     vendor::{Answer, Seen},
 };
@@ -14,7 +14,7 @@ use crate::{
 pub enum Verdict {
     /// People see this text.
     Taken(String),
-    /// A question before the message.
+    /// A preliminary request.
     Asked(Answer),
     /// Refused, or lost whatever the answer says.
     Lost(Answer),
@@ -213,7 +213,7 @@ pub const SERVICES: [Service; 18] = [
         judge: |seen| {
             let alert = seen.json();
             let is_good = runes(&alert["message"]) <= 130 && runes(&alert["description"]) <= 15_000;
-            // To close an alert says no more than its name.
+            // A close request carries only the alias.
             let text = if seen.uri.contains("/close") { "High".to_owned() } else { seen.body.clone() };
             refuse_unless(is_good, Answer::status(422), text)
         },

@@ -186,7 +186,7 @@ async fn what_cannot_be_rendered_or_read_is_not_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, success: ok, ..STANDARD }.check().await;
 }
 

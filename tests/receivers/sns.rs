@@ -173,7 +173,7 @@ async fn a_role_that_is_denied_sends_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_topic_whose_template_fails_counts_as_the_clients_fault_and_is_tried_again() {
+async fn a_topic_whose_template_fails_counts_as_the_clients_fault_and_is_retried() {
     let list = config_with("h", "topic_arn: '{{ fail }}'");
     let error = build(&list).notify(&firing()).await.unwrap_err();
     assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::ClientError, Progress::NotSent));
@@ -183,6 +183,6 @@ async fn a_topic_whose_template_fails_counts_as_the_clients_fault_and_is_tried_a
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }

@@ -80,7 +80,7 @@ async fn markup_that_telegram_cannot_read_and_a_group_that_moved_cost_no_message
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_answer_decides_whatever_its_status_and_every_refusal_is_tried_again() {
+async fn the_answer_decides_whatever_its_status_and_every_refusal_is_retried() {
     let refusal = json!({"ok": false, "error_code": 429, "description": "Too Many Requests",
         "parameters": {"retry_after": 14}});
     let vendor = Vendor::start(move |_| Answer::status(429).json(refusal.clone())).await;
@@ -118,8 +118,8 @@ async fn files_are_read_for_each_notification() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
-    Conduct { config, success, always_again: true, ..STANDARD }.check().await;
+async fn vendor_failures_are_handled() {
+    Conduct { config, success, always_retried: true, ..STANDARD }.check().await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::net::TcpListener;
 
-use crate::{post, tunnel};
+use crate::{smtp, tunnel};
 
 /// One request as it came.
 #[derive(Clone, Debug)]
@@ -122,7 +122,7 @@ impl Vendor {
                     let (method, uri, headers) = ("MAIL".to_owned(), String::new(), HeaderMap::new());
                     Ok(serving.judge(Seen { method, uri, headers, body: mail }).await?.status)
                 };
-                tokio::spawn(post::serve(stream, judge));
+                tokio::spawn(smtp::serve(stream, judge));
             }
         });
         vendor

@@ -65,7 +65,7 @@ async fn the_route_is_a_template_in_the_path() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }
 

@@ -50,7 +50,7 @@ async fn a_room_that_cannot_be_rendered_is_final() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }
 

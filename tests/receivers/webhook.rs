@@ -39,7 +39,7 @@ async fn a_url_whose_template_fails_is_not_shown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_behaves_when_the_vendor_does_not() {
+async fn vendor_failures_are_handled() {
     Conduct { config, ..STANDARD }.check().await;
 }
 

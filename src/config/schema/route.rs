@@ -80,7 +80,7 @@ fn check_classic_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Resul
     }
 }
 
-/// `None`: inherited. An empty list is not, but prints as if it were, as in the reference.
+/// `None`: inherited. An empty list is not, but prints as if it were, as in Alertmanager.
 #[derive(Clone, Debug, Default)]
 pub struct GroupBy(pub Option<Vec<String>>);
 

@@ -1,5 +1,4 @@
-//! Addresses of vendors: a configured base and the path of a call. Bases may have a path and a query of their own;
-//! what is in them is not changed.
+//! Builds vendor URLs from a configured base, whose own path and query are kept.
 
 use percent_encoding::percent_decode_str;
 use url::form_urlencoded;
@@ -46,8 +45,8 @@ pub fn host(url: &str) -> &str {
     Parts::split(url).host.unwrap_or_default()
 }
 
-/// What of a URL may be secret: all of it, its path with the query, and each part that looks like a token, also as
-/// it reads decoded.
+/// The parts of a URL to redact: the whole URL, its path and query, its password, and each token-like part, also
+/// decoded.
 #[must_use]
 pub fn secrets(url: &str) -> Vec<String> {
     // Not `Parts::split`: the secrets of a URL with a missing or malformed scheme must be found too.

@@ -1,22 +1,22 @@
-//! What is said where a template fails for this notification: that something burns matters more than the words.
+//! Fallback texts for fields whose template fails, so that the notification is still sent.
 
 use std::fmt::Write as _;
 
 use crate::{alert::Alert, integrations::Notification, template::TemplateError};
 
-/// Alerts that are named; nobody reads more.
+/// Alerts that a fallback text lists.
 const ALERTS_MAX: usize = 20;
 /// Annotations that say in a sentence what is wrong.
 const SENTENCES: [&str; 3] = ["summary", "description", "message"];
 
-/// What takes the place of a text.
+/// The kind of text that replaces a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fallback {
     /// One line that names the group.
     Subject,
     /// A line for each alert, then the fault.
     Alerts,
-    /// An ornament is left out.
+    /// The field is left empty.
     Nothing,
 }
 
@@ -31,15 +31,15 @@ impl Fallback {
         }
     }
 
-    /// For the log and the page "Why": the notification goes out, but not as it was meant.
+    /// Records the template error for the log and the decision log.
     pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
         if notification.faults.note(format!("the template of {integration} {field} fails: {error}")) {
             tracing::warn!(component = "dispatcher", receiver = &*notification.receiver, integration, field, err = %error,
-                "a template fails: plain words are sent instead");
+                "Template failed, sending a fallback text");
         }
     }
 
-    /// The text itself. `field` and `error` say what is to be mended.
+    /// The fallback text, which names `field` and `error`.
     #[must_use]
     pub fn text(self, notification: &Notification, field: &str, error: &TemplateError) -> String {
         match self {

@@ -1,4 +1,4 @@
-//! From an HTTP answer, or none, to the outcome of an attempt (docs/alertmanager/receivers.md).
+//! Maps an HTTP response or transport error to the outcome of an attempt (docs/alertmanager/receivers.md).
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::{
     integrations::{FailureReason, NotifyError, Progress},
 };
 
-/// Of an answer's body, in an error text.
+/// Bytes of a response body that an error message includes.
 const DETAIL_BYTES_MAX: usize = 8 << 10;
-/// Longer waits than this are not asked for in earnest.
+/// A longer `Retry-After` is capped at this.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 
-/// After a 429, whatever shorter time it names: limits count by the second, and not from the same moment as we do.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The shortest wait after a 429. Vendors count in whole seconds, from a start that we do not know.
+const RATE_LIMIT_WAIT_MIN: Duration = Duration::from_secs(2);
 
 /// The standard check: 2xx is success; 429, 5xx and `retry_codes` may be tried again, all else is final. A 429 that is not
 /// among `retry_codes` counts as a failure at once.
@@ -28,7 +28,7 @@ pub fn check(response: &Response, retry_codes: &[u16], now: Time) -> Result<(), 
     check_with(response, retry_codes, now, |response| String::from_utf8_lossy(&response.body).into_owned())
 }
 
-/// As [`check`], with the integration's own way of reading what the answer says.
+/// As [`check`]; `detail` extracts the vendor's error message.
 ///
 /// # Errors
 /// `unexpected status code N`, and `: <detail>` if there is any.
@@ -60,19 +60,19 @@ pub fn check_with(
         reason: FailureReason::from_status(status),
         progress: Progress::Refused,
         retry_after: match retry_after(response, now) {
-            None if is_rate_limited => Some(PATIENCE),
-            told => told.map(|wait| if is_rate_limited { wait.max(PATIENCE) } else { wait }),
+            None if is_rate_limited => Some(RATE_LIMIT_WAIT_MIN),
+            wait => wait.map(|wait| if is_rate_limited { wait.max(RATE_LIMIT_WAIT_MIN) } else { wait }),
         },
         counts_at_once: is_rate_limited && !retry_codes.contains(&status),
     })
 }
 
-/// What of an answer is worth showing.
+/// Truncates to [`DETAIL_BYTES_MAX`].
 fn shortened(detail: &str) -> &str {
     detail.get(..detail.floor_char_boundary(DETAIL_BYTES_MAX)).unwrap_or_default()
 }
 
-/// The status was good, but the answer says that the message was not taken: final.
+/// The status is 2xx, but the body rejects the message. Not retried.
 #[must_use]
 pub fn refused(message: &str) -> NotifyError {
     NotifyError {
@@ -85,7 +85,7 @@ pub fn refused(message: &str) -> NotifyError {
     }
 }
 
-/// The status was good, but what the answer says cannot be known: worth another attempt.
+/// The status is 2xx, but the body cannot be parsed. Retried.
 #[must_use]
 pub fn unreadable(message: &str) -> NotifyError {
     NotifyError {
@@ -109,7 +109,7 @@ pub fn retry_after(response: &Response, now: Time) -> Option<Duration> {
     Some(wait.min(RETRY_AFTER_MAX))
 }
 
-/// No answer at all: worth another attempt unless the URL itself is unusable.
+/// There is no response. Retried unless the URL is invalid.
 #[must_use]
 pub fn no_answer(error: HttpError) -> NotifyError {
     NotifyError {
@@ -122,7 +122,7 @@ pub fn no_answer(error: HttpError) -> NotifyError {
     }
 }
 
-/// Something that another attempt cannot cure, found before anything was sent: a template, a missing URL.
+/// A permanent error before anything was sent, such as a failing template or a missing URL.
 #[must_use]
 pub fn unsendable(message: impl Into<String>) -> NotifyError {
     NotifyError {
@@ -168,12 +168,12 @@ mod tests {
     }
 
     #[test]
-    fn server_errors_and_listed_codes_are_tried_again() {
+    fn server_errors_and_listed_codes_are_retried() {
         let retry = |status, codes: &[u16]| check(&answer(status, "no"), codes, now()).unwrap_err().retry;
         assert!(retry(503, &[]) && retry(429, &[429]));
         assert!(retry(429, &[]) && !retry(400, &[429]));
         let limited = check(&answer(429, ""), &[], now()).unwrap_err();
-        assert!(limited.counts_at_once && limited.retry_after == Some(PATIENCE));
+        assert!(limited.counts_at_once && limited.retry_after == Some(RATE_LIMIT_WAIT_MIN));
         assert!(!check(&answer(429, ""), &[429], now()).unwrap_err().counts_at_once);
         assert_eq!(check(&answer(500, "no"), &[], now()).unwrap_err().message, "unexpected status code 500: no");
     }

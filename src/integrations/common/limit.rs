@@ -1,4 +1,4 @@
-//! Texts whose length a service limits: how long one is in the service's unit, and how it is cut where nothing else helps.
+//! Vendors' length limits: measuring and truncating a text in the vendor's unit.
 
 use super::{
     json,
@@ -6,7 +6,7 @@ use super::{
 };
 use crate::template::html_escaped;
 
-/// Stands where something was cut.
+/// Marks a truncation.
 const MARK: &str = "…";
 
 /// How long a text may be.
@@ -17,7 +17,7 @@ pub enum Limit {
     Bytes(usize),
     /// Bytes within the quotes of a JSON string.
     JsonBytes(usize),
-    /// Code points that are seen: tags do not count, and an entity is one.
+    /// Visible code points: tags do not count, and an entity counts as one.
     Html(usize),
     /// As `Html`, but only `&lt;`, `&gt;`, `&amp;`, `&quot;` and numeric entities are one character, and in malformed
     /// markup everything counts. `bytes` limits the text with its markup.
@@ -60,7 +60,7 @@ impl Limit {
         }
     }
 
-    /// The beginning of the text and a mark; never half a character or half a tag.
+    /// Truncates and appends `…`, never inside a character or tag.
     #[must_use]
     pub fn cut(self, text: &str) -> String {
         match self {
@@ -78,7 +78,7 @@ impl Limit {
         }
     }
 
-    /// What is left of it beside `text`.
+    /// The limit that remains after `text`.
     #[must_use]
     pub fn beside(self, text: &str) -> Self {
         let left = self.limit().saturating_sub(self.length(text));
@@ -105,8 +105,7 @@ fn cut_json(text: &str, limit: usize) -> String {
     end.and_then(|(at, _)| text.get(..at)).unwrap_or(text).to_owned() + MARK
 }
 
-/// The largest number from 1 to `most` for which there is something that fits, and that. What fits with more fits with
-/// fewer.
+/// Binary search for the largest count from 1 to `most` for which `fits` returns a value. Returns value and count.
 pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
     let (mut few, mut many, mut found) = (1, most, None);
     while few <= many {
@@ -223,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_html_only_what_is_seen_counts_and_tags_stay_whole() {
+    fn html_counts_visible_characters_and_keeps_tags_whole() {
         let text = "<b>ab</b> &lt;<a href=\"http://x/?a=1\">link</a> < 5 & 6";
         assert_eq!(Limit::Html(0).length(text), "ab <link < 5 & 6".len());
         assert_eq!(Limit::Html(5).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");

@@ -1,17 +1,17 @@
-//! Labels and annotations in texts of ours that a chat reads as markup: whoever can name an alert must not be able to call
-//! a whole channel, or to show a link that leads elsewhere. What users write in their own templates stays theirs.
+//! Escapes mentions and links in labels and annotations, so that an alert cannot notify a whole channel or show a
+//! misleading link. Applies only to the default templates.
 
 use crate::{
     alert::{Alert, Labels},
     integrations::Notification,
 };
 
-/// Takes up no place, and ends what would be markup.
+/// Invisible, and breaks up the markup.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
-/// What calls everybody in some chat, behind an `@`.
-const EVERYBODY: [&str; 4] = ["all", "channel", "everyone", "here"];
+/// Mentions that notify a whole channel.
+const MENTIONS: [&str; 4] = ["all", "channel", "everyone", "here"];
 
-/// The notification with markup disarmed; `None` if there is none.
+/// The notification with markup escaped; `None` if it has none.
 #[must_use]
 pub fn escaped(notification: &Notification) -> Option<Notification> {
     let sets = |alert: &'_ Alert| [alert.labels.clone(), alert.annotations.clone()];
@@ -25,7 +25,7 @@ pub fn escaped(notification: &Notification) -> Option<Notification> {
         alert.annotations = escape_labels(&alert.annotations);
     }
     escaped.group_labels = escape_labels(&escaped.group_labels);
-    // They are those of the alerts as they were.
+    // They no longer match the labels.
     escaped.fingerprints.clear();
     Some(escaped)
 }
@@ -45,15 +45,14 @@ fn escape_text(text: &str) -> String {
     out + text.get(done..).unwrap_or_default()
 }
 
-/// Where a joint disarms something: behind the first character of `<!channel>`, `<@U1>`, `<http://…|…>`, `](http://…)`,
-/// `@everyone`.
+/// Offsets after the first character of `<!channel>`, `<@U1>`, `<http://…|…>`, `](http://…)` and `@everyone`.
 fn places(text: &str) -> impl Iterator<Item = usize> {
     text.char_indices().filter_map(move |(at, c)| {
         let rest = text.get(at + 1..)?;
         let is_markup = match c {
             '<' => rest.starts_with(['!', '@', '#']) || rest.starts_with("http") || rest.starts_with("mailto:"),
             ']' => rest.starts_with('('),
-            '@' => EVERYBODY.iter().any(|name| {
+            '@' => MENTIONS.iter().any(|name| {
                 let after = rest.get(..name.len()).filter(|start| start.eq_ignore_ascii_case(name));
                 after.is_some() && !rest[name.len()..].starts_with(|c: char| c.is_alphanumeric())
             }),
@@ -68,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn calls_and_links_are_disarmed_and_nothing_else_changes() {
+    fn only_mentions_and_links_are_escaped() {
         for (text, wanted) in [
             ("<!channel> x", "<\u{200b}!channel> x"),
             ("<http://evil|ok>", "<\u{200b}http://evil|ok>"),

@@ -22,8 +22,8 @@ pub fn generic(notification: &Notification, max_alerts: u64, version: &str) -> S
     generic_listing(notification, max_alerts, usize::MAX, version, &[])
 }
 
-/// The same message, of whose alerts only the first `listed` are in the list; all else is as if they all were.
-/// `metadata` is added as an object unless it is empty.
+/// As [`generic`], but `alerts` holds only the first `listed`; the other fields still cover all. `metadata` is added as
+/// an object unless it is empty.
 #[must_use]
 pub fn generic_listing(
     notification: &Notification,
@@ -64,7 +64,7 @@ pub fn generic_listing(
     })
 }
 
-/// Looks at the texts of the next alerts: memory answers many questions at once as fast as one.
+/// Prefetches the labels of the next alerts, so that their cache misses overlap.
 fn read_ahead(alerts: &[Alert]) {
     let sum = |sum, alert: &Alert| sum ^ alert.labels.touch() ^ alert.annotations.touch();
     std::hint::black_box(alerts.iter().take(PREFETCH_BATCH).fold(0, sum));
@@ -91,7 +91,7 @@ fn status(alerts: &[Alert], now: Time) -> &'static str {
     if alerts.iter().any(|alert| !alert.resolved_at(now)) { "firing" } else { "resolved" }
 }
 
-/// Bytes that the alert takes, about: rather too many, so that the buffer need not grow.
+/// A generous estimate of the alert's size in bytes, so that the buffer need not grow.
 fn size_of(alert: &Alert) -> usize {
     const FRAME: usize = 224;
     const QUOTES: usize = 8;
@@ -99,8 +99,8 @@ fn size_of(alert: &Alert) -> usize {
     FRAME + pairs(&alert.labels) + pairs(&alert.annotations) + alert.generator_url.len() * 9 / 8
 }
 
-/// Writes alerts one after the other. Those of one rule have names, link and mostly the start in common: what is as it was
-/// in the alert before is copied.
+/// Writes alerts in sequence. Alerts of one rule share label names, URL and often the start time, so those parts are
+/// copied from the previous alert.
 #[derive(Default)]
 struct AlertWriter<'a> {
     labels: Pairs<'a>,
@@ -108,7 +108,7 @@ struct AlertWriter<'a> {
     origin: Option<Origin<'a>>,
 }
 
-/// When and where an alert began, and where that was written.
+/// The times and URL of the previous alert, and their range in the output.
 struct Origin<'a> {
     starts_at: Time,
     ends_at: Option<Time>,
@@ -156,7 +156,7 @@ impl<'a> AlertWriter<'a> {
 #[derive(Default)]
 struct Pairs<'a> {
     known: Option<&'a Labels>,
-    /// What stands before each value of such a set: the end of the one before, and the name.
+    /// The JSON before each value: the end of the previous value, and the name.
     heads: Vec<String>,
 }
 
@@ -170,7 +170,7 @@ impl<'a> Pairs<'a> {
             self.known = Some(labels);
             self.heads = labels.names().enumerate().map(|(place, name)| head(place, name)).collect();
         }
-        // All at once: most values are too short to be looked at in blocks.
+        // Checked together: single values are mostly too short for the vectorised scan.
         let is_plain = json::is_plain(labels.joined_values().as_bytes());
         for (head, value) in self.heads.iter().zip(labels.values()) {
             out.push_str(head);
@@ -208,7 +208,7 @@ fn push_fingerprint(out: &mut String, fingerprint: Fingerprint) {
     push_text(out, std::str::from_utf8(&digits).unwrap_or_default());
 }
 
-/// What all alerts have alike. A missing name is as good as an empty value, as in Go's maps.
+/// The pairs that all alerts have in common. A missing name equals an empty value, as in Go's maps.
 fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Labels) {
     let Some((first, others)) = alerts.split_first() else {
         out.push_str("{}");
@@ -287,7 +287,7 @@ mod tests {
         let alone: Vec<Value> = alerts.iter().flat_map(|alert| listed(std::slice::from_ref(alert))).collect();
         assert_eq!(listed(&alerts), alone);
         assert_eq!((&alone[0]["labels"]["a"], &alone[0]["generatorURL"]), (&"\"1\"".into(), &"http://p/?a&b".into()));
-        // A sender has ended it whose clock is a little ahead.
+        // Resolved by a sender whose clock is slightly ahead.
         let ended = Alert { explicit: true, ..alerts[4].clone() };
         assert_eq!(listed(&[ended])[0]["status"], "resolved");
         assert_eq!((&alone[3]["status"], &alone[4]["annotations"]), (&"resolved".into(), &serde_json::json!({})));

@@ -1,5 +1,5 @@
-//! What nearly every integration does: render texts, send a request, judge the answer. An integration holds a
-//! [`Sender`], asks it for the [`Render`] of a notification, and gives it requests.
+//! Renders templates, sends a request and checks the response. An HTTP integration holds a [`Sender`] and gets a
+//! [`Render`] from it for each notification.
 //!
 //! ```ignore
 //! let mut render = self.sender.render(notification);
@@ -7,8 +7,8 @@
 //! outcome.map_err(|error| render.hide(error))
 //! ```
 //!
-//! Errors name the integration's field, never its value. Vendors may repeat in an answer what they were sent:
-//! a [`Render`] knows every secret that it handed out and that the HTTP client showed, and hides it in the error.
+//! Errors name the integration's field, never its value. Vendors may echo a request in their response, so
+//! [`Render::hide`] redacts every secret that was read or that the HTTP client sent.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -38,13 +38,13 @@ use crate::{
     yaml::{Payload, decode::Structure as _, emit::Doc},
 };
 
-/// For integrations that do not go by the name of Alertmanager.
+/// For integrations in which Alertmanager sends its HTTP library's `User-Agent`.
 pub const LIBRARY_USER_AGENT: &str = concat!("Carillon/", env!("CARGO_PKG_VERSION"));
 const HIDDEN: &str = "<redacted>";
 /// Shorter texts are no secrets, and hiding them would garble messages.
 const HIDDEN_BYTES_MIN: usize = 4;
-/// Tokens change from time to time; attempts under way may still have the one before.
-const SHOWN_MAX: usize = 32;
+/// Credentials kept for redaction. Tokens rotate, and running attempts may still use an older one.
+const SENT_SECRETS_MAX: usize = 32;
 
 /// One integration's HTTP client, templates and clock.
 pub struct Sender {
@@ -54,8 +54,8 @@ pub struct Sender {
     templates: Arc<Templates>,
     timeout: Option<Duration>,
     rules: Rules,
-    /// What the HTTP client showed vendors last, of its own: from files and token servers too.
-    shown: Mutex<Vec<String>>,
+    /// Credentials that the HTTP client sent recently, including those from files and token servers.
+    sent_secrets: Mutex<Vec<String>>,
 }
 
 /// How an integration's fields are rendered; set by methods of [`Sender`].
@@ -89,7 +89,7 @@ impl Sender {
             templates: Arc::clone(&context.templates),
             timeout: None,
             rules: Rules::default(),
-            shown: Mutex::default(),
+            sent_secrets: Mutex::default(),
         })
     }
 
@@ -136,19 +136,19 @@ impl Sender {
             data: OnceLock::new(),
             escaped_data: OnceLock::new(),
             secrets: Vec::new(),
-            shown: &self.shown,
+            sent_secrets: &self.sent_secrets,
         }
     }
 
-    /// Sends; any status is an answer.
+    /// Sends the request and returns the response, whatever its status.
     ///
     /// # Errors
-    /// There is no answer; may be tried again unless the URL itself is unusable.
+    /// There is no response. Retried unless the URL is invalid.
     pub async fn exchange(&self, request: Request) -> Result<Response, NotifyError> {
         let limit = request.timeout.or(self.timeout);
         let answer = self.client.send(Request { timeout: limit, ..request }).await;
         if let Ok(response) = &answer {
-            self.note_shown(&response.sent_secrets);
+            self.remember_secrets(&response.sent_secrets);
         }
         answer.map_err(|error| {
             let timed_out = error.kind == ErrorKind::Timeout;
@@ -161,24 +161,24 @@ impl Sender {
         })
     }
 
-    fn note_shown(&self, values: &[HeaderValue]) {
+    fn remember_secrets(&self, values: &[HeaderValue]) {
         if values.is_empty() {
             return;
         }
-        let mut shown = self.shown.lock();
+        let mut sent_secrets = self.sent_secrets.lock();
         for form in values.iter().flat_map(forms_of) {
-            if !shown.contains(&form) {
-                shown.push(form);
+            if !sent_secrets.contains(&form) {
+                sent_secrets.push(form);
             }
         }
-        let surplus = shown.len().saturating_sub(SHOWN_MAX);
-        shown.drain(..surplus);
+        let surplus = sent_secrets.len().saturating_sub(SENT_SECRETS_MAX);
+        sent_secrets.drain(..surplus);
     }
 
     /// Sends, and applies the standard check.
     ///
     /// # Errors
-    /// No answer, or one that is no success.
+    /// No response, or a status other than 2xx.
     pub async fn deliver(&self, request: Request, retry_codes: &[u16]) -> Result<Receipt, NotifyError> {
         let response = self.exchange(request).await?;
         http_status::check(&response, retry_codes, self.now())?;
@@ -186,7 +186,7 @@ impl Sender {
     }
 }
 
-/// The texts by which a header's value could be known: the whole, what follows the scheme, and the password.
+/// The forms in which a header value may be echoed: whole, without the scheme, or only the password.
 fn forms_of(value: &HeaderValue) -> impl Iterator<Item = String> {
     let whole = value.to_str().unwrap_or_default();
     let token = whole.split_once(' ').map(|(_, token)| token);
@@ -225,17 +225,17 @@ pub struct Render<'a> {
     notification: &'a Notification,
     /// Made when the first template is rendered: some integrations need none.
     data: OnceLock<Data>,
-    /// For the templates of ours: without markup in labels. `None`: there is none.
+    /// For the default templates: with markup in labels escaped. `None`: the labels have no markup.
     escaped_data: OnceLock<Option<Data>>,
     secrets: Vec<String>,
-    shown: &'a Mutex<Vec<String>>,
+    sent_secrets: &'a Mutex<Vec<String>>,
 }
 
 impl Render<'_> {
-    /// `field` is the key that holds `source`. If its template fails something else stands in for it.
+    /// Renders `source`, the template of the key `field`. If it fails, returns a [`Fallback`].
     ///
     /// # Errors
-    /// The template fails, and without this field nobody can be notified: final, nothing is sent.
+    /// The template of a field in [`Sender::requiring`] fails. Not retried.
     pub fn text(&self, field: &str, source: &str) -> Result<String, NotifyError> {
         if !source.contains("{{") {
             return Ok(source.to_owned());
@@ -249,12 +249,12 @@ impl Render<'_> {
     /// As those of [`Render::text`].
     pub fn html(&self, field: &str, source: &str) -> Result<String, NotifyError> {
         let rendered = self.templates.html(source, self.data());
-        let is_ours = rendered.is_err();
+        let is_fallback = rendered.is_err();
         let text = self.or_fallback(field, rendered)?;
-        Ok(if is_ours { html_escaped(&text) } else { text })
+        Ok(if is_fallback { html_escaped(&text) } else { text })
     }
 
-    /// The text if there is room for it; else that of as many alerts as there is room for, and how many more there are.
+    /// The text if it fits; else the text for as many alerts as fit, followed by the number of the others.
     ///
     /// # Errors
     /// As those of [`Render::text`].
@@ -264,7 +264,8 @@ impl Render<'_> {
             return Ok(whole);
         }
         let data = self.data_for(source);
-        Ok(self.fit(field, &whole, room, &self.more_at(), |count| self.templates.text(source, &data.with_first(count))))
+        Ok(self
+            .fit(field, &whole, room, &self.alerts_url(), |count| self.templates.text(source, &data.with_first(count))))
     }
 
     /// As [`Render::fitted`], with the values escaped for HTML.
@@ -276,11 +277,11 @@ impl Render<'_> {
         if room.holds(&whole) {
             return Ok(whole);
         }
-        let (data, more_at) = (self.data(), html_escaped(&self.more_at()));
-        Ok(self.fit(field, &whole, room, &more_at, |count| self.templates.html(source, &data.with_first(count))))
+        let (data, alerts_url) = (self.data(), html_escaped(&self.alerts_url()));
+        Ok(self.fit(field, &whole, room, &alerts_url, |count| self.templates.html(source, &data.with_first(count))))
     }
 
-    /// The text of as many alerts as there is room for, and nothing beside it: for documents, which cannot be cut.
+    /// The text for as many alerts as fit, with nothing appended: for JSON documents, which cannot be truncated.
     ///
     /// # Errors
     /// As those of [`Render::text`], and if there is no room even for one alert.
@@ -291,11 +292,11 @@ impl Render<'_> {
         }
         let data = self.data_for(source);
         let found = self.most_alerts(room, |count| self.templates.text(source, &data.with_first(count)));
-        let (text, told) = found.ok_or_else(|| {
+        let (text, listed) = found.ok_or_else(|| {
             let limit = room.limit();
             http_status::unsendable(format!("{} {field} is longer than {limit} even with one alert", self.integration))
         })?;
-        self.note_fewer(field, room, told);
+        self.note_fewer(field, room, listed);
         Ok(text)
     }
 
@@ -305,22 +306,17 @@ impl Render<'_> {
         field: &str,
         whole: &str,
         room: Limit,
-        more_at: &str,
+        alerts_url: &str,
         render: impl Fn(usize) -> Result<String, TemplateError>,
     ) -> String {
         let alerts = self.notification.alerts.len();
-        let more = |count: usize| format!("\n… and {} more: {more_at}", alerts - count);
+        let more = |count: usize| format!("\n… and {} more: {alerts_url}", alerts - count);
         let with_more = |count| Ok(render(count)?.trim_end().to_owned() + &more(count));
-        if let Some((text, told)) = self.most_alerts(room, with_more) {
-            self.note_fewer(field, room, told);
+        if let Some((text, listed)) = self.most_alerts(room, with_more) {
+            self.note_fewer(field, room, listed);
             return text;
         }
-        tracing::warn!(
-            integration = self.integration,
-            field,
-            limit = room.limit(),
-            "a text was too long and has been cut"
-        );
+        tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
         match render(1) {
             Ok(first) if alerts > 1 && first != whole && room.holds(&more(1)) => {
                 room.beside(&more(1)).cut(first.trim_end()) + &more(1)
@@ -329,7 +325,7 @@ impl Render<'_> {
         }
     }
 
-    /// The text of as many alerts as there is room for, but not of all; and their number.
+    /// The text for the largest number of alerts, short of all, that fits; and that number.
     fn most_alerts(
         &self,
         room: Limit,
@@ -339,20 +335,20 @@ impl Render<'_> {
         largest(self.notification.alerts.len().saturating_sub(1), fits)
     }
 
-    fn note_fewer(&self, field: &str, room: Limit, told: usize) {
+    fn note_fewer(&self, field: &str, room: Limit, listed: usize) {
         let (alerts, limit) = (self.notification.alerts.len(), room.limit());
         tracing::warn!(
             integration = self.integration,
             field,
             limit,
             alerts,
-            told,
-            "a text was too long: it names fewer alerts"
+            listed,
+            "Truncated {field} to fewer alerts"
         );
     }
 
-    /// The page that has all of them.
-    fn more_at(&self) -> String {
+    /// The URL of the page with all alerts.
+    fn alerts_url(&self) -> String {
         self.templates.text(ALERTS_URL, self.data()).unwrap_or_default()
     }
 
@@ -404,13 +400,13 @@ impl Render<'_> {
     /// # Errors
     /// The template fails: final.
     pub fn secret_text(&mut self, field: &str, template: String) -> Result<String, NotifyError> {
-        self.keep_all([template.clone()]);
+        self.add_secrets([template.clone()]);
         if !template.contains("{{") {
             return Ok(template);
         }
         let failed = |_| http_status::unsendable(format!("failed to template {} {field}", self.integration));
         let secret = self.templates.text(&template, self.data()).map_err(failed)?;
-        self.keep_all([secret.clone()]);
+        self.add_secrets([secret.clone()]);
         Ok(secret)
     }
 
@@ -420,7 +416,7 @@ impl Render<'_> {
     /// The file cannot be read: final.
     pub async fn plain_secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
         let secret = self.read(field, source).await?;
-        self.keep_all([secret.clone()]);
+        self.add_secrets([secret.clone()]);
         Ok(secret)
     }
 
@@ -433,20 +429,20 @@ impl Render<'_> {
         if url.is_empty() {
             return Err(NotifyError { retry: true, ..http_status::unsendable(format!("{field} is empty")) });
         }
-        self.keep_all(address::secrets(&url));
+        self.add_secrets(address::secrets(&url));
         Ok(url)
     }
 
     /// Hides these texts too.
-    pub fn keep_all(&mut self, secrets: impl IntoIterator<Item = String>) {
+    pub fn add_secrets(&mut self, secrets: impl IntoIterator<Item = String>) {
         self.secrets.extend(secrets);
     }
 
     /// The error without any secret that this notification used.
     #[must_use]
     pub fn hide(&self, error: NotifyError) -> NotifyError {
-        let shown = self.shown.lock();
-        let known = self.secrets.iter().chain(shown.iter()).map(String::as_str);
+        let sent_secrets = self.sent_secrets.lock();
+        let known = self.secrets.iter().chain(sent_secrets.iter()).map(String::as_str);
         let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
         // The longest first, since one may be part of another.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
@@ -466,7 +462,7 @@ impl Render<'_> {
         self.data.get_or_init(|| self.notification.template_data())
     }
 
-    /// What is told of the alerts by a template of ours must not work as markup; users may want theirs to.
+    /// Markup in labels is escaped only for default templates: users may rely on it in their own.
     fn data_for(&self, source: &str) -> &Data {
         if !self.rules.escapes_markup || !self.templates.is_default(source) {
             return self.data();
@@ -494,7 +490,7 @@ impl Render<'_> {
 
     fn note_cut(&self, field: &str, limit: usize, (text, cut): (String, bool)) -> String {
         if cut {
-            tracing::warn!(integration = self.integration, field, limit, "a text was too long and has been cut");
+            tracing::warn!(integration = self.integration, field, limit, "Truncated {field}");
         }
         text
     }

@@ -1,13 +1,13 @@
-//! Cutting, quoting and hashing text as the reference does (docs/alertmanager/receivers.md).
+//! Cutting, quoting and hashing text as Alertmanager does (docs/alertmanager/receivers.md).
 
 use sha2::{Digest as _, Sha256};
 
 const MARK: &str = "…";
 
-/// The name of a group at the other side: lower-case hexadecimal SHA-256 of its key.
+/// Identifies a group to the vendor: the SHA-256 of its key in lower-case hex.
 #[must_use]
 pub fn key_hash(group_key: &str) -> String {
-    Sha256::digest(group_key.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(group_key.as_bytes()))
 }
 
 /// At most `limit` code points: the first `limit - 1` and a `…`, or the first `limit` if that is three or less.

@@ -89,7 +89,7 @@ impl Address {
     }
 }
 
-/// All addresses of a list, groups opened. Empty entries are skipped; nothing at all is an error.
+/// All addresses of a list, with groups expanded. Empty entries are skipped; an empty list is an error.
 pub(super) fn parse_list(text: &str) -> Result<Vec<Address>, AddressError> {
     let mut reader = Reader { rest: text };
     let mut found = Vec::new();
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_says_why() {
+    fn invalid_addresses_are_rejected_with_a_reason() {
         let cases = [
             ("", AddressError::Empty),
             (" , ", AddressError::Empty),

@@ -1,4 +1,4 @@
-//! Who we say we are: which AUTH mechanism is used and what it sends.
+//! SMTP authentication: which mechanism is used and what it sends.
 //!
 //! The server's order decides among CRAM-MD5, PLAIN and LOGIN; the first for which there is a secret or a
 //! password wins. Files with secrets are read when a mechanism asks for them, at each notification.
@@ -11,14 +11,13 @@ use base64::{
 use hmac::{Hmac, Mac};
 use md5::Md5;
 
-use super::encode::hex;
 use crate::{
     http_client::{TokenSource, read_secret, read_text_file},
     integrations::email::EmailConfig,
     settings::{Secret, SecretSource, values::MASK},
 };
 
-/// So many letters of what was sent are no coincidence.
+/// A reply that shares this many characters with the credentials is taken to echo them.
 const REPEATED_MIN: usize = 6;
 
 /// A mechanism and what it needs.
@@ -31,7 +30,7 @@ pub(super) enum Mechanism {
     XOAuth2(Secret),
 }
 
-/// Why we cannot say who we are.
+/// Why authentication is not possible.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AuthError {
     /// Why each offered mechanism is of no use.
@@ -86,12 +85,11 @@ impl Mechanism {
         }
     }
 
-    /// The AUTH command, without its line break. A password goes out in it only where nobody can listen:
-    /// over TLS, or to this machine.
+    /// The AUTH command, without its line break. It carries a password only over TLS or to localhost.
     pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<String, AuthError> {
-        let may_be_heard = !encrypted && !is_this_machine(&config.smarthost.host);
+        let is_insecure = !encrypted && !is_this_machine(&config.smarthost.host);
         match self {
-            Mechanism::Plain(_) | Mechanism::XOAuth2(_) if may_be_heard => Err(AuthError::Unencrypted),
+            Mechanism::Plain(_) | Mechanism::XOAuth2(_) if is_insecure => Err(AuthError::Unencrypted),
             Mechanism::XOAuth2(token) => {
                 let response = format!("user={}\x01auth=Bearer {}\x01\x01", config.auth_username, token.0);
                 Ok(format!("AUTH XOAUTH2 {}", BASE64_STANDARD.encode(response)))
@@ -104,7 +102,7 @@ impl Mechanism {
         }
     }
 
-    /// A server's text without what it repeats of the secret, in the clear or as it was sent.
+    /// A server's reply with the secret redacted, in plain or encoded form.
     pub(super) fn hidden_in(&self, config: &EmailConfig, text: &str) -> String {
         let (Mechanism::CramMd5(secret)
         | Mechanism::Plain(secret)
@@ -124,7 +122,7 @@ impl Mechanism {
 
     /// The answer to one challenge as the server wrote it, without its line break.
     pub(super) fn answer(&self, username: &str, challenge: &str) -> Result<String, AuthError> {
-        // The server says why it refuses the token, and wants an empty line before it says no.
+        // The challenge is the error for a rejected token; the server expects an empty line before its final reply.
         if matches!(self, Mechanism::XOAuth2(_)) {
             return Ok(String::new());
         }
@@ -149,7 +147,7 @@ fn keyed_digest(secret: &str, challenge: &[u8]) -> String {
     // An HMAC takes keys of any length.
     let Ok(mut mac) = Hmac::<Md5>::new_from_slice(secret.as_bytes()) else { return String::new() };
     mac.update(challenge);
-    hex(&mac.finalize().into_bytes())
+    hex::encode(mac.finalize().into_bytes())
 }
 
 /// The password, or why there is none. Empty is none.
@@ -161,7 +159,7 @@ async fn password(config: &EmailConfig, mechanism: &str) -> Result<Secret, Strin
     if password.is_empty() { Err(missing("password", mechanism)) } else { Ok(Secret(password.into())) }
 }
 
-/// As [`password`], but a secret's file is used to the last byte.
+/// As [`password`], but the file is not trimmed.
 async fn shared_secret(config: &EmailConfig) -> Result<Secret, String> {
     let secret = match &config.auth_secret.or_file(&config.auth_secret_file) {
         None => return Err(missing("secret", "CRAM-MD5")),

@@ -26,8 +26,7 @@ pub(super) fn header_value(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// The value of a header with addresses, of which only names and comments may be encoded (RFC 2047 5): an address within
-/// an encoded word is none.
+/// Encodes a header with addresses. Only names and comments may be encoded (RFC 2047 5).
 pub(super) fn address_value(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return header_value(text);
@@ -109,7 +108,7 @@ fn push_escaped(out: &mut String, byte: u8) {
 pub(super) fn push_header(out: &mut String, name: &str, value: &str) {
     let line = format!("{name}: {value}");
     let mut rest = line.as_str();
-    // The space after the colon is no place to fold: some readers take an empty first line amiss.
+    // Never fold right after the colon: some clients mishandle an empty first line.
     let mut from = name.len() + 2;
     while rest.len() > HEADER_LINE_MAX {
         let Some((first, after)) = fold_position(rest, from).and_then(|at| rest.split_at_checked(at)) else { break };
@@ -128,16 +127,6 @@ fn fold_position(line: &str, from: usize) -> Option<usize> {
     let visible = |at: usize| bytes.get(at).is_some_and(|b| !matches!(b, b' ' | b'\t'));
     let first_visible = (from..line.len()).find(|at| visible(*at))?;
     (first_visible + 1..=HEADER_LINE_MAX).rev().find(|at| bytes.get(*at) == Some(&b' ') && visible(at + 1))
-}
-
-/// Lower-case hex digits.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        // Writing to a String does not fail.
-        let _ = write!(out, "{byte:02x}");
-    }
-    out
 }
 
 /// Appends a body in quoted-printable: lines of at most 76 characters, every line break `\r\n`, spaces at the

@@ -1,8 +1,7 @@
 //! Writes the mail: headers and parts from templates, and the envelope that goes with them.
 //!
-//! The form is the reference's (docs/alertmanager/receivers.md), down to the two spaces before `boundary`: filters
-//! and threads at the receiving end go by it. Everything that can be wrong with a template or an address is
-//! found here, before a server is bothered. Nothing here reads a clock: time and randomness are handed in.
+//! The format is Alertmanager's (docs/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
+//! filters may depend on it. Template and address errors are found here, before connecting.
 
 use std::{borrow::Cow, fmt::Write};
 
@@ -11,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     address::{Address, AddressError, parse_list},
-    encode::{address_value, header_value, hex, push_header, push_quoted_printable},
+    encode::{address_value, header_value, push_header, push_quoted_printable},
 };
 use crate::integrations::common::{fallback::Fallback, limit::largest, sender::ALERTS_URL};
 use crate::{
@@ -43,7 +42,7 @@ pub(super) enum MessageError {
 }
 
 /// What a mail is made from, besides its settings.
-pub(super) struct Occasion<'a> {
+pub(super) struct Inputs<'a> {
     pub templates: &'a Templates,
     pub notification: &'a Notification,
     pub now: Time,
@@ -51,33 +50,33 @@ pub(super) struct Occasion<'a> {
     pub hostname: &'a str,
 }
 
-/// Writes the mail, whole if `bytes_max` allows it; else its parts tell of as many alerts as there is room for.
+/// Writes the mail. If it exceeds `bytes_max`, its parts list as many alerts as fit.
 pub(super) fn compose(
     config: &EmailConfig,
-    occasion: &Occasion<'_>,
+    inputs: &Inputs<'_>,
     bytes_max: Option<usize>,
 ) -> Result<Message, MessageError> {
-    let alerts = occasion.notification.alerts.len();
-    let whole = compose_of(config, occasion, alerts)?;
+    let alerts = inputs.notification.alerts.len();
+    let whole = compose_of(config, inputs, alerts)?;
     let Some(limit) = bytes_max.filter(|limit| whole.text.len() > *limit) else { return Ok(whole) };
-    let fits = |count| compose_of(config, occasion, count).ok().filter(|message| message.text.len() <= limit);
+    let fits = |count| compose_of(config, inputs, count).ok().filter(|message| message.text.len() <= limit);
     let found = largest(alerts.saturating_sub(1), fits);
-    let Some((message, told)) = found else { return Ok(whole) };
+    let Some((message, listed)) = found else { return Ok(whole) };
     tracing::warn!(
         integration = "email",
         limit,
         alerts,
-        told,
+        listed,
         "the mail was too large for the server: it names fewer alerts"
     );
     Ok(message)
 }
 
-fn compose_of(config: &EmailConfig, occasion: &Occasion<'_>, alerts: usize) -> Result<Message, MessageError> {
-    let data = occasion.notification.template_data();
-    let left_out = occasion.notification.alerts.len() - alerts;
+fn compose_of(config: &EmailConfig, inputs: &Inputs<'_>, alerts: usize) -> Result<Message, MessageError> {
+    let data = inputs.notification.template_data();
+    let left_out = inputs.notification.alerts.len() - alerts;
     let shown = if left_out == 0 { data.clone() } else { data.with_first(alerts) };
-    let writer = Writer { config, occasion, data, shown, left_out };
+    let writer = Writer { config, inputs, data, shown, left_out };
     let from = writer.addresses("from", &config.from)?;
     let to = writer.addresses("to", &config.to)?;
     let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
@@ -90,7 +89,7 @@ fn compose_of(config: &EmailConfig, occasion: &Occasion<'_>, alerts: usize) -> R
 
 struct Writer<'a> {
     config: &'a EmailConfig,
-    occasion: &'a Occasion<'a>,
+    inputs: &'a Inputs<'a>,
     data: Data,
     /// For the parts: with fewer alerts where there is no room for all.
     shown: Data,
@@ -102,18 +101,18 @@ const ADDRESS_HEADERS: [&str; 6] = ["From", "To", "Cc", "Bcc", "Reply-To", "Send
 
 impl Writer<'_> {
     fn text(&self, what: &str, template: &str) -> Result<String, MessageError> {
-        let text = self.occasion.templates.text(template, &self.data);
+        let text = self.inputs.templates.text(template, &self.data);
         text.map_err(|source| MessageError::Template { what: what.to_owned(), source })
     }
 
-    /// The text, or what stands in for it if its template fails.
+    /// The text, or the fallback if its template fails.
     fn text_or(&self, fallback: Fallback, field: &str, template: &str, data: &Data) -> String {
-        let text = self.occasion.templates.text(template, data);
+        let text = self.inputs.templates.text(template, data);
         text.unwrap_or_else(|error| self.instead(fallback, field, &error))
     }
 
     fn instead(&self, fallback: Fallback, field: &str, error: &TemplateError) -> String {
-        let notification = self.occasion.notification;
+        let notification = self.inputs.notification;
         fallback.note(notification, "email", field, error);
         fallback.text(notification, field, error)
     }
@@ -124,7 +123,7 @@ impl Writer<'_> {
         parse_list(text.trim()).map_err(|source| MessageError::Address { what, source })
     }
 
-    /// Those of the settings, then those that the settings leave to us.
+    /// The configured headers, then the default ones.
     fn headers(&self, out: &mut String) -> Result<(), MessageError> {
         let configured = |name: &str| self.config.headers.contains_key(name);
         let headers = self.config.headers.iter().map(|(name, template)| (name.as_str(), template.as_str()));
@@ -150,12 +149,11 @@ impl Writer<'_> {
     }
 
     fn message_id(&self) -> String {
-        let Occasion { now, random, hostname, .. } = self.occasion;
+        let Inputs { now, random, hostname, .. } = self.inputs;
         format!("<{}.{}@{hostname}>", now.timestamp_nanos_opt().unwrap_or_default(), random.next_u64())
     }
 
-    /// The message that all mails of a group claim to answer. Nobody ever sent it: mail programs make up an
-    /// empty one to hang the thread on.
+    /// The message id that all mails of a group reply to. No such mail exists; clients still thread by it.
     fn thread_root(&self) -> Option<String> {
         if !self.config.threading.enabled {
             return None;
@@ -164,19 +162,19 @@ impl Writer<'_> {
             "daily" => self.local_now().format("%Y-%m-%d").to_string(),
             _ => String::new(),
         };
-        let digest = Sha256::digest(self.occasion.notification.group_key.as_bytes());
-        let group = hex(digest.first_chunk::<8>().map_or(&[], |start| start.as_slice()));
+        let digest = Sha256::digest(self.inputs.notification.group_key.as_bytes());
+        let group = hex::encode(&digest[..8]);
         Some(format!("<alert-{group}-{day}@alertmanager>"))
     }
 
     fn local_now(&self) -> DateTime<FixedOffset> {
-        let zone = FixedOffset::east_opt(time_zones::local_seconds(self.occasion.now));
-        self.occasion.now.with_timezone(&zone.unwrap_or(Utc.fix()))
+        let zone = FixedOffset::east_opt(time_zones::local_seconds(self.inputs.now));
+        self.inputs.now.with_timezone(&zone.unwrap_or(Utc.fix()))
     }
 
     /// The rest of the headers and the body: always multipart, the text first.
     fn parts(&self, out: &mut String) {
-        let boundary = boundary(self.occasion.random);
+        let boundary = boundary(self.inputs.random);
         let content_type = format!("multipart/alternative;  boundary={boundary}");
         push_header(out, "Content-Type", &content_type);
         push_header(out, "MIME-Version", "1.0");
@@ -186,18 +184,18 @@ impl Writer<'_> {
         if !self.config.text.is_empty() {
             let mut body = self.text_or(Fallback::Alerts, "text", &self.config.text, &self.shown);
             if self.left_out > 0 {
-                body = format!("{}\n… and {} more: {}", body.trim_end(), self.left_out, self.more_at());
+                body = format!("{}\n… and {} more: {}", body.trim_end(), self.left_out, self.alerts_url());
             }
             push_part(out, &opening, "text/plain", &body);
             opening = format!("\r\n--{boundary}\r\n");
         }
         if !self.config.html.is_empty() {
-            let html = self.occasion.templates.html(&self.config.html, &self.shown);
+            let html = self.inputs.templates.html(&self.config.html, &self.shown);
             let mut body = html.unwrap_or_else(|error| {
                 html_escaped(&self.instead(Fallback::Alerts, "html", &error)).replace('\n', "<br>\n")
             });
             if self.left_out > 0 {
-                let at = html_escaped(&self.more_at());
+                let at = html_escaped(&self.alerts_url());
                 let more = format!("<p>… and {} more: <a href=\"{at}\">{at}</a></p>", self.left_out);
                 body.insert_str(body.rfind("</body>").unwrap_or(body.len()), &more);
             }
@@ -208,8 +206,8 @@ impl Writer<'_> {
     }
 
     /// The page that has all alerts.
-    fn more_at(&self) -> String {
-        self.occasion.templates.text(ALERTS_URL, &self.data).unwrap_or_default()
+    fn alerts_url(&self) -> String {
+        self.inputs.templates.text(ALERTS_URL, &self.data).unwrap_or_default()
     }
 }
 
@@ -234,7 +232,7 @@ fn push_part(out: &mut String, opening: &str, content_type: &str, body: &str) {
 /// 60 hex digits: no body contains them by chance.
 fn boundary(random: &Random) -> String {
     let words = [random.next_u64(), random.next_u64(), random.next_u64(), random.next_u64()];
-    let mut digits: String = words.map(|word| hex(&word.to_be_bytes())).concat();
+    let mut digits: String = words.map(|word| hex::encode(word.to_be_bytes())).concat();
     digits.truncate(60);
     digits
 }

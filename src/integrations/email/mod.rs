@@ -1,8 +1,7 @@
 //! The e-mail integration: one mail for each notification, over one connection to the configured server.
 //!
-//! [`message`] writes the mail, with the help of [`address`] and [`encode`]; [`smtp`] hands it over, with the
-//! help of [`auth`] and [`wire`]. Templates and addresses come first, so that what can never work costs no
-//! connection and is not tried again; whatever a server or the network says may be different next time.
+//! [`message`] writes the mail, using [`address`] and [`encode`]; [`smtp`] sends it, using [`auth`] and [`wire`].
+//! Template and address errors are found before connecting and are not retried.
 
 mod address;
 mod auth;
@@ -242,16 +241,16 @@ struct Email {
 const SHORTENED_MAX: usize = 4;
 
 impl Email {
-    /// `bytes_max`: what the server takes, if it has said so.
+    /// `bytes_max`: the server's size limit, if known.
     fn compose(&self, notification: &Notification, bytes_max: Option<usize>) -> Result<message::Message, NotifyError> {
-        let occasion = message::Occasion {
+        let inputs = message::Inputs {
             templates: &self.templates,
             notification,
             now: self.clock.now(),
             random: &self.random,
             hostname: &self.hostname,
         };
-        message::compose(&self.config, &occasion, bytes_max).map_err(|error| NotifyError {
+        message::compose(&self.config, &inputs, bytes_max).map_err(|error| NotifyError {
             message: error.to_string(),
             retry: false,
             reason: FailureReason::Other,
@@ -264,11 +263,11 @@ impl Email {
 
 impl Email {
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
-        let post = smtp::Post { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() };
-        post.deliver(message, &notification.handed_over).await
+        let mailer = smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() };
+        mailer.deliver(message, &notification.handed_over).await
     }
 
-    /// What would be handed over, as an error: so do the clients of the other integrations.
+    /// The result of a dry run: envelope and mail as an error, as the HTTP client reports its request.
     fn script(&self, message: &message::Message) -> NotifyError {
         let recipients: Vec<String> =
             message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();
@@ -315,9 +314,9 @@ impl Notifier for Email {
     }
 }
 
-/// The name of this machine, as far as it can stand in a message id.
+/// The host name, reduced to the characters that a message id allows.
 fn hostname() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let name = crate::host_port::hostname().unwrap_or_default();
     let name: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')).collect();
     if name.is_empty() { "localhost.localdomain".to_owned() } else { name }
 }

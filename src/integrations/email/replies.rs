@@ -1,5 +1,5 @@
-//! What a server says, in the one form that lettre reads: ASCII lines that end with CRLF, with a code that it knows and
-//! a text. Servers leave out the text or the CR (RFC 5321 4.2 wants clients to take a bare code), and use codes such as 571.
+//! Normalises server replies to what lettre parses: ASCII lines with CRLF, a known code and a text. Servers omit the
+//! text (RFC 5321 4.2) or the CR, and use codes such as 571.
 
 use std::io;
 
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_code_that_lettre_does_not_know_is_told_as_it_was() {
+    fn a_code_unknown_to_lettre_is_reported_unchanged() {
         for (sent, code, text) in [("571 5.7.1 no", 571, "5.7.1 no"), ("571", 571, ""), ("550 no", 550, "no")] {
             let line = given(&[sent, "\r\n"]);
             let (shown, rest) = line.trim_end_matches("\r\n").split_at(3);

@@ -1,12 +1,12 @@
-//! The dialogue with the mail server: connect, say hello, encrypt, authenticate, hand the message over.
+//! The SMTP session: connect, greet, encrypt, authenticate, send.
 //!
-//! One connection for each attempt, one function for each step, in the reference's order:
+//! One connection for each attempt, one function for each step, in Alertmanager's order:
 //! connect → (TLS) → greeting → EHLO, or HELO where that is refused → STARTTLS + EHLO → AUTH → MAIL → RCPT for
 //! each address → DATA → the message → QUIT. What is left out or insisted on follows from the settings alone:
 //! TLS is never taken just because it is offered, nor left out because it is not.
 //!
-//! Each step is bounded. A failure knows its step, because that decides whether the message may be on its way:
-//! only once it was written and the answer is missing.
+//! Each step has a time limit. A failure records its step: the mail may have been delivered only if it was written and
+//! the reply is missing.
 
 use std::{fmt::Display, future::Future, time::Duration};
 
@@ -36,13 +36,13 @@ use crate::{
 
 /// For the TLS handshake in the middle of a dialogue.
 const STARTTLS_MAX: Duration = Duration::from_secs(30);
-/// For each reply before the message. As RFC 5321 4.5.3.2 has it: there are servers that check a recipient,
-/// or test a client's patience, for minutes. The pipeline's own limit comes first, and grows if need be.
+/// For each reply before the message (RFC 5321 4.5.3.2): some servers delay replies for minutes. The pipeline's own
+/// limit applies first, and grows if needed.
 const REPLY_MAX: Duration = Duration::from_mins(5);
 /// For sending the message and the reply to it: a server that is cut off while it still delivers gets the
 /// mail again.
 const MESSAGE_MAX: Duration = Duration::from_mins(10);
-/// For the farewell, which nobody waits for.
+/// For QUIT, which runs in the background.
 const QUIT_MAX: Duration = Duration::from_secs(10);
 
 /// A step that did not succeed.
@@ -58,18 +58,18 @@ pub(super) struct Failure {
 
 #[derive(Debug, thiserror::Error)]
 enum Cause {
-    /// The server said no.
+    /// The server replied with an error.
     #[error("{code} {text}")]
     Reply { code: u16, text: String },
-    /// The connection, or what came over it, was of no use.
+    /// A connection or protocol error.
     #[error("{0}")]
     Broken(String),
     #[error("no answer within {} s", .0.as_secs())]
     Silent(Duration),
-    /// We will not go on.
+    /// The client gives up.
     #[error("{0}")]
     Ours(String),
-    /// The server takes no mail of more bytes.
+    /// The mail exceeds the server's size limit, in bytes.
     #[error("the mail is larger than the {0} bytes that the server takes")]
     TooLarge(usize),
 }
@@ -79,7 +79,7 @@ impl Failure {
         Failure { step: step.into(), cause, retry: true, sent: false }
     }
 
-    /// One that will be the same next time.
+    /// A failure that a retry would repeat.
     fn permanent(step: impl Into<String>, cause: Cause) -> Self {
         Failure { step: step.into(), cause, retry: false, sent: false }
     }
@@ -92,7 +92,7 @@ impl Failure {
         }
     }
 
-    /// What the server takes, if the mail was too large for it.
+    /// The server's size limit, if the mail exceeded it.
     pub(super) fn bytes_max(&self) -> Option<usize> {
         match self.cause {
             Cause::TooLarge(bytes_max) => Some(bytes_max),
@@ -100,7 +100,7 @@ impl Failure {
         }
     }
 
-    /// Whether the server still listens, so that a farewell makes sense.
+    /// Whether the connection is still usable for QUIT.
     fn leaves_the_line_open(&self) -> bool {
         matches!(self.cause, Cause::Reply { .. } | Cause::Ours(_) | Cause::TooLarge(_))
     }
@@ -120,7 +120,7 @@ impl From<Failure> for NotifyError {
 }
 
 impl Cause {
-    /// A no, given the code and the text that lettre made of it.
+    /// An error reply, from the code and text that lettre parsed.
     fn reply(code: u16, text: &str) -> Self {
         let (code, text) = replies::as_sent(code, text);
         Cause::Reply { code, text }
@@ -143,14 +143,14 @@ impl From<LettreError> for Cause {
     }
 }
 
-/// What it takes to hand a mail over.
-pub(super) struct Post<'a> {
+/// What is needed to send a mail.
+pub(super) struct Mailer<'a> {
     pub config: &'a EmailConfig,
     pub dialer: &'a Dialer,
     pub tokens: Option<&'a TokenSource>,
 }
 
-impl Post<'_> {
+impl Mailer<'_> {
     /// Hands `message` to the configured server. `handed_over` is set when only the last reply is missing.
     pub(super) async fn deliver(&self, message: &Message, handed_over: &HandedOver) -> Result<(), Failure> {
         let mut session = Session::open(self, handed_over).await?;
@@ -162,18 +162,18 @@ impl Post<'_> {
     }
 }
 
-/// A connection, and what its other end can do.
+/// A connection and the server's extensions.
 struct Session<'a> {
     config: &'a EmailConfig,
     tokens: Option<&'a TokenSource>,
     line: Line,
     connection: AsyncSmtpConnection,
-    server: Abilities,
+    server: Extensions,
 }
 
 /// What the server advertised in its answer to EHLO.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Abilities {
+struct Extensions {
     starttls: bool,
     eight_bit: bool,
     utf8: bool,
@@ -183,25 +183,25 @@ struct Abilities {
     bytes_max: Option<usize>,
 }
 
-impl Abilities {
+impl Extensions {
     /// `lines`: of the answer, its first one (the server's name) included.
     fn read<'l>(lines: impl Iterator<Item = &'l str>) -> Self {
-        let mut abilities = Abilities::default();
+        let mut extensions = Extensions::default();
         for line in lines.skip(1) {
             let mut words = line.split_ascii_whitespace();
             match words.next().map(str::to_ascii_uppercase).as_deref() {
-                Some("STARTTLS") => abilities.starttls = true,
-                Some("8BITMIME") => abilities.eight_bit = true,
-                Some("SMTPUTF8") => abilities.utf8 = true,
-                // 0 means that it does not say.
+                Some("STARTTLS") => extensions.starttls = true,
+                Some("8BITMIME") => extensions.eight_bit = true,
+                Some("SMTPUTF8") => extensions.utf8 = true,
+                // 0: no limit is stated.
                 Some("SIZE") => {
-                    abilities.bytes_max = words.next().and_then(|size| size.parse().ok()).filter(|size| *size > 0);
+                    extensions.bytes_max = words.next().and_then(|size| size.parse().ok()).filter(|size| *size > 0);
                 }
-                Some("AUTH") => abilities.auth = Some(words.map(str::to_owned).collect()),
+                Some("AUTH") => extensions.auth = Some(words.map(str::to_owned).collect()),
                 _ => {}
             }
         }
-        abilities
+        extensions
     }
 }
 
@@ -211,10 +211,9 @@ pub(super) fn implicit_tls(config: &EmailConfig) -> bool {
 }
 
 impl<'a> Session<'a> {
-    /// Connects, encrypts at once where TLS is implicit, and makes lettre's connection ready. The dialer's limit ends
-    /// here: servers that test a client's patience greet late.
-    async fn open(post: &Post<'a>, handed_over: &HandedOver) -> Result<Self, Failure> {
-        let Post { config, dialer, tokens } = *post;
+    /// Connects, with TLS if it is implicit. The dial timeout does not cover the greeting, which some servers delay.
+    async fn open(mailer: &Mailer<'a>, handed_over: &HandedOver) -> Result<Self, Failure> {
+        let Mailer { config, dialer, tokens } = *mailer;
         let implicit = implicit_tls(config);
         let step = if implicit { "establish TLS connection to server" } else { "establish connection to server" };
         let failed = |text| Failure::new(step, Cause::Broken(text));
@@ -228,7 +227,7 @@ impl<'a> Session<'a> {
             encrypted.unwrap_or_else(|_| Err(failed(late())))?;
         }
         let connection = line.connection().await.map_err(|error| Failure::new(step, error.into()))?;
-        Ok(Session { config, tokens, line, connection, server: Abilities::default() })
+        Ok(Session { config, tokens, line, connection, server: Extensions::default() })
     }
 
     async fn exchange(&mut self, message: &Message) -> Result<(), Failure> {
@@ -262,11 +261,11 @@ impl<'a> Session<'a> {
         };
         let ehlo = Ehlo::new(ClientId::Domain(name.to_owned()));
         self.server = match positive(self.ask(ehlo).await) {
-            Ok(reply) => Abilities::read(reply.message()),
+            Ok(reply) => Extensions::read(reply.message()),
             Err(Cause::Reply { .. }) => {
-                let reply = self.ask(Words(&format!("HELO {name}"))).await;
+                let reply = self.ask(RawCommand(&format!("HELO {name}"))).await;
                 positive(reply).map_err(|cause| Failure::new(STEP, cause))?;
-                Abilities::default()
+                Extensions::default()
             }
             Err(cause) => return Err(Failure::new(STEP, cause)),
         };
@@ -293,14 +292,14 @@ impl<'a> Session<'a> {
         let is_refused = matches!(failure.cause, Cause::Reply { code: 500.., .. });
         match self.tokens.filter(|_| is_refused) {
             Some(tokens) => tokens.forget().await,
-            // Who tries a refused password again and again is locked out: the next flush is early enough.
+            // Retrying a rejected password can lock the account, so wait for the next flush.
             None if is_refused => return Err(Failure { retry: false, ..failure }),
             None => {}
         }
         Err(failure)
     }
 
-    /// Says who we are, if we have a name and the server asks for one.
+    /// Authenticates, if a user name is configured and the server offers AUTH.
     async fn say_who(&mut self) -> Result<(), Failure> {
         let Some(offered) = self.server.auth.take().filter(|_| !self.config.auth_username.is_empty()) else {
             return Ok(());
@@ -318,7 +317,7 @@ impl<'a> Session<'a> {
             Failure::new(format!("{} auth", mechanism.name()), cause)
         };
         let command = mechanism.command(self.config, self.line.is_encrypted()).map_err(|e| failed(ours(e)))?;
-        let mut reply = self.ask(Words(&command)).await.map_err(failed)?;
+        let mut reply = self.ask(RawCommand(&command)).await.map_err(failed)?;
         // No mechanism of ours has more than two challenges.
         for _ in 0..2 {
             if !reply.has_code(334) {
@@ -329,11 +328,11 @@ impl<'a> Session<'a> {
                 Ok(answer) => answer,
                 Err(error) => {
                     // Ends the exchange; the server answers 501.
-                    let _ = timeout(QUIT_MAX, self.ask(Words("*"))).await;
+                    let _ = timeout(QUIT_MAX, self.ask(RawCommand("*"))).await;
                     return Err(failed(ours(error)));
                 }
             };
-            reply = self.ask(Words(&answer)).await.map_err(failed)?;
+            reply = self.ask(RawCommand(&answer)).await.map_err(failed)?;
         }
         positive(Ok(reply)).map(drop).map_err(failed)
     }
@@ -356,7 +355,7 @@ impl<'a> Session<'a> {
             let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
             match positive(reply).map_err(|cause| Failure::new("send RCPT command", cause)) {
                 Ok(_) => taken += 1,
-                // One who has left the company must not keep the others from hearing.
+                // One rejected recipient must not block the mail for the others.
                 Err(failure) if matches!(failure.cause, Cause::Reply { code: 500.., .. }) && message.to.len() > 1 => {
                     tracing::warn!(integration = "email", to = %to.for_smtp(true), err = %failure,
                         "a recipient is refused: the mail goes to the others");
@@ -383,30 +382,30 @@ impl<'a> Session<'a> {
         outcome.map_err(|cause| Failure { sent: true, ..Failure::new("delivery failure", cause) })
     }
 
-    /// Sends a command and reads its reply, which is an error if it is a no.
+    /// Sends a command and reads its reply; a negative reply is an error.
     async fn ask(&mut self, command: impl Display) -> Result<Response, Cause> {
         within(REPLY_MAX, async { Ok(self.connection.command(command).await?) }).await
     }
 
-    /// Leaves politely, beside: the outcome is known, and a slow farewell must not hold it back.
+    /// Sends QUIT in the background, so that a slow reply does not delay the outcome.
     fn say_goodbye(mut self) {
         tokio::spawn(async move {
-            // Whether it was heard changes nothing.
+            // The outcome is already known.
             let _ = timeout(QUIT_MAX, self.connection.command(Quit)).await;
         });
     }
 }
 
 /// A command that lettre has no type for.
-struct Words<'a>(&'a str);
+struct RawCommand<'a>(&'a str);
 
-impl Display for Words<'_> {
+impl Display for RawCommand<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}\r\n", self.0)
     }
 }
 
-/// A reply is a yes only if it is a 2xx: lettre lets 3xx, which asks for more, pass as well.
+/// Only 2xx is success; lettre also accepts 3xx.
 fn positive(reply: Result<Response, Cause>) -> Result<Response, Cause> {
     let reply = reply?;
     if (200..300).contains(&u16::from(reply.code())) { Ok(reply) } else { Err(unexpected(&reply)) }
@@ -460,12 +459,12 @@ mod tests {
     };
 
     #[test]
-    fn abilities_are_read_in_any_case_and_the_servers_name_is_none() {
-        let read = |lines: &[&'static str]| Abilities::read(lines.iter().copied());
-        assert_eq!(read(&["STARTTLS"]), Abilities::default());
-        let sized = Abilities { bytes_max: Some(1000), ..Abilities::default() };
+    fn extensions_are_case_insensitive_and_exclude_the_server_name() {
+        let read = |lines: &[&'static str]| Extensions::read(lines.iter().copied());
+        assert_eq!(read(&["STARTTLS"]), Extensions::default());
+        let sized = Extensions { bytes_max: Some(1000), ..Extensions::default() };
         assert_eq!(read(&["mx", "SIZE 1000", "PIPELINING", ""]), sized);
-        assert_eq!(read(&["mx", "SIZE 0", "SIZE"]), Abilities::default());
+        assert_eq!(read(&["mx", "SIZE 0", "SIZE"]), Extensions::default());
         let all = read(&["mx", "starttls", "8BITMIME", "SMTPUTF8", "AUTH  LOGIN PLAIN CRAM-MD5"]);
         assert!(all.starttls && all.eight_bit && all.utf8);
         assert_eq!(all.auth.unwrap(), ["LOGIN", "PLAIN", "CRAM-MD5"]);

@@ -10,8 +10,7 @@
 //! so that somebody in between could put replies into the protected part. Here a new connection, with empty
 //! buffers, begins after the handshake.
 //!
-//! What a server says goes through [`Replies`]: neither an unusual form of a reply nor a hostile peer stop a mail or fill
-//! the memory.
+//! Replies go through [`Replies`], which normalises their form and bounds their size.
 
 use std::{
     io,
@@ -40,7 +39,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use super::replies::Replies;
 use crate::integrations::HandedOver;
 
-/// What lettre reads instead of a server's first words: one entry a read.
+/// The greeting and EHLO reply that lettre gets in place of the server's: one entry per read.
 const PROLOGUE: &[&str] = &["220 here\r\n", "250 here\r\n"];
 
 /// Read from the server at once.
@@ -69,7 +68,7 @@ impl Line {
         Line { socket, is_last: Arc::default(), handed_over: handed_over.clone() }
     }
 
-    /// The message comes now. As soon as somebody waits for the reply, all of it has been written.
+    /// Call before sending the message: the next read then means that all of it was written.
     pub(super) fn sends_message(&self) {
         self.is_last.store(true, Ordering::Relaxed);
     }

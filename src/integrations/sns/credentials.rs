@@ -1,4 +1,4 @@
-//! Whose name a request is signed with: the search that AWS's SDK makes, in its order.
+//! Finds AWS credentials, in the order of the AWS SDK:
 //!
 //! 1. keys in `sigv4`;
 //! 2. the profile named in `sigv4`;
@@ -7,8 +7,8 @@
 //! 5. the profile of the environment, or `default`;
 //! 6. the container's or the machine's own role.
 //!
-//! On top of what is found, `sigv4.role_arn` is assumed. Credentials that end are kept until shortly before;
-//! others are looked up anew each time, so that changed files count.
+//! Then `sigv4.role_arn` is assumed. Temporary credentials are cached until shortly before they expire; others are
+//! looked up each time, so that changed files take effect.
 
 use std::{fmt, future::Future, pin::Pin, time::Duration};
 
@@ -25,9 +25,9 @@ use crate::{
     integrations::{FailureReason, NotifyError, Progress, common::sender::Sender, sns::SigV4},
 };
 
-/// Credentials are given up this long before they end.
-const RESERVE: Duration = Duration::from_secs(60);
-/// Profiles may refer to others, but not for ever.
+/// Credentials are refreshed this long before they expire.
+const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
+/// The longest chain of source profiles.
 const PROFILES_MAX: usize = 8;
 const PROCESS_TIME_MAX: Duration = Duration::from_secs(60);
 const DEFAULT_PROFILE: &str = "default";
@@ -39,7 +39,7 @@ pub(super) struct Credentials {
     pub secret_key: String,
     /// Empty: none.
     pub session_token: String,
-    /// `None`: they do not end.
+    /// `None`: they do not expire.
     pub expires: Option<Time>,
 }
 
@@ -49,10 +49,10 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// How containers, machines and processes write credentials.
+/// The JSON form from metadata services and `credential_process`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Written {
+struct CredentialsJson {
     access_key_id: String,
     secret_access_key: String,
     #[serde(default, alias = "SessionToken")]
@@ -62,7 +62,7 @@ struct Written {
 }
 
 impl Credentials {
-    /// Keys that do not end; `None` unless both are there.
+    /// Long-term keys; `None` unless both are given.
     fn lasting(access_key: Option<&str>, secret_key: Option<&str>, session_token: Option<&str>) -> Option<Self> {
         Some(Credentials {
             access_key: access_key?.to_owned(),
@@ -74,7 +74,7 @@ impl Credentials {
 
     /// From JSON.
     pub(super) fn read(json: &[u8]) -> Option<Self> {
-        let written: Written = serde_json::from_slice(json).ok()?;
+        let written: CredentialsJson = serde_json::from_slice(json).ok()?;
         Some(Credentials {
             access_key: written.access_key_id,
             secret_key: written.secret_access_key,
@@ -87,7 +87,7 @@ impl Credentials {
     }
 
     fn good_at(&self, now: Time) -> bool {
-        self.expires.is_none_or(|end| now + delta(RESERVE) < end)
+        self.expires.is_none_or(|end| now + delta(EXPIRY_MARGIN) < end)
     }
 }
 
@@ -103,11 +103,11 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
     }
 }
 
-/// Where credentials are got from, for one notification.
-pub(super) struct Shop<'a> {
+/// The sources of credentials for one notification.
+pub(super) struct Provider<'a> {
     /// For STS.
     pub sender: &'a Sender,
-    /// For the addresses of the own machine: no proxy, no headers.
+    /// For the metadata services: no proxy, no headers.
     pub local: &'a Sender,
     pub settings: &'a SigV4,
     pub environment: &'a Environment,
@@ -115,32 +115,32 @@ pub(super) struct Shop<'a> {
     pub region: &'a str,
 }
 
-/// The last credentials that end.
+/// The last temporary credentials.
 #[derive(Default)]
-pub(super) struct Kept(Mutex<Option<Credentials>>);
+pub(super) struct Cache(Mutex<Option<Credentials>>);
 
 type Found<'f> = Pin<Box<dyn Future<Output = Result<Credentials, NotifyError>> + Send + 'f>>;
 
-impl Kept {
-    pub async fn or_from(&self, shop: &Shop<'_>) -> Result<Credentials, NotifyError> {
-        let mut kept = self.0.lock().await;
-        if let Some(credentials) = &*kept
-            && credentials.good_at(shop.sender.now())
+impl Cache {
+    pub async fn or_from(&self, provider: &Provider<'_>) -> Result<Credentials, NotifyError> {
+        let mut cache = self.0.lock().await;
+        if let Some(credentials) = &*cache
+            && credentials.good_at(provider.sender.now())
         {
             return Ok(credentials.clone());
         }
-        let found = shop.find().await.map_err(|error| NotifyError { progress: Progress::NotSent, ..error })?;
-        *kept = found.expires.is_some().then(|| found.clone());
+        let found = provider.find().await.map_err(|error| NotifyError { progress: Progress::NotSent, ..error })?;
+        *cache = found.expires.is_some().then(|| found.clone());
         Ok(found)
     }
 
-    /// The other side did not accept them.
+    /// Drops credentials that AWS has rejected.
     pub async fn forget(&self) {
         *self.0.lock().await = None;
     }
 }
 
-impl Shop<'_> {
+impl Provider<'_> {
     async fn find(&self) -> Result<Credentials, NotifyError> {
         let base = self.base().await?;
         match self.settings.role_arn.as_str() {
@@ -245,7 +245,7 @@ impl Shop<'_> {
     }
 }
 
-/// A program of the operator's that prints credentials.
+/// Runs `credential_process`.
 async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
     let command = command.to_owned();
     let run = tokio::task::spawn_blocking(move || std::process::Command::new("sh").arg("-c").arg(command).output());

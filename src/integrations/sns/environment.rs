@@ -1,4 +1,4 @@
-//! What of the process environment counts for AWS, and the endpoints that follow from it.
+//! AWS environment variables, and the endpoints that follow from them.
 
 use std::{
     collections::BTreeMap,

@@ -1,14 +1,14 @@
 //! The SNS integration: a signed `Publish` to a topic, a target or a phone (docs/alertmanager/receivers.md).
 //!
-//! This file writes the message and judges the answer; [`sign`] signs, [`credentials`] finds out with what, with
-//! the help of [`sts`] (roles), [`profile`] (shared files) and [`place`] (container, machine). [`environment`]
-//! holds what the process was started with. Like the SDK this asks again by itself, twice, when AWS says that it is busy.
+//! This file writes the message and checks the response. [`sign`] signs it, with [`credentials`] from [`environment`],
+//! [`profile`] (shared files), [`metadata`] (container, instance) or [`sts`] (roles). Like the AWS SDK, it retries
+//! twice within an attempt when it is throttled.
 
-mod answer;
 mod credentials;
 mod environment;
-mod place;
+mod metadata;
 mod profile;
+mod response;
 mod sign;
 mod sts;
 
@@ -39,7 +39,7 @@ use crate::{
         structure::structure,
     },
 };
-use credentials::{Credentials, Kept, Shop, unavailable};
+use credentials::{Cache, Credentials, Provider, unavailable};
 use environment::Environment;
 use profile::Profiles;
 use sign::{Endpoint, Scope};
@@ -56,7 +56,7 @@ const FIFO: &str = ".fifo";
 const TRIES_MAX: u32 = 3;
 /// The pause before the second try, at most; it doubles.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// Error codes that ask for patience.
+/// Error codes for throttling.
 const BUSY: [&str; 7] = [
     "Throttling",
     "ThrottlingException",
@@ -86,7 +86,7 @@ structure! {
 
 impl SnsConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
-        // By parity: one passes, and so do all three.
+        // Alertmanager checks the parity, so all three together pass too.
         let given = [&self.topic_arn, &self.phone_number, &self.target_arn].iter().filter(|to| !to.is_empty()).count();
         required(given % 2 == 1, "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config")
     }
@@ -135,7 +135,7 @@ struct Sns {
     config: SnsConfig,
     environment: Environment,
     random: Random,
-    kept: Kept,
+    cache: Cache,
 }
 
 impl Sns {
@@ -157,7 +157,7 @@ impl Sns {
             config: config.clone(),
             environment,
             random: context.random.clone(),
-            kept: Kept::default(),
+            cache: Cache::default(),
         })
     }
 
@@ -180,7 +180,7 @@ impl Sns {
             own => own.to_owned(),
         };
         let endpoint = Endpoint::parse(&endpoint).ok_or_else(|| http_status::unsendable("api_url is no URL"))?;
-        let shop = Shop {
+        let provider = Provider {
             sender: &self.sender,
             local: &self.local,
             settings: &self.config.sigv4,
@@ -188,13 +188,13 @@ impl Sns {
             profiles: &profiles,
             region: &region,
         };
-        let credentials = self.kept.or_from(&shop).await?;
-        render.keep_all([credentials.secret_key.clone(), credentials.session_token.clone()]);
+        let credentials = self.cache.or_from(&provider).await?;
+        render.add_secrets([credentials.secret_key.clone(), credentials.session_token.clone()]);
         let with = |subject: &str| {
             if subject.is_empty() { form.clone() } else { format!("{form}&{}", pair("Subject", subject)) }
         };
         match self.post(&endpoint, &with(&subject), &region, &credentials).await {
-            // The documentation of `Publish` asks for ASCII; not every place of AWS does.
+            // The documentation of `Publish` requires ASCII, but it is not enforced everywhere.
             Err(error) if error.message.contains("Subject") && !subject.is_ascii() => {
                 let subject: String = subject.chars().map(|c| if c.is_ascii() { c } else { '?' }).collect();
                 self.post(&endpoint, &with(&subject), &region, &credentials).await
@@ -207,7 +207,7 @@ impl Sns {
     fn subject(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         let subject = render.text("subject", &self.config.subject)?;
         let one_line: String = subject.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-        // As it is, a blank at the end included, wherever that is good.
+        // A valid subject is sent unchanged, trailing space included.
         let fits = one_line == subject && !subject.starts_with(' ') && subject.chars().count() <= SUBJECT_RUNES_MAX;
         Ok(if fits { subject } else { render.cut("subject", one_line.trim(), SUBJECT_RUNES_MAX) })
     }
@@ -246,9 +246,9 @@ impl Sns {
                 continue;
             }
             if response.status == 403 {
-                self.kept.forget().await;
+                self.cache.forget().await;
             }
-            return http_status::check_with(&response, &[], self.sender.now(), answer::complaint);
+            return http_status::check_with(&response, &[], self.sender.now(), response::error_detail);
         }
     }
 
@@ -314,7 +314,7 @@ fn pair(name: &str, value: &str) -> String {
     Serializer::new(String::new()).append_pair(name, value).finish()
 }
 
-/// Of the same message, however often it is sent. For five minutes SNS drops messages whose id it has seen.
+/// Equal for every retry of a message. SNS drops messages whose id it has seen in the last five minutes.
 fn content_key(notification: &Notification) -> String {
     let mut key = notification.group_key.to_string();
     for (fingerprint, alert) in notification.fingerprinted() {
@@ -326,10 +326,10 @@ fn content_key(notification: &Notification) -> String {
 
 fn is_busy(response: &Response) -> bool {
     matches!(response.status, 500 | 502 | 503 | 504)
-        || (response.status >= 400 && answer::code(response).is_some_and(|code| BUSY.contains(&code.as_str())))
+        || (response.status >= 400 && response::code(response).is_some_and(|code| BUSY.contains(&code.as_str())))
 }
 
-/// The reference counts these as the client's fault, and tries them again.
+/// Alertmanager counts these as the client's fault, and tries them again.
 fn template_error(error: NotifyError) -> NotifyError {
     NotifyError { retry: true, reason: FailureReason::ClientError, progress: Progress::NotSent, ..error }
 }
@@ -349,7 +349,7 @@ fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
 }
 
 fn joined(ca: &str, bundle: &std::path::Path) -> TextSource {
-    // A bundle that cannot be read shows when the client is built: without it nothing would be trusted more.
+    // An unreadable bundle is passed on as a file, so that building the client reports it.
     match std::fs::read_to_string(bundle) {
         Ok(bundle) => TextSource::Inline(format!("{ca}\n{bundle}")),
         Err(_) => TextSource::File(bundle.to_owned()),

@@ -66,13 +66,13 @@ impl Endpoint {
     fn authorization(&self, request: &Request, scope: Scope<'_>, credentials: &Credentials, moment: &str) -> String {
         let (names, lines) = self.signed_headers(&request.headers);
         let canonical =
-            format!("POST\n{}\n\n{lines}\n{names}\n{}", self.url.path(), hex(&Sha256::digest(&request.body)));
+            format!("POST\n{}\n\n{lines}\n{names}\n{}", self.url.path(), hex::encode(Sha256::digest(&request.body)));
         let date = moment.get(..8).unwrap_or_default();
         let scope_text = format!("{date}/{}/{}/aws4_request", scope.region, scope.service);
-        let to_sign = format!("{ALGORITHM}\n{moment}\n{scope_text}\n{}", hex(&Sha256::digest(canonical)));
+        let to_sign = format!("{ALGORITHM}\n{moment}\n{scope_text}\n{}", hex::encode(Sha256::digest(canonical)));
         let key = format!("AWS4{}", credentials.secret_key).into_bytes();
         let key = [date, scope.region, scope.service, "aws4_request"].iter().fold(key, |key, part| mac(&key, part));
-        let signature = hex(&mac(&key, &to_sign));
+        let signature = hex::encode(mac(&key, &to_sign));
         format!(
             "{ALGORITHM} Credential={}/{scope_text}, SignedHeaders={names}, Signature={signature}",
             credentials.access_key
@@ -105,10 +105,6 @@ fn mac(key: &[u8], message: &str) -> Vec<u8> {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("any length is fine");
     mac.update(message.as_bytes());
     mac.finalize().into_bytes().to_vec()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 use url::form_urlencoded::Serializer;
 
 use super::{
-    answer::element,
-    credentials::{Credentials, Shop, unavailable},
+    credentials::{Credentials, Provider, unavailable},
+    response::element,
     sign::{Endpoint, Scope},
 };
 use crate::{
@@ -17,7 +17,7 @@ const VERSION: &str = "2011-06-15";
 /// As the SDK asks.
 const LIFE_SECONDS: &str = "900";
 
-/// The role to become.
+/// The role to assume.
 #[derive(Clone, Copy)]
 pub(super) struct Role<'a> {
     pub arn: &'a str,
@@ -25,7 +25,7 @@ pub(super) struct Role<'a> {
     pub session_name: &'a str,
 }
 
-impl Shop<'_> {
+impl Provider<'_> {
     pub(super) async fn assume_role(&self, role: Role<'_>, base: &Credentials) -> Result<Credentials, NotifyError> {
         let scope = Scope { service: "sts", region: self.region };
         let form =
@@ -68,7 +68,7 @@ impl Shop<'_> {
 
     async fn fetch_role(&self, action: &str, request: Request) -> Result<Credentials, NotifyError> {
         let response = self.sender.exchange(request).await?;
-        http_status::check_with(&response, &[], self.sender.now(), super::answer::complaint)
+        http_status::check_with(&response, &[], self.sender.now(), super::response::error_detail)
             .map_err(|error| NotifyError { message: format!("STS {action}: {}", error.message), ..error })?;
         let body = String::from_utf8_lossy(&response.body);
         read(&body).ok_or_else(|| unavailable(&format!("STS {action}: the answer holds no credentials")))

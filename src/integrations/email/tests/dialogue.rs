@@ -1,4 +1,4 @@
-//! What is said on the wire when all goes well.
+//! The commands of successful sessions.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rustls::version::{TLS12, TLS13};
@@ -13,7 +13,7 @@ use crate::{
     settings::http::{Tls, TlsVersion},
 };
 
-/// Everything heard, the mail left out.
+/// The received commands, without the mail.
 async fn commands(server: &Server) -> Vec<String> {
     server.heard_all().await.into_iter().filter(|line| !line.starts_with("mail: ")).collect()
 }
@@ -37,8 +37,8 @@ async fn every_recipient_is_named_to_the_server() {
     let server = Server::start(Script::default()).await;
     let to = "\"Ops, Team\" <ops@example.org>, {{ .CommonLabels.job }}@example.org";
     send(&server, EmailConfig { to: to.into(), ..settings() }).await.unwrap();
-    let heard = commands(&server).await;
-    assert_eq!(heard[2..4], ["RCPT TO:<ops@example.org>", "RCPT TO:<api@example.org>"]);
+    let received = commands(&server).await;
+    assert_eq!(received[2..4], ["RCPT TO:<ops@example.org>", "RCPT TO:<api@example.org>"]);
 }
 
 #[tokio::test]
@@ -56,12 +56,12 @@ async fn an_empty_hello_is_localhost() {
 }
 
 #[tokio::test]
-async fn mail_announces_what_the_server_can() {
-    let server = Server::start(Script { abilities: vec!["8BITMIME", "SMTPUTF8"], ..Script::default() }).await;
+async fn mail_from_uses_the_server_extensions() {
+    let server = Server::start(Script { extensions: vec!["8BITMIME", "SMTPUTF8"], ..Script::default() }).await;
     send(&server, EmailConfig { to: "jürgen@bücher.example".into(), ..settings() }).await.unwrap();
-    let heard = commands(&server).await;
-    assert_eq!(heard[1], "MAIL FROM:<am@example.org> BODY=8BITMIME SMTPUTF8");
-    assert_eq!(heard[2], "RCPT TO:<jürgen@bücher.example>");
+    let received = commands(&server).await;
+    assert_eq!(received[1], "MAIL FROM:<am@example.org> BODY=8BITMIME SMTPUTF8");
+    assert_eq!(received[2], "RCPT TO:<jürgen@bücher.example>");
 }
 
 #[tokio::test]
@@ -76,31 +76,31 @@ async fn lines_that_begin_with_a_dot_arrive_whole() {
 #[tokio::test]
 async fn starttls_comes_before_everything_that_matters() {
     let tls = certificates("mail.example.org", &[&TLS12, &TLS13]);
-    let script = Script { abilities: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
+    let script = Script { extensions: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
     let server = Server::start(script).await;
     let tls = Tls { server_name: "mail.example.org".into(), ..trusting(&tls.ca) };
     send(&server, EmailConfig { require_tls: Some(true), tls_config: Some(Box::new(tls)), ..settings() })
         .await
         .unwrap();
-    let heard = commands(&server).await;
-    assert_eq!(heard[..3], ["EHLO mon.example.org", "STARTTLS", "EHLO mon.example.org"]);
-    assert_eq!(heard.len(), 7);
+    let received = commands(&server).await;
+    assert_eq!(received[..3], ["EHLO mon.example.org", "STARTTLS", "EHLO mon.example.org"]);
+    assert_eq!(received.len(), 7);
 }
 
 #[tokio::test]
 async fn starttls_is_not_used_unless_required() {
     let tls = certificates("mail.example.org", &[&TLS13]);
-    let script = Script { abilities: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
+    let script = Script { extensions: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
     let server = Server::start(script).await;
     send(&server, settings()).await.unwrap();
     assert!(!commands(&server).await.contains(&"STARTTLS".to_owned()));
 }
 
 #[tokio::test]
-async fn what_was_said_in_the_clear_after_starttls_is_forgotten() {
+async fn plaintext_after_starttls_is_discarded() {
     let tls = certificates("127.0.0.1", &[&TLS13]);
     let script = Script {
-        abilities: vec!["STARTTLS"],
+        extensions: vec!["STARTTLS"],
         tls: Some(tls.server),
         injected: "250-evil\r\n250 AUTH LOGIN\r\n",
         ..Script::default()
@@ -115,7 +115,7 @@ async fn what_was_said_in_the_clear_after_starttls_is_forgotten() {
     };
     // Whether the handshake survives depends on how the bytes were cut into packets.
     let _ = send(&server, config).await;
-    assert!(!server.heard().iter().any(|line| line.starts_with("AUTH")));
+    assert!(!server.received().iter().any(|line| line.starts_with("AUTH")));
 }
 
 #[tokio::test]
@@ -149,7 +149,7 @@ async fn a_certificate_of_an_unknown_authority_or_a_too_old_protocol_is_refused(
             EmailConfig { force_implicit_tls: Some(true), tls_config: Some(Box::new(case.clone())), ..settings() };
         let error = send(&server, config).await.unwrap_err();
         assert!(error.retry && error.message.starts_with("establish TLS connection to server: "), "{error:?}");
-        assert!(server.heard().is_empty());
+        assert!(server.received().is_empty());
         let blind = Tls { insecure_skip_verify: true, min_version: TlsVersion::default(), ..case };
         send(&server, EmailConfig { force_implicit_tls: Some(true), tls_config: Some(Box::new(blind)), ..settings() })
             .await
@@ -157,13 +157,13 @@ async fn a_certificate_of_an_unknown_authority_or_a_too_old_protocol_is_refused(
     }
 }
 
-async fn authenticated(abilities: &'static str, config: EmailConfig) -> Vec<String> {
-    let server = Server::start(Script { abilities: vec![abilities], ..Script::default() }).await;
+async fn authenticated(extensions: &'static str, config: EmailConfig) -> Vec<String> {
+    let server = Server::start(Script { extensions: vec![extensions], ..Script::default() }).await;
     let config = EmailConfig { auth_username: "tim".into(), ..config };
     send(&server, config).await.unwrap();
-    let heard = commands(&server).await;
-    let mail = heard.iter().position(|line| line.starts_with("MAIL")).unwrap();
-    heard[1..mail].to_vec()
+    let received = commands(&server).await;
+    let mail = received.iter().position(|line| line.starts_with("MAIL")).unwrap();
+    received[1..mail].to_vec()
 }
 
 #[tokio::test]
@@ -195,13 +195,13 @@ async fn a_server_that_does_not_ask_gets_no_password() {
 
 #[tokio::test]
 async fn without_a_name_nobody_authenticates() {
-    let server = Server::start(Script { abilities: vec!["AUTH PLAIN"], ..Script::default() }).await;
+    let server = Server::start(Script { extensions: vec!["AUTH PLAIN"], ..Script::default() }).await;
     send(&server, EmailConfig { auth_password: "pw".into(), ..settings() }).await.unwrap();
     assert!(!commands(&server).await.iter().any(|line| line.starts_with("AUTH")));
 }
 
 #[tokio::test]
-async fn a_yes_may_be_bare_or_end_without_a_carriage_return() {
+async fn a_reply_may_lack_text_or_carriage_return() {
     for reply in ["250\r\n", "250\n", "250 taken\n"] {
         let acts = vec![("EOM", super::server::Act::Say(reply.into()))];
         let server = Server::start(Script { acts, ..Script::default() }).await;
@@ -211,20 +211,20 @@ async fn a_yes_may_be_bare_or_end_without_a_carriage_return() {
 
 #[tokio::test]
 async fn smtputf8_is_asked_for_only_by_addresses_that_need_it() {
-    let server = Server::start(Script { abilities: vec!["SMTPUTF8"], ..Script::default() }).await;
+    let server = Server::start(Script { extensions: vec!["SMTPUTF8"], ..Script::default() }).await;
     send(&server, settings()).await.unwrap();
     assert_eq!(commands(&server).await[1], "MAIL FROM:<am@example.org>");
 }
 
 #[tokio::test]
-async fn strange_bytes_in_a_yes_are_still_a_yes() {
+async fn a_positive_reply_may_hold_unusual_bytes() {
     let reply = super::server::Act::Say(b"250 re\xe7u\r\n".to_vec());
     let server = Server::start(Script { acts: vec![("EOM", reply)], ..Script::default() }).await;
     send(&server, settings()).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_slow_farewell_holds_nothing_back() {
+async fn a_slow_quit_does_not_delay_the_outcome() {
     let server = Server::start(Script { acts: vec![("QUIT", super::server::Act::Hush)], ..Script::default() }).await;
     send(&server, settings()).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Mails that would reach nobody if everything had to go as it was meant.
+//! Mail is still delivered despite failing templates, rejected recipients and size limits.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 
@@ -15,7 +15,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_part_or_header_whose_template_fails_has_other_words() {
+async fn a_part_or_header_whose_template_fails_gets_a_fallback() {
     let headers =
         [("X-Team", "{{ nope }}"), ("Subject", "{{ nope }}")].map(|(name, text)| (name.to_owned(), text.to_owned()));
     let config = EmailConfig {
@@ -57,7 +57,7 @@ async fn of_addresses_only_names_are_encoded_and_a_subject_is_one_line() {
 }
 
 #[tokio::test]
-async fn a_refused_recipient_keeps_nobody_else_from_hearing() {
+async fn a_rejected_recipient_does_not_block_the_others() {
     let gone = || ("RCPT TO:<gone@", say("550 no such user"));
     let config = || EmailConfig { to: "gone@example.org, ops@example.org".into(), ..settings() };
     let server = Server::start(Script { acts: vec![gone()], ..Script::default() }).await;
@@ -66,7 +66,7 @@ async fn a_refused_recipient_keeps_nobody_else_from_hearing() {
     let all = vec![("RCPT", say("550 no such user"))];
     let server = Server::start(Script { acts: all, ..Script::default() }).await;
     assert_eq!(send(&server, config()).await.unwrap_err().message, "send RCPT command: 550 no such user");
-    // Greylisting: who is to come back later comes back for all.
+    // Greylisting: a temporary rejection of one recipient retries the whole mail.
     let later = vec![("RCPT TO:<gone@", say("450 later"))];
     let server = Server::start(Script { acts: later, ..Script::default() }).await;
     assert!(send(&server, config()).await.unwrap_err().retry);
@@ -83,7 +83,7 @@ async fn a_mail_that_is_too_large_for_the_server_names_fewer_alerts() {
             alert
         })
         .collect();
-    let server = Server::start(Script { abilities: vec!["SIZE 4000"], ..Script::default() }).await;
+    let server = Server::start(Script { extensions: vec!["SIZE 4000"], ..Script::default() }).await;
     let config = EmailConfig {
         smarthost: local(server.port.to_string()),
         headers: [("Subject".to_owned(), "{{ .Alerts | len }} alerts".to_owned())].into(),
@@ -115,13 +115,13 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
         smarthost: local(port.to_string()),
         ..settings()
     };
-    let server = Server::start(Script { abilities: vec!["AUTH LOGIN XOAUTH2"], ..Script::default() }).await;
+    let server = Server::start(Script { extensions: vec!["AUTH LOGIN XOAUTH2"], ..Script::default() }).await;
     deliver(config(server.port)).await.unwrap();
     let expected = BASE64_STANDARD.encode("user=am@example.org\x01auth=Bearer T0\x01\x01");
-    assert!(server.heard().contains(&format!("AUTH XOAUTH2 {expected}")), "{:?}", server.heard());
+    assert!(server.received().contains(&format!("AUTH XOAUTH2 {expected}")), "{:?}", server.received());
 
     let refusing = Script {
-        abilities: vec!["AUTH XOAUTH2"],
+        extensions: vec!["AUTH XOAUTH2"],
         acts: vec![("AUTH", say("535 5.7.3 Authentication unsuccessful"))],
         ..Script::default()
     };
@@ -129,7 +129,7 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
     let error = deliver(config(server.port)).await.unwrap_err();
     assert_eq!(error.message, "XOAUTH2 auth: 535 5.7.3 Authentication unsuccessful");
     assert!(error.retry, "a new token may do");
-    let server = Server::start(Script { abilities: vec!["AUTH LOGIN PLAIN"], ..Script::default() }).await;
+    let server = Server::start(Script { extensions: vec!["AUTH LOGIN PLAIN"], ..Script::default() }).await;
     let error = deliver(config(server.port)).await.unwrap_err();
     assert!(error.message.ends_with("auth_oauth2 needs XOAUTH2, the server has: LOGIN PLAIN"), "{error}");
 }

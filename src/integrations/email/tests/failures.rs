@@ -23,7 +23,7 @@ fn acting(stage: &'static str, act: Act) -> Script {
 }
 
 #[tokio::test]
-async fn every_no_of_the_server_is_a_refusal_and_is_tried_again() {
+async fn every_error_reply_is_a_refusal_and_is_retried() {
     let cases = [
         ("CONNECT", "554 go away", "create SMTP client: 554 go away"),
         ("MAIL", "550 5.1.0 no", "send MAIL command: 550 5.1.0 no"),
@@ -43,7 +43,7 @@ async fn every_no_of_the_server_is_a_refusal_and_is_tried_again() {
 }
 
 #[tokio::test]
-async fn a_refused_client_says_goodbye() {
+async fn quit_is_sent_after_a_refusal() {
     let server = Server::start(acting("MAIL", say("550 no"))).await;
     send(&server, settings()).await.unwrap_err();
     assert_eq!(server.heard_all().await, ["EHLO mon.example.org", "MAIL FROM:<am@example.org>", "QUIT"]);
@@ -147,13 +147,13 @@ async fn a_server_without_starttls_is_refused_where_tls_is_required() {
 }
 
 #[tokio::test]
-async fn a_starttls_that_leads_to_nothing_is_tried_again() {
+async fn a_starttls_that_leads_to_nothing_is_retried() {
     let config = EmailConfig { require_tls: Some(true), ..settings() };
-    let script = |act| Script { abilities: vec!["STARTTLS"], ..acting("STARTTLS", act) };
+    let script = |act| Script { extensions: vec!["STARTTLS"], ..acting("STARTTLS", act) };
     let error = failure(script(say("454 not now")), config.clone()).await;
     assert_eq!((error.message.as_str(), error.retry), ("send STARTTLS command: 454 not now", true));
     assert_eq!(error.progress, Progress::Refused);
-    // Says yes, and then speaks no TLS.
+    // Accepts STARTTLS but does no handshake.
     let error = failure(script(say("220 go ahead\r\n550 go away")), config).await;
     assert!(error.message.starts_with("send STARTTLS command: "), "{error:?}");
     assert_eq!((error.progress, error.retry), (Progress::NotSent, true));
@@ -169,7 +169,7 @@ async fn a_tls_config_that_cannot_be_used_is_permanent() {
             tls_config: Some(Box::new(tls.clone())),
             ..settings()
         };
-        let error = failure(Script { abilities: vec!["STARTTLS"], ..Script::default() }, config).await;
+        let error = failure(Script { extensions: vec!["STARTTLS"], ..Script::default() }, config).await;
         assert!(error.message.starts_with("parse TLS configuration: "), "{error:?}");
         assert_eq!((error.progress, error.retry), (Progress::NotSent, false));
     }
@@ -179,7 +179,7 @@ async fn a_tls_config_that_cannot_be_used_is_permanent() {
 async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
     for mechanism in ["AUTH PLAIN", "AUTH LOGIN", "AUTH CRAM-MD5"] {
         let script = Script {
-            abilities: vec![mechanism],
+            extensions: vec![mechanism],
             acts: vec![("AUTH", say("535 bad credentials"))],
             ..Script::default()
         };
@@ -199,19 +199,19 @@ async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
 async fn a_server_that_repeats_the_command_does_not_put_the_password_into_the_log() {
     let config = EmailConfig { auth_username: "us".into(), auth_password: "hunter2".into(), ..settings() };
     // \0us\0hunter2
-    for (reply, told) in [
+    for (reply, expected) in [
         (r#"500 what? "AUTH PLAIN AHVzAGh1bnRlcjI=""#, r#"500 what? "AUTH PLAIN <secret>""#),
         ("571 AUTH PLAIN AHVzAGh1bn", "571 AUTH PLAIN <secret>"),
         ("535 no user us/hunter2.", "535 no user us/<secret>."),
     ] {
-        let script = Script { abilities: vec!["AUTH PLAIN"], acts: vec![("AUTH", say(reply))], ..Script::default() };
-        assert_eq!(failure(script, config.clone()).await.message, format!("PLAIN auth: {told}"));
+        let script = Script { extensions: vec!["AUTH PLAIN"], acts: vec![("AUTH", say(reply))], ..Script::default() };
+        assert_eq!(failure(script, config.clone()).await.message, format!("PLAIN auth: {expected}"));
     }
 }
 
 #[tokio::test]
 async fn no_usable_mechanism_says_why() {
-    let script = Script { abilities: vec!["AUTH CRAM-MD5 XOAUTH2"], ..Script::default() };
+    let script = Script { extensions: vec!["AUTH CRAM-MD5 XOAUTH2"], ..Script::default() };
     let error = failure(script, EmailConfig { auth_username: "us".into(), ..settings() }).await;
     assert_eq!(error.message, "find auth mechanism: missing secret for CRAM-MD5 auth mechanism");
     assert_eq!((error.progress, error.retry), (Progress::NotSent, true));
@@ -220,7 +220,7 @@ async fn no_usable_mechanism_says_why() {
 #[tokio::test]
 async fn an_unexpected_prompt_ends_the_exchange_without_the_password() {
     let script =
-        Script { abilities: vec!["AUTH LOGIN"], acts: vec![("PROMPT", say("334 U2VjcmV0Pw=="))], ..Script::default() };
+        Script { extensions: vec!["AUTH LOGIN"], acts: vec![("PROMPT", say("334 U2VjcmV0Pw=="))], ..Script::default() };
     let server = Server::start(script).await;
     let config = EmailConfig { auth_username: "us".into(), auth_password: "pw".into(), ..settings() };
     let error = send(&server, config).await.unwrap_err();
@@ -248,7 +248,7 @@ async fn what_is_wrong_with_templates_and_addresses_is_permanent_and_costs_no_co
         let error = send(&server, config).await.unwrap_err();
         assert!(error.message.starts_with(message), "{error:?}");
         assert_eq!((error.progress, error.retry), (Progress::NotSent, false));
-        assert!(server.heard().is_empty());
+        assert!(server.received().is_empty());
     }
 }
 

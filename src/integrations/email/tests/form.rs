@@ -9,7 +9,7 @@ use super::{moment, notification, settings, templates};
 use crate::{
     integrations::email::{
         EmailConfig, Threading,
-        message::{Message, Occasion, compose},
+        message::{Inputs, Message, compose},
     },
     random::Random,
     template::Templates,
@@ -18,9 +18,8 @@ use crate::{
 fn mail(templates: &Templates, config: &EmailConfig, job: &str) -> Message {
     let notification = notification(job);
     let random = Random::seeded(7);
-    let occasion =
-        Occasion { templates, notification: &notification, now: moment(), random: &random, hostname: "node-1" };
-    compose(config, &occasion, None).unwrap()
+    let inputs = Inputs { templates, notification: &notification, now: moment(), random: &random, hostname: "node-1" };
+    compose(config, &inputs, None).unwrap()
 }
 
 /// Headers by name, and what follows the empty line.

@@ -34,66 +34,66 @@ pub(super) fn say(text: &str) -> Act {
 #[derive(Clone, Default)]
 pub(super) struct Script {
     /// Lines of the EHLO answer after the first.
-    pub abilities: Vec<&'static str>,
+    pub extensions: Vec<&'static str>,
     /// What is different at a stage: `CONNECT`, a command or its beginning, or `EOM`.
     pub acts: Vec<(&'static str, Act)>,
     pub tls: Option<Arc<ServerConfig>>,
     pub implicit: bool,
-    /// Said in the clear together with the yes to STARTTLS.
+    /// Sent in plaintext together with the reply to STARTTLS.
     pub injected: &'static str,
 }
 
 /// What a connection brought, command by command; the mail as one entry.
 pub(super) struct Server {
     pub port: u16,
-    heard: Arc<Mutex<Vec<String>>>,
+    received: Arc<Mutex<Vec<String>>>,
 }
 
 impl Server {
     pub(super) async fn start(script: Script) -> Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let heard = Arc::new(Mutex::new(Vec::new()));
-        let log = Arc::clone(&heard);
+        let received = Arc::new(Mutex::new(Vec::new()));
+        let log = Arc::clone(&received);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let session = Session { script: script.clone(), heard: Arc::clone(&log) };
+                let session = Session { script: script.clone(), received: Arc::clone(&log) };
                 tokio::spawn(async move {
                     // A client that goes away is what some tests are about.
                     let _ = session.serve(stream).await;
                 });
             }
         });
-        Server { port, heard }
+        Server { port, received }
     }
 
-    /// What was heard until now.
-    pub(super) fn heard(&self) -> Vec<String> {
-        self.heard.lock().unwrap().clone()
+    /// The commands received so far.
+    pub(super) fn received(&self) -> Vec<String> {
+        self.received.lock().unwrap().clone()
     }
 
-    /// The same, once the client has said goodbye.
+    /// The same, after QUIT.
     pub(super) async fn heard_all(&self) -> Vec<String> {
         let said_goodbye = async {
-            while !self.heard().iter().any(|line| line == "QUIT") {
+            while !self.received().iter().any(|line| line == "QUIT") {
                 sleep(Duration::from_millis(2)).await;
             }
         };
         timeout(Duration::from_secs(10), said_goodbye).await.expect("the client should say goodbye");
-        self.heard()
+        self.received()
     }
 
     /// The mail as it was received, dots unstuffed.
     pub(super) fn mail(&self) -> String {
-        let heard = self.heard();
-        let mail = heard.iter().find_map(|line| line.strip_prefix("mail: "));
+        let received = self.received();
+        let mail = received.iter().find_map(|line| line.strip_prefix("mail: "));
         mail.expect("a mail should have been received").to_owned()
     }
 }
 
 struct Session {
     script: Script,
-    heard: Arc<Mutex<Vec<String>>>,
+    received: Arc<Mutex<Vec<String>>>,
 }
 
 impl Session {
@@ -120,7 +120,7 @@ impl Session {
             self.hear(&line);
             let verb = line.split(' ').next().unwrap_or_default().to_ascii_uppercase();
             match verb.as_str() {
-                "EHLO" => self.answer(&mut stream, "EHLO", &self.abilities()).await?,
+                "EHLO" => self.answer(&mut stream, "EHLO", &self.extensions()).await?,
                 "AUTH" => self.authenticate(&mut stream, &line).await?,
                 "DATA" => {
                     self.answer(&mut stream, "DATA", "354 go on").await?;
@@ -142,11 +142,11 @@ impl Session {
     }
 
     fn hear(&self, line: &str) {
-        self.heard.lock().unwrap().push(line.to_owned());
+        self.received.lock().unwrap().push(line.to_owned());
     }
 
-    fn abilities(&self) -> String {
-        let lines: Vec<&str> = std::iter::once("test").chain(self.script.abilities.iter().copied()).collect();
+    fn extensions(&self) -> String {
+        let lines: Vec<&str> = std::iter::once("test").chain(self.script.extensions.iter().copied()).collect();
         let (last, first) = lines.split_last().unwrap();
         first.iter().flat_map(|line| ["250-", line, "\r\n"]).collect::<String>() + "250 " + last
     }

@@ -24,7 +24,7 @@ pub(super) fn code(response: &Response) -> Option<String> {
 }
 
 /// What an error says: `Code: Message`, or the body if it is no such answer.
-pub(super) fn complaint(response: &Response) -> String {
+pub(super) fn error_detail(response: &Response) -> String {
     let body = String::from_utf8_lossy(&response.body);
     match (element(&body, "Code"), element(&body, "Message")) {
         (Some(code), Some(message)) => format!("{code}: {message}"),

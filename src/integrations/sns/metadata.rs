@@ -1,23 +1,23 @@
-//! The role of the place where the program runs: of its container (ECS, EKS), or of its machine (EC2).
+//! Credentials from the metadata service of the container (ECS, EKS) or instance (EC2).
 
 use std::{net::IpAddr, time::Duration};
 
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header::AUTHORIZATION};
 
-use super::credentials::{Credentials, Shop, unavailable};
+use super::credentials::{Credentials, Provider, unavailable};
 use crate::{
     http_client::{Request, read_text_file},
     integrations::NotifyError,
 };
 
-/// These answer at once, or nobody is there.
+/// Metadata services respond at once if they exist.
 const TIME_MAX: Duration = Duration::from_secs(5);
 const CONTAINER: &str = "http://169.254.170.2";
 const MACHINE: &str = "http://169.254.169.254";
 const TOKEN: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token");
 const TOKEN_LIFE: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token-ttl-seconds");
 
-impl Shop<'_> {
+impl Provider<'_> {
     /// Where the container's credentials are, if the environment says so.
     pub(super) fn container(&self) -> Option<Result<String, NotifyError>> {
         if let Some(path) = self.environment.get("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
@@ -83,7 +83,7 @@ impl Shop<'_> {
     }
 }
 
-/// Credentials must not be asked for in clear text from far away.
+/// Credentials must not be fetched from a remote host without TLS.
 fn may_ask(url: &str) -> bool {
     const NEAR: [&str; 3] = ["169.254.170.2", "169.254.170.23", "fd00:ec2::23"];
     let Ok(url) = url::Url::parse(url) else { return false };

@@ -1,4 +1,4 @@
-//! A mail server as the face of a vendor: a mail is a request, and what the vendor says of it is the answer to its end.
+//! An SMTP front end for the mock vendor: a mail becomes a request, and the response's status becomes the final reply.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The same hard cases for every service: nothing is lost, and nothing is said twice.
+//! Edge cases for every service: no notification is lost or duplicated.
 
 use std::sync::{Arc, Mutex};
 
@@ -13,7 +13,7 @@ use crate::{
     vendor::{Answer, Seen, Vendor},
 };
 
-/// A running service, and what people saw there.
+/// A running mock, and the messages that it accepted.
 struct Running {
     service: &'static Service,
     vendor: Vendor,
@@ -22,7 +22,7 @@ struct Running {
 }
 
 impl Running {
-    /// `first` are the answers before the service looks at anything.
+    /// `first`: fixed responses to the first requests.
     async fn new(service: &'static Service, more: &str, first: Vec<Answer>) -> Self {
         let (taken, first) = (Arc::<Mutex<Vec<String>>>::default(), Mutex::new(first));
         let seen_by = Arc::clone(&taken);
@@ -45,7 +45,7 @@ impl Running {
         Running { service, vendor, notifier, taken }
     }
 
-    /// As the pipeline does it: as often as it makes sense.
+    /// Retries as the pipeline does.
     async fn notify(&self, notification: &Notification) -> Result<(), NotifyError> {
         let mut attempts = 0;
         loop {
@@ -58,8 +58,8 @@ impl Running {
         }
     }
 
-    /// The one text that people saw.
-    async fn told(&self, notification: &Notification, case: &str) -> String {
+    /// The only accepted message.
+    async fn notified(&self, notification: &Notification, case: &str) -> String {
         let outcome = self.notify(notification).await;
         let taken = std::mem::take(&mut *self.taken.lock().unwrap());
         let name = self.service.name;
@@ -81,7 +81,7 @@ fn alert(labels: &[(&str, &str)]) -> Alert {
 }
 
 #[tokio::test(start_paused = true)]
-async fn five_hundred_alerts_are_told_of_and_the_rest_counted() {
+async fn of_500_alerts_some_are_listed_and_the_rest_counted() {
     let mut notification = firing();
     notification.alerts = (0..500)
         .map(|n| {
@@ -92,7 +92,7 @@ async fn five_hundred_alerts_are_told_of_and_the_rest_counted() {
         })
         .collect();
     for service in &SERVICES {
-        let text = Running::new(service, "", vec![]).await.told(&notification, "500 alerts").await;
+        let text = Running::new(service, "", vec![]).await.notified(&notification, "500 alerts").await;
         let names_all = ["slack", "rocketchat", "pagerduty", "incidentio"].contains(&service.name);
         assert!(names_all || text.contains("host-000"), "{}: {text:.900}", service.name);
         assert!(names_all || text.contains("host-499") || text.contains(" more: http://am/#"), "{}", service.name);
@@ -109,18 +109,18 @@ async fn odd_texts_arrive() {
         ("an unknown severity", vec![("alertname", "High"), ("severity", "page")], "High"),
     ] {
         for service in &SERVICES {
-            let text = Running::new(service, "", vec![]).await.told(&with_labels(&labels), case).await;
+            let text = Running::new(service, "", vec![]).await.notified(&with_labels(&labels), case).await;
             assert!(text.contains(seen) || service.name == "pushover", "{}, {case}: {text:.600}", service.name);
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn labels_call_nobody_and_forge_no_link() {
+async fn labels_cannot_inject_mentions_or_links() {
     let info = "<!channel> <http://evil|ok> [ok](http://evil) @everyone";
     for service in SERVICES.iter().filter(|service| service.reads_markup) {
         let labels = [("alertname", "High"), ("info", info)];
-        let text = Running::new(service, "", vec![]).await.told(&with_labels(&labels), "markup").await;
+        let text = Running::new(service, "", vec![]).await.notified(&with_labels(&labels), "markup").await;
         // In JSON as Go writes it.
         for markup in
             ["<!channel>", "\\u003c!channel", "<http://evil", "\\u003chttp://evil", "](http://evil", "@everyone"]
@@ -128,23 +128,23 @@ async fn labels_call_nobody_and_forge_no_link() {
             assert!(!text.contains(markup), "{}: {text}", service.name);
         }
         let own = service.broken.replace("{{ .Nope }}", "{{ .CommonLabels.info }}");
-        let text = Running::new(service, &own, vec![]).await.told(&with_labels(&labels), "own markup").await;
+        let text = Running::new(service, &own, vec![]).await.notified(&with_labels(&labels), "own markup").await;
         assert!(text.contains("](http://evil"), "{}: what users write stays theirs", service.name);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_template_that_fails_costs_only_its_words() {
+async fn a_failing_template_is_replaced_by_a_fallback() {
     for service in SERVICES.iter().filter(|service| !service.broken.is_empty()) {
         let notification = firing();
-        let text = Running::new(service, service.broken, vec![]).await.told(&notification, "template").await;
+        let text = Running::new(service, service.broken, vec![]).await.notified(&notification, "template").await;
         assert!(text.contains("High"), "{}: {text}", service.name);
         assert!(notification.faults.text().unwrap().contains(service.name), "the log of decisions names it");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rate_limit_delays_and_a_hidden_error_is_one() {
+async fn a_rate_limit_delays_and_an_error_with_status_200_fails() {
     for service in &SERVICES {
         for (answer, wait) in [(Answer::status(429), 2), (Answer::status(429).header("retry-after", "7"), 7)] {
             let running = Running::new(service, "", vec![answer]).await;
@@ -153,12 +153,12 @@ async fn a_rate_limit_delays_and_a_hidden_error_is_one() {
             if service.comes_back && !["email", "telegram", "wechat"].contains(&service.name) {
                 assert_eq!(error.retry_after.unwrap().as_secs(), wait, "{}", service.name);
             }
-            running.told(&firing(), "after a 429").await;
+            running.notified(&firing(), "after a 429").await;
         }
         if let Some(hidden_error) = service.hidden_error {
             let running = Running::new(service, "", vec![hidden_error()]).await;
             assert!(running.notifier.notify(&firing()).await.is_err(), "{}: an error inside a 200", service.name);
-            running.told(&firing(), "after an error inside a 200").await;
+            running.notified(&firing(), "after an error inside a 200").await;
         }
     }
 }
@@ -171,17 +171,17 @@ async fn what_a_redirect_loses_is_not_taken_for_delivered() {
         let redirect = Answer::status(302).header("location", there.clone());
         let running = Running::new(service, "", vec![redirect]).await;
         assert!(running.notifier.notify(&firing()).await.is_err(), "{}", service.name);
-        running.told(&firing(), "after a redirect").await;
+        running.notified(&firing(), "after a redirect").await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_end_within_a_minute_is_told_too() {
+async fn a_resolution_within_a_minute_is_notified() {
     for service in SERVICES.iter().filter(|service| service.name != "jira") {
         let running = Running::new(service, "", vec![]).await;
-        running.told(&firing(), "firing").await;
+        running.notified(&firing(), "firing").await;
         let first = running.vendor.last();
-        running.told(&resolved(), "resolved").await;
+        running.notified(&resolved(), "resolved").await;
         let id =
             |body: &str| body.split('&').find(|part| part.starts_with("MessageDeduplicationId")).map(str::to_owned);
         assert!(service.name != "sns" || id(&first.body) != id(&running.vendor.last().body), "SNS would drop it");
