@@ -5,20 +5,31 @@ use std::{
     net::TcpStream,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    sync::OnceLock,
     time::Duration,
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
-use crate::support::wait_for;
+use crate::support::{pass, wait_for};
 
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 const LIMIT: Duration = Duration::from_secs(20);
 /// The accessibility checker is slow on a busy machine.
 const CALL_LIMIT: Duration = Duration::from_secs(240);
+/// Polling without a pause takes CPU from the page that is waited for.
+const POLL_PAUSE: Duration = Duration::from_millis(40);
 /// For a browser to end.
 const QUIT_LIMIT: Duration = Duration::from_secs(15);
+
+/// Chromium's own web-based controls and a new frame for each navigation cost CPU and do not affect the pages.
+const DISABLED_FEATURES: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIReloadButton,\
+    InitialWebUI,SpareRendererForSitePerProcess,RenderDocument";
+/// The checker's tags for WCAG up to 2.2 AA, and its best practices.
+const ALL_RULES: &[&str] = &["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
+/// Those of the rules that depend on colours.
+const COLOUR_RULES: &[&str] = &["color-contrast", "link-in-text-block"];
 
 /// The driver's process.
 pub struct Driver {
@@ -30,8 +41,17 @@ pub struct Driver {
 #[derive(Clone, Copy, Debug)]
 pub struct Device {
     pub width: u32,
-    pub dark: bool,
     pub script: bool,
+}
+
+impl Device {
+    pub fn is_phone(self) -> bool {
+        self.width < 720
+    }
+
+    fn height(self) -> u32 {
+        if self.is_phone() { 760 } else { 900 }
+    }
 }
 
 /// A browser with one window, closed when dropped.
@@ -85,14 +105,14 @@ impl Driver {
     }
 
     pub fn open(&self, device: Device) -> Window<'_> {
-        let height = if device.width < 720 { 760 } else { 900 };
+        let height = device.height();
         let mut options = json!({
             "binary": "/usr/bin/chromium",
             "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
-                     "--lang=en", format!("--window-size={},{height}", device.width)],
+                     "--lang=en", DISABLED_FEATURES, format!("--window-size={},{height}", device.width)],
             "prefs": {},
         });
-        if device.width < 720 {
+        if device.is_phone() {
             // Desktop windows have a minimum width.
             options["mobileEmulation"] =
                 json!({"deviceMetrics": {"width": device.width, "height": height, "pixelRatio": 1.0, "touch": true}});
@@ -106,11 +126,7 @@ impl Driver {
         let process = made["capabilities"]["goog:processID"].as_u64();
         let window = Window { driver: self, session: made["sessionId"].as_str().unwrap().to_owned(), process, device };
         window.call("POST", "/timeouts", &json!({"script": 200_000, "pageLoad": 60_000}));
-        let scheme = if device.dark { "dark" } else { "light" };
-        window.devtools(
-            "Emulation.setEmulatedMedia",
-            &json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]}),
-        );
+        window.set_colour_scheme("light");
         window
     }
 }
@@ -153,6 +169,23 @@ impl Window<'_> {
         self.devtools("Emulation.setTimezoneOverride", &json!({"timezoneId": zone}));
     }
 
+    pub fn set_colour_scheme(&self, scheme: &str) {
+        self.devtools(
+            "Emulation.setEmulatedMedia",
+            &json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]}),
+        );
+    }
+
+    /// Resizes the open page, which is much cheaper than loading it in another window.
+    pub fn set_width(&self, width: u32) {
+        let (height, mobile) = (self.device.height(), self.device.is_phone());
+        let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": mobile});
+        self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
+        wait_for("the page is resized", LIMIT, || {
+            (self.run("return document.documentElement.clientWidth", &[]) == width).then_some(())
+        });
+    }
+
     /// Runs in each page before its own script.
     pub fn run_first(&self, script: &str) {
         self.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({"source": script}));
@@ -176,7 +209,7 @@ impl Window<'_> {
 
     pub fn all(&self, css: &str) -> Vec<Element> {
         let found = self.call("POST", "/elements", &json!({"using": "css selector", "value": css}));
-        found.as_array().unwrap().iter().map(|element| Element(element[ELEMENT].as_str().unwrap().to_owned())).collect()
+        elements(&found)
     }
 
     /// Waits for a visible element that matches `css`.
@@ -189,8 +222,28 @@ impl Window<'_> {
     /// Waits for a visible element that matches `css` and contains `text`.
     pub fn see_text(&self, css: &str, text: &str) -> Element {
         wait_for(&format!("{css} with {text:?} on {}", self.url()), LIMIT, || {
-            self.all(css).into_iter().find(|element| self.text(element).contains(text) && self.is_shown(element))
+            self.candidates(css, text)
+                .into_iter()
+                .find(|element| self.text(element).contains(text) && self.is_shown(element))
+                .or_else(|| {
+                    pass(POLL_PAUSE);
+                    None
+                })
         })
+    }
+
+    /// The elements whose visible text may contain `text`. One script replaces a slow request for each element.
+    pub fn candidates(&self, css: &str, text: &str) -> Vec<Element> {
+        if !self.device.script {
+            return self.all(css);
+        }
+        let script = r"const [css, text] = arguments, bare = s => s.replace(/\s/g, '').toLowerCase();
+            return [...document.querySelectorAll(css)].filter(el => bare(el.innerText).includes(bare(text)))";
+        match self.try_call("POST", "/execute/sync", &json!({"script": script, "args": [css, text]})) {
+            Ok(found @ Value::Array(_)) => elements(&found),
+            // A navigation interrupted the script.
+            _ => self.all(css),
+        }
     }
 
     pub fn is_shown(&self, element: &Element) -> bool {
@@ -258,10 +311,6 @@ impl Window<'_> {
         self.call("POST", "/execute/sync", &json!({"script": script, "args": arguments}))
     }
 
-    fn run_later(&self, script: &str) -> Value {
-        self.call("POST", "/execute/async", &json!({"script": script, "args": []}))
-    }
-
     /// Console errors and warnings since the last call.
     pub fn console_errors(&self) -> Vec<String> {
         let log = self.call("POST", "/se/log", &json!({"type": "browser"}));
@@ -290,9 +339,7 @@ impl Window<'_> {
 
     fn file_name(&self, name: &str) -> String {
         let mut file = format!("{name}-{}", self.device.width);
-        if self.device.dark {
-            file.push_str("-dark");
-        }
+
         if !self.device.script {
             file.push_str("-noscript");
         }
@@ -308,13 +355,26 @@ impl Window<'_> {
 
     /// What the accessibility checker finds, in lines.
     pub fn violations(&self, checker: &str) -> Vec<String> {
-        self.run(checker, &[]);
-        let found = self.run_later(
-            "const done = arguments[0]; axe.run(document, {resultTypes: ['violations'], runOnly: ['wcag2a','wcag2aa','wcag21a','wcag21aa','wcag22aa','best-practice']})\
-             .then(r => done(r.violations.map(v => v.id + ': ' + v.nodes.slice(0, 3).map(n => n.target.join(' ') + ' ' + n.html.slice(0, 120)).join(' | '))))",
-        );
+        self.devtools("Runtime.evaluate", &json!({"expression": checker}));
+        self.check(ALL_RULES)
+    }
+
+    /// Repeats the colour rules after [`Self::violations`] on the same page.
+    pub fn colour_violations(&self) -> Vec<String> {
+        self.check(COLOUR_RULES)
+    }
+
+    fn check(&self, rules: &[&str]) -> Vec<String> {
+        let script = "const node = n => n.target.join(' ') + ' ' + n.html.slice(0, 120);
+            return axe.run(document, {resultTypes: ['violations'], runOnly: arguments[0]})
+                .then(r => r.violations.map(v => v.id + ': ' + v.nodes.slice(0, 3).map(node).join(' | ')))";
+        let found = self.run(script, &[json!(rules)]);
         found.as_array().unwrap().iter().map(|line| line.as_str().unwrap().to_owned()).collect()
     }
+}
+
+fn elements(found: &Value) -> Vec<Element> {
+    found.as_array().unwrap().iter().map(|element| Element(element[ELEMENT].as_str().unwrap().to_owned())).collect()
 }
 
 /// One request. The driver ignores `Connection: close`, so the response is read by its length.
@@ -348,7 +408,12 @@ fn exchange(address: &str, method: &str, path: &str, body: &str, limit: Duration
 
 /// The accessibility checker: axe-core's script, from the file that `CARILLON_AXE` names, or by npm into a folder that
 /// is thrown away. `None`, and a message, where neither works.
-pub fn checker() -> Option<String> {
+pub fn checker() -> Option<&'static str> {
+    static CHECKER: OnceLock<Option<String>> = OnceLock::new();
+    CHECKER.get_or_init(load_checker).as_deref()
+}
+
+fn load_checker() -> Option<String> {
     if let Some(path) = std::env::var_os("CARILLON_AXE") {
         return Some(std::fs::read_to_string(Path::new(&path)).unwrap());
     }

@@ -59,7 +59,7 @@ impl User<'_> {
             &[label.argument()],
         );
         w.see_text(".chip", "team!=\"web\"");
-        assert!(w.all(".flat a.l").iter().all(|label| w.text(label) != "team=web"));
+        assert!(w.candidates(".flat a.l", "team=web").iter().all(|label| w.text(label) != "team=web"));
         if self.is_phone() {
             return;
         }

@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 use support::{Server, cluster::LocalCluster, dir_with, hook::Hook, pass, wait_for};
 use tasks::{EVIL, User};
 
-const PHONE: Device = Device { width: 360, dark: false, script: true };
-const DESKTOP: Device = Device { width: 1440, dark: false, script: true };
+const PHONE: Device = Device { width: 360, script: true };
+const DESKTOP: Device = Device { width: 1440, script: true };
 
 fn config(hook: &Hook) -> String {
     format!(
@@ -162,44 +162,51 @@ fn sample_alerts() -> Value {
 }
 
 #[test]
-fn all_tasks_work_on_a_phone_and_on_a_desktop() {
+fn all_tasks_work_on_a_phone() {
+    all_tasks(PHONE);
+}
+
+#[test]
+fn all_tasks_work_on_a_desktop() {
+    all_tasks(DESKTOP);
+}
+
+fn all_tasks(device: Device) {
     let Some(driver) = Driver::start() else { return };
-    for device in [PHONE, DESKTOP] {
-        let hook = Hook::start();
-        let dir = dir_with(&config(&hook));
-        let server = Server::start(dir.path(), &[]);
-        server.post_alerts(&sample_alerts());
-        hook.wait("the sample alerts are notified", |received| {
-            received
-                .iter()
-                .any(|t| t.path.starts_with("/hook") && t.alerts("alertname").contains(&"PostgresDown".to_owned()))
-                .then_some(())
-        });
-        let window = driver.open(device);
-        window.set_zone("Europe/Berlin");
-        let user = User { window: &window, base: format!("http://{}", server.address) };
-        user.reads_and_filters();
-        user.follows_old_bookmarks();
-        user.silences_what_is_chosen();
-        user.silences_a_group_in_two_clicks();
-        user.edits_extends_and_expires();
-        user.expires_several();
-        user.asks_why();
-        user.looks_at_routes();
-        user.looks_at_cluster_and_status();
-        let new = |name: &str| alert(&[("alertname", name), ("dc", "x"), ("severity", "critical")], &[], 5);
-        user.sees_a_new_alert_announced(&server, &new("BrandNew"));
-        user.sees_alerts_resolved_and_silenced_in_place(&server, &new("Comes"));
-        user.excludes_a_label_and_selects_over_pages();
-        user.chooses_the_zone();
-        if device.width > 1000 {
-            user.works_with_keys_alone();
-        }
-        assert!(window.has_no_dialog(), "a label ran as a script");
-        let console_errors: Vec<String> =
-            window.console_errors().into_iter().filter(|line| !line.contains("status of 422")).collect();
-        assert!(console_errors.is_empty(), "{console_errors:#?}");
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&sample_alerts());
+    hook.wait("the sample alerts are notified", |received| {
+        received
+            .iter()
+            .any(|t| t.path.starts_with("/hook") && t.alerts("alertname").contains(&"PostgresDown".to_owned()))
+            .then_some(())
+    });
+    let window = driver.open(device);
+    window.set_zone("Europe/Berlin");
+    let user = User { window: &window, base: format!("http://{}", server.address) };
+    user.reads_and_filters();
+    user.follows_old_bookmarks();
+    user.silences_what_is_chosen();
+    user.silences_a_group_in_two_clicks();
+    user.edits_extends_and_expires();
+    user.expires_several();
+    user.asks_why();
+    user.looks_at_routes();
+    user.looks_at_cluster_and_status();
+    let new = |name: &str| alert(&[("alertname", name), ("dc", "x"), ("severity", "critical")], &[], 5);
+    user.sees_a_new_alert_announced(&server, &new("BrandNew"));
+    user.sees_alerts_resolved_and_silenced_in_place(&server, &new("Comes"));
+    user.excludes_a_label_and_selects_over_pages();
+    user.chooses_the_zone();
+    if device.width > 1000 {
+        user.works_with_keys_alone();
     }
+    assert!(window.has_no_dialog(), "a label ran as a script");
+    let console_errors: Vec<String> =
+        window.console_errors().into_iter().filter(|line| !line.contains("status of 422")).collect();
+    assert!(console_errors.is_empty(), "{console_errors:#?}");
 }
 
 #[test]
@@ -210,7 +217,7 @@ fn reading_silencing_and_expiring_need_no_script() {
         let dir = dir_with(&config(&hook));
         let server = Server::start(dir.path(), &[]);
         server.post_alerts(&sample_alerts());
-        let window = driver.open(Device { width, dark: false, script: false });
+        let window = driver.open(Device { width, script: false });
         let user = User { window: &window, base: format!("http://{}", server.address) };
         user.reads_silences_and_expires_without_script();
         assert!(window.has_no_dialog());
@@ -241,13 +248,22 @@ fn one_of_very_many_receivers_is_found_by_typing() {
     server.post_alerts(&sample_alerts());
     for device in [PHONE, DESKTOP] {
         let window = driver.open(device);
-        User { window: &window, base: format!("http://{}", server.address) }.finds_a_receiver(checker().as_deref());
+        User { window: &window, base: format!("http://{}", server.address) }.finds_a_receiver(checker());
     }
 }
 
-/// No page is wider than the window or has an accessibility violation, on any device.
 #[test]
-fn every_page_is_accessible_and_fits() {
+fn every_page_is_accessible_and_fits_on_a_phone() {
+    check_every_page(PHONE, 320);
+}
+
+#[test]
+fn every_page_is_accessible_and_fits_on_a_desktop() {
+    check_every_page(DESKTOP, 768);
+}
+
+/// No page has an accessibility violation in either colour scheme, or overflows on `device` or at the width `narrow`.
+fn check_every_page(device: Device, narrow: u32) {
     let Some(driver) = Driver::start() else { return };
     let checker = checker();
     let hook = Hook::start();
@@ -257,28 +273,28 @@ fn every_page_is_accessible_and_fits() {
     hook.wait("the sample alerts are notified", |received| (received.len() > 5).then_some(()));
     let pages = tasks::pages(&server);
     let mut found = Vec::new();
-    for (width, dark) in [(360, false), (360, true), (1440, false), (1440, true), (320, false), (768, false)] {
-        let window = driver.open(Device { width, dark, script: true });
-        for (name, path) in &pages {
-            window.go(&format!("http://{}{path}", server.address));
-            window.see("main");
-            window.screenshot(&format!("page-{name}"));
+    let window = driver.open(device);
+    for (name, path) in &pages {
+        window.go(&format!("http://{}{path}", server.address));
+        window.see("main");
+        let mut check = |variant: &str, violations: Option<Vec<String>>| {
+            window.screenshot(&format!("page-{name}-{variant}"));
             let overflow = window.overflow();
             if overflow > 0 {
-                found.push(format!("{name} at {width}: {overflow} px wider than the window"));
+                found.push(format!("{name}, {variant}: {overflow} px wider than the window"));
             }
-            if let Some(checker) = checker.as_ref().filter(|_| width == 360 || width == 1440) {
-                found.extend(
-                    window
-                        .violations(checker)
-                        .into_iter()
-                        .map(|line| format!("{name} at {width}, dark {dark}: {line}")),
-                );
-            }
-        }
-        let console_errors = window.console_errors().into_iter().filter(|line| !line.contains("/silences/none"));
-        found.extend(console_errors.map(|line| format!("at {width}: {line}")));
+            found.extend(violations.iter().flatten().map(|line| format!("{name}, {variant}: {line}")));
+        };
+        check("light", checker.map(|checker| window.violations(checker)));
+        // The dark scheme changes only colours, so the other rules would repeat their results.
+        window.set_colour_scheme("dark");
+        check("dark", checker.map(|_| window.colour_violations()));
+        window.set_colour_scheme("light");
+        window.set_width(narrow);
+        check("narrow", None);
+        window.set_width(device.width);
     }
+    found.extend(window.console_errors().into_iter().filter(|line| !line.contains("/silences/none")));
     found.sort();
     found.dedup();
     assert!(found.is_empty(), "{found:#?}");

@@ -81,7 +81,7 @@ impl User<'_> {
     }
 
     pub fn is_phone(&self) -> bool {
-        self.window.device.width < 720
+        self.window.device.is_phone()
     }
 
     pub fn reads_and_filters(&self) {
