@@ -17,13 +17,17 @@ use super::{
     preview::{Preview, Times},
     request::{PageRequest, Pairs, escaped},
     response::{render, see_other},
+    rows::alert_summary,
+    selection::{self, Scope},
+    snapshot::{ShownAlert, Snapshot},
     times::LocalTime,
 };
 use crate::{
-    alert::text::parse_prometheus_duration,
+    alert::{Fingerprint, text::parse_prometheus_duration},
     api::Answer,
     clock::{Time, delta},
-    silence::{Draft, SetError, Silence, Silences, State},
+    dispatch::Dispatcher,
+    silence::{Draft, SetError, Silence, SilenceId, Silences, State},
 };
 
 /// Durations in the field `d`: value, text, minutes.
@@ -36,6 +40,11 @@ const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
 /// The fields of the form.
 pub struct Form {
     pub lines: Lines,
+    /// Instead of `lines`: selected alerts that get one silence each.
+    pub each: Vec<Fingerprint>,
+    pub scopes: Vec<Scope>,
+    /// Where the defaults come from.
+    pub lead: Html,
     /// One of [`LENGTHS`], `morning`, `monday`, or `x` for the time in `ends`.
     pub length: String,
     pub starts: String,
@@ -61,7 +70,6 @@ enum Subject {
 struct EditorPage {
     layout: Layout,
     title: &'static str,
-    lead: Html,
     form: Form,
     lengths: Vec<(String, String, bool)>,
     starts_fixed: Option<Html>,
@@ -74,6 +82,8 @@ struct EditorPage {
     needs_confirmation: bool,
     button: &'static str,
     is_new: bool,
+    /// The labels of the alerts in [`Form::each`].
+    selected: Vec<Vec<Html>>,
 }
 
 #[derive(Template)]
@@ -95,6 +105,9 @@ impl Form {
             pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.trim().to_owned(), value.to_owned()));
         Form {
             lines: Lines::read(pairs),
+            each: selection::fingerprints(pairs.all("each")),
+            scopes: Vec::new(),
+            lead: Html::default(),
             length: pairs.text("d").unwrap_or(LENGTH).to_owned(),
             starts: text("sa"),
             ends: text("ea"),
@@ -108,6 +121,9 @@ impl Form {
     fn new(request: &PageRequest, lines: Lines) -> Self {
         let mut form = Form {
             lines,
+            each: Vec::new(),
+            scopes: Vec::new(),
+            lead: Html::default(),
             length: LENGTH.to_owned(),
             starts: String::new(),
             ends: request.time.field(request.time.now + TimeDelta::minutes(120)),
@@ -125,6 +141,57 @@ impl Form {
             }
         }
         form
+    }
+
+    /// A new form for the alerts, the group or the filter in the URL.
+    fn from_query(cx: &Context<'_>) -> Self {
+        let Context { request, snapshot, mode, .. } = *cx;
+        let mut form = Form::new(request, Lines::default());
+        let ids = selection::fingerprints(request.query.all("from").chain(request.query.all("pick")));
+        let selected: Vec<&ShownAlert> = ids.iter().filter_map(|id| snapshot.find(*id)).collect();
+        match (&*selected, selection::exact_lines(snapshot, &selected)) {
+            ([], _) => (form.lines, form.lead) = Lines::from_query(&request.query, snapshot, mode),
+            ([alert], Some(lines)) => {
+                form.lines = lines;
+                form.scopes = selection::scopes(snapshot, request, alert, &mut form.lines);
+                let name = alert_summary(alert.labels());
+                form.lead = Html(format!("From <b><bdi>{}</bdi></b>. Untick a line to silence more.", Shown(&name)));
+            }
+            (_, Some(lines)) => {
+                form.lines = lines;
+                form.lead =
+                    Html(format!("Only the {} selected alerts. Untick a line to silence more.", selected.len()));
+            }
+            (_, None) => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
+        }
+        form
+    }
+
+    fn selected<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s ShownAlert> {
+        self.each.iter().filter_map(|id| snapshot.find(*id)).collect()
+    }
+
+    /// Removes selected alerts that no longer fire, and returns a message if there are any.
+    fn drop_resolved(&mut self, snapshot: &Snapshot) -> Option<Html> {
+        let before = self.each.len();
+        self.each.retain(|id| snapshot.find(*id).is_some());
+        if self.each.len() == before {
+            return None;
+        }
+        if self.each.is_empty() {
+            self.lines = Lines::blank();
+        }
+        let resolved = html::count(before - self.each.len(), "selected alert has", "selected alerts have");
+        Some(Html(format!("<b>{resolved} resolved</b> and will not be silenced. Check the form and send it again.")))
+    }
+
+    /// Also records each line's effect or error.
+    fn preview(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, times: Times, own: Option<&SilenceId>) -> Preview {
+        if self.each.is_empty() {
+            Preview::of(cx, dispatcher, &mut self.lines, times, own)
+        } else {
+            Preview::of_each(cx, dispatcher, self.selected(cx.snapshot), times)
+        }
     }
 
     /// The form of an existing silence. The query parameter `extend` moves its end.
@@ -228,8 +295,8 @@ fn subject(silences: &Silences, id: Option<&str>) -> Option<Subject> {
 }
 
 /// The form of a new silence, or of the silence `id`.
-pub fn page(cx: &Context<'_>, silences: &Silences, id: Option<&str>) -> Answer {
-    let Context { request, snapshot, .. } = *cx;
+pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: Option<&str>) -> Answer {
+    let request = cx.request;
     let Some(subject) = subject(silences, id) else {
         return cx.not_found("There is no silence of this id that can be edited.");
     };
@@ -237,34 +304,28 @@ pub fn page(cx: &Context<'_>, silences: &Silences, id: Option<&str>) -> Answer {
         return cx.not_found("You may read. To silence, sign in with a login that may.");
     }
     // Without a script the preview is the same page with the form in its URL.
-    let (form, lead) = if request.query.has("n") {
-        (Form::read(&request.query, request), Html::default())
-    } else {
-        match &subject {
-            Subject::New => {
-                let (lines, lead) = Lines::from_query(&request.query, snapshot, cx.mode);
-                (Form::new(request, lines), lead)
-            }
-            Subject::Edit(silence, state) => (Form::of(request, silence, *state), Html::default()),
-            Subject::Again(silence) => (Form::of(request, silence, State::Expired), Html::default()),
-        }
+    let form = match &subject {
+        _ if request.query.has("n") || request.query.has("each") => Form::read(&request.query, request),
+        Subject::New => Form::from_query(cx),
+        Subject::Edit(silence, state) => Form::of(request, silence, *state),
+        Subject::Again(silence) => Form::of(request, silence, State::Expired),
     };
-    form_page(cx, &subject, form, lead, Vec::new(), StatusCode::OK)
+    form_page(cx, dispatcher, &subject, form, Vec::new(), StatusCode::OK)
 }
 
 fn form_page(
     cx: &Context<'_>,
+    dispatcher: &Dispatcher,
     subject: &Subject,
     mut form: Form,
-    lead: Html,
     mut errors: Vec<Html>,
     status: StatusCode,
 ) -> Answer {
-    let Context { request, snapshot, .. } = *cx;
+    let request = cx.request;
     let time = &request.time;
     let times = form.times(time, subject.silence());
     let own = subject.silence().map(|silence| &silence.id);
-    let preview = Preview::of(snapshot, request, &mut form.lines, times, own, cx.mode);
+    let preview = form.preview(cx, dispatcher, times, own);
     errors.extend(form.lines.errors());
     let (title, button) = subject.words();
     let lengths = LENGTHS.iter().map(|(value, word, _)| ((*value).to_owned(), (*word).to_owned()));
@@ -290,7 +351,6 @@ fn form_page(
     let page = EditorPage {
         layout: cx.layout(Tab::Silences, title),
         title,
-        lead,
         lengths: lengths.collect(),
         starts_fixed,
         login: request.visitor.login.clone(),
@@ -303,7 +363,8 @@ fn form_page(
         needs_confirmation: preview.is_wide,
         preview,
         errors,
-        button,
+        button: if form.each.len() > 1 { "Create silences" } else { button },
+        selected: form.selected(cx.snapshot).into_iter().map(labels).collect(),
         is_new: !matches!(subject, Subject::Edit(..)),
         form,
     };
@@ -311,18 +372,23 @@ fn form_page(
 }
 
 /// The preview alone, for the script.
-pub fn preview(cx: &Context<'_>, silences: &Silences) -> Answer {
-    let Context { request, snapshot, .. } = *cx;
+pub fn preview(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Answer {
+    let request = cx.request;
     let mut form = Form::read(&request.query, request);
     let own = request.query.text("own").and_then(|id| silences.get(id)).map(|(silence, _)| silence);
     let times = form.times(&request.time, own.as_deref());
-    let preview =
-        Preview::of(snapshot, request, &mut form.lines, times, own.as_ref().map(|silence| &silence.id), cx.mode);
+    let preview = form.preview(cx, dispatcher, times, own.as_ref().map(|silence| &silence.id));
     render(StatusCode::OK, &PreviewFragment { preview })
 }
 
 /// Saves the posted form. `trusted`: it passed the CSRF check.
-pub async fn save(cx: &Context<'_>, silences: &Silences, id: Option<&str>, trusted: bool) -> Answer {
+pub async fn save(
+    cx: &Context<'_>,
+    silences: &Silences,
+    dispatcher: &Dispatcher,
+    id: Option<&str>,
+    trusted: bool,
+) -> Answer {
     let request = cx.request;
 
     let Some(subject) = subject(silences, id) else {
@@ -330,22 +396,26 @@ pub async fn save(cx: &Context<'_>, silences: &Silences, id: Option<&str>, trust
     };
     let mut form = Form::read(&request.form, request);
     if !trusted {
-        return form_page(cx, &subject, form, Html::default(), vec![stale_form()], StatusCode::FORBIDDEN);
+        return form_page(cx, dispatcher, &subject, form, vec![stale_form()], StatusCode::FORBIDDEN);
     }
-    let draft = match draft(cx, &subject, &mut form) {
+    let draft = match draft(cx, dispatcher, &subject, &mut form) {
         Ok(draft) => draft,
         Err(errors) => {
-            return form_page(cx, &subject, form, Html::default(), errors, StatusCode::UNPROCESSABLE_ENTITY);
+            return form_page(cx, dispatcher, &subject, form, errors, StatusCode::UNPROCESSABLE_ENTITY);
         }
     };
+    let selected = form.each.len();
     let author = draft.created_by.clone();
-    let saved = silences.set(draft).await;
-
+    let saved = if form.each.is_empty() {
+        let done = if matches!(subject, Subject::Edit(..)) { "changed" } else { "created" };
+        silences.set(draft).await.map(|id| request.to(&format!("silences/{}", escaped(id.as_str()))).with("done", done))
+    } else {
+        let list = request.to("silences").with("sort", "new").with("created", &form.each.len().to_string());
+        save_each(cx.snapshot, silences, &draft, &mut form.each).await.map(|()| list)
+    };
     match saved {
-        Ok(id) => {
-            let done = if matches!(subject, Subject::Edit(..)) { "changed" } else { "created" };
-            let mut answer =
-                see_other(&request.to(&format!("silences/{}", escaped(id.as_str()))).with("done", done).done());
+        Ok(next) => {
+            let mut answer = see_other(&next.done());
             let cookie =
                 format!("{AUTHOR_COOKIE}={}; Path=/; Max-Age=31536000; HttpOnly; SameSite=Lax", escaped(&author));
             if request.visitor.login.is_none()
@@ -356,26 +426,45 @@ pub async fn save(cx: &Context<'_>, silences: &Silences, id: Option<&str>, trust
             answer
         }
         Err(error) => {
-            let (status, words) = refusal(&error);
-            form_page(cx, &subject, form, Html::default(), vec![words], status)
+            let (status, mut words) = refusal(&error);
+            if form.each.len() < selected {
+                words.0 += &format!(" Saved: {} of {selected}. The form has the rest.", selected - form.each.len());
+            }
+            form_page(cx, dispatcher, &subject, form, vec![words], status)
         }
     }
 }
 
+/// Creates a copy of `draft` for each alert. After an error, `alerts` has those that were not saved.
+async fn save_each(
+    snapshot: &Snapshot,
+    silences: &Silences,
+    draft: &Draft,
+    alerts: &mut Vec<Fingerprint>,
+) -> Result<(), SetError> {
+    while let Some(id) = alerts.last() {
+        let lines = snapshot.find(*id).and_then(|alert| selection::exact_lines(snapshot, &[alert])).unwrap_or_default();
+        let matchers = lines.chosen().map(Line::text).collect();
+        silences.set(Draft { id: None, matchers, ..draft.clone() }).await?;
+        alerts.pop();
+    }
+    Ok(())
+}
+
 /// The form of an expired silence that could not be recreated, with the error.
-pub fn not_restored(cx: &Context<'_>, old: &Arc<Silence>, error: &SetError) -> Answer {
+pub fn not_restored(cx: &Context<'_>, dispatcher: &Dispatcher, old: &Arc<Silence>, error: &SetError) -> Answer {
     let request = cx.request;
     let (status, words) = refusal(error);
     let form = Form::of(request, old, State::Expired);
-    form_page(cx, &Subject::Again(Arc::clone(old)), form, Html::default(), vec![words], status)
+    form_page(cx, dispatcher, &Subject::Again(Arc::clone(old)), form, vec![words], status)
 }
 
 /// Validates the form. Returns all errors at once.
-fn draft(cx: &Context<'_>, subject: &Subject, form: &mut Form) -> Result<Draft, Vec<Html>> {
-    let Context { request, snapshot, .. } = *cx;
+fn draft(cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject, form: &mut Form) -> Result<Draft, Vec<Html>> {
+    let request = cx.request;
     let time = &request.time;
     let old = subject.silence();
-    let mut errors = Vec::new();
+    let mut errors = Vec::from_iter(form.drop_resolved(cx.snapshot));
     let start = form.start(time, old).map_err(|error| errors.push(error)).unwrap_or_default();
     let end = form.end(time, start, old).map_err(|error| errors.push(error)).ok();
     if let Some(end) = end {
@@ -391,8 +480,7 @@ fn draft(cx: &Context<'_>, subject: &Subject, form: &mut Form) -> Result<Draft, 
     if form.author.trim().is_empty() {
         errors.push(Html("<b>An author is missing.</b> Who is to be asked about this?".to_owned()));
     }
-    let preview =
-        Preview::of(snapshot, request, &mut form.lines, Times { start, end }, old.map(|old| &old.id), cx.mode);
+    let preview = form.preview(cx, dispatcher, Times { start, end }, old.map(|old| &old.id));
     errors.extend(preview.blocks.iter().cloned());
     if errors.is_empty() && form.lines.errors().next().is_none() && preview.is_wide && !form.sure {
         errors.push(Html("<b>This silences everything.</b> If that is meant, say so below.".to_owned()));
@@ -410,6 +498,10 @@ fn draft(cx: &Context<'_>, subject: &Subject, form: &mut Form) -> Result<Draft, 
         comment: form.comment.trim().to_owned(),
         annotations: annotations.cloned().collect(),
     })
+}
+
+fn labels(alert: &ShownAlert) -> Vec<Html> {
+    alert.labels().iter().map(|(name, value)| Html::of(html::label(name, &html::cut(value, 120)))).collect()
 }
 
 fn monday_text(time: &LocalTime) -> String {

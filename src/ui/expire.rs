@@ -1,23 +1,25 @@
 //! Expires one or several silences, after a confirmation that names the receivers that will be notified.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use askama::Template;
 use http::StatusCode;
 
 use super::{
     context::Context,
+    forecast,
     html::{self, Html, Shown, count, number},
     last_silenced::LastSilenced,
     layout::{Layout, Tab},
     request::escaped,
     response::{render, see_other},
     silences::{Effects, SilenceView},
-    snapshot::{ShownAlert, Snapshot},
+    snapshot::ShownAlert,
     undo,
 };
 use crate::{
     api::Answer,
+    dispatch::Dispatcher,
     silence::{ExpireError, Silence, Silences, State},
 };
 
@@ -45,11 +47,18 @@ fn to_expire(silences: &Silences, ids: &[&str]) -> Chosen {
 }
 
 /// The confirmation page. With `single`, cancelling leads to the silence instead of the list.
-pub fn page(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: bool) -> Answer {
-    confirmation(cx, silences, ids, single, None)
+pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, ids: &[&str], single: bool) -> Answer {
+    confirmation(cx, silences, dispatcher, ids, single, None)
 }
 
-fn confirmation(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: bool, error: Option<Html>) -> Answer {
+fn confirmation(
+    cx: &Context<'_>,
+    silences: &Silences,
+    dispatcher: &Dispatcher,
+    ids: &[&str],
+    single: bool,
+    error: Option<Html>,
+) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let chosen = to_expire(silences, ids);
     if chosen.is_empty() {
@@ -74,7 +83,7 @@ fn confirmation(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: boo
     };
     let page = ExpirePage {
         layout: cx.layout(Tab::Silences, title.clone()),
-        effect: effect_of_expiry(snapshot, &chosen),
+        effect: effect_of_expiry(cx, dispatcher, &chosen),
         ids: chosen.iter().map(|(silence, _)| silence.id.as_str().to_owned()).collect(),
         silences: views,
         action: request.to(&path).done(),
@@ -90,11 +99,18 @@ fn confirmation(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: boo
 }
 
 /// Expires the silences. `trusted`: the form passed the CSRF check.
-pub async fn submit(cx: &Context<'_>, silences: &Silences, ids: &[&str], single: bool, trusted: bool) -> Answer {
+pub async fn submit(
+    cx: &Context<'_>,
+    silences: &Silences,
+    dispatcher: &Dispatcher,
+    ids: &[&str],
+    single: bool,
+    trusted: bool,
+) -> Answer {
     let request = cx.request;
 
     if !trusted {
-        return confirmation(cx, silences, ids, single, Some(super::editor::stale_form()));
+        return confirmation(cx, silences, dispatcher, ids, single, Some(super::editor::stale_form()));
     }
     let chosen = to_expire(silences, ids);
     for (silence, _) in &chosen {
@@ -107,7 +123,7 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences, ids: &[&str], single:
                     "<b>Not kept.</b> {}. The end is in effect on this node; a restart may undo it.",
                     Shown(&error.to_string())
                 );
-                return confirmation(cx, silences, ids, single, Some(Html(words)));
+                return confirmation(cx, silences, dispatcher, ids, single, Some(Html(words)));
             }
         }
     }
@@ -120,7 +136,7 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences, ids: &[&str], single:
 }
 
 /// Which alerts become active, and their receivers.
-fn effect_of_expiry(snapshot: &Snapshot, chosen: &Chosen) -> Html {
+fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) -> Html {
     let ends = |alert: &&ShownAlert| {
         // Another silence, an inhibition or a time interval may still suppress the alert.
         !alert.silenced_by.is_empty()
@@ -128,22 +144,16 @@ fn effect_of_expiry(snapshot: &Snapshot, chosen: &Chosen) -> Html {
             && alert.inhibited_by.is_none()
             && alert.is_unmuted
     };
-    let back: Vec<&ShownAlert> = snapshot.alerts.iter().filter(ends).collect();
-    if back.is_empty() {
+    let active: Vec<&ShownAlert> = cx.snapshot.alerts.iter().filter(ends).collect();
+    if active.is_empty() {
         return Html("Nobody will be notified because of this: no alert becomes active.".to_owned());
     }
-    let critical = back.iter().filter(|alert| alert.severity.rank() == 0).count();
-    let groups: BTreeSet<usize> = back.iter().map(|alert| alert.group).collect();
-    let groups: Vec<_> = groups.into_iter().filter_map(|at| snapshot.groups.get(at)).collect();
-    let receivers: BTreeSet<&str> = groups.iter().map(|group| &*group.info.receiver.name).collect();
-    let longest = groups.iter().map(|group| group.info.route.group_interval).max().unwrap_or_default();
-    let names: Vec<String> = receivers.iter().take(5).map(|name| format!("<b>{}</b>", Shown(name))).collect();
+    let critical = active.iter().filter(|alert| alert.severity.rank() == 0).count();
     let worst = if critical == 0 { String::new() } else { format!(", {critical} of them critical") };
-    Html(format!(
-        "{} told again within {}{worst}, to {}{}.",
-        count(back.len(), "alert is", "alerts are"),
-        super::times::length(crate::clock::delta(longest)),
-        names.join(", "),
-        if receivers.len() > 5 { format!(" and {} more", receivers.len() - 5) } else { String::new() }
-    ))
+    let start = |alert: &ShownAlert| {
+        alert.silenced_by.iter().filter_map(|id| Some(cx.snapshot.silences.get(id)?.starts_at)).min()
+    };
+    let released: Vec<_> = active.iter().filter_map(|alert| Some((*alert, start(alert)?))).collect();
+    let forecast = forecast::after_silence(cx, dispatcher, &released, cx.request.time.now);
+    Html(format!("{} active{worst}. {forecast}", count(active.len(), "alert becomes", "alerts become")))
 }

@@ -309,6 +309,16 @@ pub fn number(n: usize) -> String {
     out
 }
 
+/// Joins pieces of HTML with commas. After ten, the rest are counted.
+#[must_use]
+pub fn listing(mut items: impl Iterator<Item = String>) -> String {
+    let first = items.by_ref().take(10).collect::<Vec<_>>().join(", ");
+    match items.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
 /// `1 alert`, `2 alerts`.
 #[must_use]
 pub fn count(n: usize, one: &str, many: &str) -> String {

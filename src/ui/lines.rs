@@ -1,10 +1,9 @@
-//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a group, for selected
-//! alerts and for a filter.
+//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a group and for a filter.
 
 use std::collections::BTreeMap;
 
 use super::{
-    html::{Html, Shown, count, label},
+    html::{Html, Shown, label},
     request::Pairs,
     snapshot::{ShownAlert, Snapshot},
 };
@@ -20,8 +19,6 @@ use crate::{
 const ALTERNATIVES_MAX: usize = 32;
 /// Lines of one form.
 const LINES_MAX: usize = 200;
-/// Selected alerts that are read from the URL.
-const PICKED_MAX: usize = 200;
 
 /// One matcher, with a checkbox.
 #[derive(Clone, Debug, PartialEq)]
@@ -115,6 +112,15 @@ impl Lines {
         Lines(matchers.iter().map(|m| Line::new(true, m.op(), m.name(), m.value())).collect())
     }
 
+    pub fn blank() -> Self {
+        Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")])
+    }
+
+    /// The index from which all lines are unticked. The page folds those.
+    pub fn folded_from(&self) -> usize {
+        self.0.iter().rposition(|line| line.on).map_or(self.0.len(), |last| last + 1)
+    }
+
     pub fn chosen(&self) -> impl Iterator<Item = &Line> {
         self.0.iter().filter(|line| line.on)
     }
@@ -126,22 +132,10 @@ impl Lines {
 
     /// The default lines for the editor's URL, and a sentence that says where they come from.
     pub fn from_query(query: &Pairs, snapshot: &Snapshot, mode: ParseMode) -> (Self, Html) {
-        let picked: Vec<&ShownAlert> =
-            query.all("pick").take(PICKED_MAX).filter_map(|id| snapshot.find(fingerprint(id)?)).collect();
-        if let Some(from) = query.text("from") {
-            if let Some(group) = from.strip_prefix("g-").and_then(fingerprint).and_then(|id| snapshot.group(id)) {
-                let members: Vec<&ShownAlert> =
-                    group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).collect();
-                return Self::of_group(&group.info.labels, &members);
-            }
-            if let Some(alert) = fingerprint(from).and_then(|id| snapshot.find(id)) {
-                return Self::of_alert(snapshot, alert);
-            }
-        }
-        match *picked {
-            [] => {}
-            [one] => return Self::of_alert(snapshot, one),
-            _ => return Self::of_several(&picked),
+        let group = query.text("from").and_then(|from| from.strip_prefix("g-")).and_then(fingerprint);
+        if let Some(group) = group.and_then(|id| snapshot.group(id)) {
+            let members: Vec<&ShownAlert> = group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).collect();
+            return Self::of_group(&group.info.labels, &members);
         }
         let (lines, bad) = Self::of_filters(query, mode);
         let lead = match (lines.0.is_empty(), bad.is_empty()) {
@@ -153,7 +147,7 @@ impl Lines {
             (false, true) => "From a filter. Every matcher is ticked.".to_owned(),
         };
         if lines.0.is_empty() {
-            return (Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")]), Html(lead));
+            return (Self::blank(), Html(lead));
         }
         (lines, Html(lead))
     }
@@ -201,64 +195,6 @@ impl Lines {
         };
         (Lines(lines), Html(lead))
     }
-
-    /// The labels of its group, and as many more as it takes until it alone is meant.
-    fn of_alert(snapshot: &Snapshot, alert: &ShownAlert) -> (Self, Html) {
-        let group = snapshot.groups.get(alert.group).map(|group| &group.info.labels);
-        let mut lines: Vec<Line> = alert
-            .labels()
-            .iter()
-            .map(|(name, value)| {
-                Line::new(group.is_some_and(|group| group.get(name).is_some()), MatchOp::Equal, name, value)
-            })
-            .collect();
-        let mut left: Vec<&ShownAlert> = snapshot.alerts.iter().collect();
-        let matches = |line: &Line, other: &ShownAlert| other.labels().get(&line.name) == Some(line.value.as_str());
-        for line in lines.iter().filter(|line| line.on) {
-            left.retain(|other| matches(line, other));
-        }
-        for line in lines.iter_mut().filter(|line| !line.on) {
-            if left.len() <= 1 {
-                break;
-            }
-            let fewer = left.iter().filter(|other| matches(line, other)).count();
-            if fewer < left.len() {
-                line.on = true;
-                left.retain(|other| matches(line, other));
-            }
-        }
-        if lines.iter().all(|line| !line.on)
-            && let Some(line) = lines.iter_mut().max_by_key(|line| line.name == "alertname")
-        {
-            line.on = true;
-        }
-        lines.sort_by_key(|line| !line.on);
-        let name = if alert.name().is_empty() { "an alert" } else { alert.name() };
-        let lead = format!(
-            "From the alert <b><bdi>{}</bdi></b>. What means it alone is ticked; untick lines to suppressed more.",
-            Shown(name)
-        );
-        (Lines(lines), Html(lead))
-    }
-
-    /// What they share, and the label that tells them apart best.
-    fn of_several(picked: &[&ShownAlert]) -> (Self, Html) {
-        let mut values = values_of(picked);
-        values.retain(|name, _| picked.iter().all(|alert| alert.labels().get(name).is_some()));
-        let apart = values
-            .iter()
-            .filter(|(_, values)| values.len() > 1)
-            .max_by_key(|(_, values)| values.len())
-            .map(|(name, _)| *name);
-        let mut lines: Vec<Line> = values
-            .iter()
-            .map(|(name, values)| alternatives(values.len() == 1 || apart == Some(*name), name, values))
-            .collect();
-        lines.sort_by_key(|line| !line.on);
-        let lead =
-            format!("From {} that you chose. What they share is ticked.", count(picked.len(), "alert", "alerts"));
-        (Lines(lines), Html(lead))
-    }
 }
 
 /// The opposite of [`Line::field`].
@@ -289,7 +225,7 @@ fn values_of<'s>(alerts: &[&'s ShownAlert]) -> BTreeMap<&'s str, Vec<&'s str>> {
     let mut values: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, value) in alerts.iter().take(5_000).flat_map(|alert| alert.labels().iter()) {
         let known = values.entry(name).or_default();
-        if known.len() <= PICKED_MAX
+        if known.len() <= ALTERNATIVES_MAX
             && let Err(at) = known.binary_search(&value)
         {
             known.insert(at, value);
@@ -298,7 +234,8 @@ fn values_of<'s>(alerts: &[&'s ShownAlert]) -> BTreeMap<&'s str, Vec<&'s str>> {
     values
 }
 
-fn alternatives(on: bool, name: &str, values: &[&str]) -> Line {
+/// A line that matches any of `values`.
+pub fn alternatives(on: bool, name: &str, values: &[&str]) -> Line {
     match *values {
         [one] => Line::new(on, MatchOp::Equal, name, one),
         _ => {

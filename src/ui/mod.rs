@@ -21,6 +21,7 @@ mod editor;
 mod empty_lists;
 mod expire;
 mod filter;
+mod forecast;
 mod form_body;
 mod help;
 mod html;
@@ -38,6 +39,7 @@ mod request;
 mod response;
 mod routes;
 mod rows;
+mod selection;
 mod severities;
 mod silences;
 mod snapshot;
@@ -200,18 +202,22 @@ impl Ui {
             (Endpoint::Suggest, None) => suggest::fragment(cx),
             (Endpoint::Silences, None) => silences::list_page(cx, silences, decisions).await,
             (Endpoint::Silence(id), None) => silences::detail_page(cx, silences, decisions, dispatcher, id).await,
-            (Endpoint::NewSilence, None) => editor::page(cx, silences, None),
-            (Endpoint::NewSilence, Some(trusted)) => editor::save(cx, silences, None, trusted).await,
-            (Endpoint::EditSilence(id), None) => editor::page(cx, silences, Some(id)),
-            (Endpoint::EditSilence(id), Some(trusted)) => editor::save(cx, silences, Some(id), trusted).await,
-            (Endpoint::Preview, None) => editor::preview(cx, silences),
-            (Endpoint::ExpireSilence(id), None) => expire::page(cx, silences, &[&decoded(id)], true),
-            (Endpoint::ExpireSilence(id), Some(trusted)) => {
-                expire::submit(cx, silences, &[&decoded(id)], true, trusted).await
+            (Endpoint::NewSilence, None) => editor::page(cx, silences, dispatcher, None),
+            (Endpoint::NewSilence, Some(trusted)) => editor::save(cx, silences, dispatcher, None, trusted).await,
+            (Endpoint::EditSilence(id), None) => editor::page(cx, silences, dispatcher, Some(id)),
+            (Endpoint::EditSilence(id), Some(trusted)) => {
+                editor::save(cx, silences, dispatcher, Some(id), trusted).await
             }
-            (Endpoint::ExpireSilences, None) => expire::page(cx, silences, &ids(), false),
-            (Endpoint::ExpireSilences, Some(trusted)) => expire::submit(cx, silences, &ids(), false, trusted).await,
-            (Endpoint::RestoreSilences, Some(trusted)) => undo::restore(cx, silences, trusted).await,
+            (Endpoint::Preview, None) => editor::preview(cx, silences, dispatcher),
+            (Endpoint::ExpireSilence(id), None) => expire::page(cx, silences, dispatcher, &[&decoded(id)], true),
+            (Endpoint::ExpireSilence(id), Some(trusted)) => {
+                expire::submit(cx, silences, dispatcher, &[&decoded(id)], true, trusted).await
+            }
+            (Endpoint::ExpireSilences, None) => expire::page(cx, silences, dispatcher, &ids(), false),
+            (Endpoint::ExpireSilences, Some(trusted)) => {
+                expire::submit(cx, silences, dispatcher, &ids(), false, trusted).await
+            }
+            (Endpoint::RestoreSilences, Some(trusted)) => undo::restore(cx, silences, dispatcher, trusted).await,
             (Endpoint::Why, None) => why_search::page(cx, decisions).await,
             (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id).await,
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),

@@ -1,20 +1,17 @@
 //! The editor's preview: the alerts that the form matches now, and the effect of each line.
 
-use std::collections::BTreeSet;
-
 use super::{
+    context::Context,
+    forecast,
     html::{Html, Plain, Shown, count, number},
     lines::Lines,
+    receivers,
     request::{PageRequest, escaped},
     rows::silence_summary,
     severities::Severity,
     snapshot::{ShownAlert, Snapshot},
 };
-use crate::{
-    alert::matcher::{Matcher, ParseMode},
-    clock::Time,
-    silence::SilenceId,
-};
+use crate::{alert::matcher::Matcher, clock::Time, dispatch::Dispatcher, silence::SilenceId};
 
 /// Alerts that are listed.
 const SHOWN: usize = 8;
@@ -59,13 +56,13 @@ struct Tally<'s> {
 impl Preview {
     /// `own` is the silence being edited. Its alerts do not count as already silenced.
     pub fn of(
-        snapshot: &Snapshot,
-        request: &PageRequest,
+        cx: &Context<'_>,
+        dispatcher: &Dispatcher,
         lines: &mut Lines,
         times: Times,
         own: Option<&SilenceId>,
-        mode: ParseMode,
     ) -> Self {
+        let Context { request, snapshot, mode, .. } = *cx;
         let compiled: Vec<Option<Matcher>> = lines
             .0
             .iter_mut()
@@ -103,7 +100,18 @@ impl Preview {
         }
         preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
         preview.count(snapshot, request, &tally, own);
+        preview.predict(cx, dispatcher, &tally, times, own);
         preview.warn(snapshot, &tally, lines, &compiled);
+        preview
+    }
+
+    /// The preview of one silence for each of `alerts`.
+    pub fn of_each(cx: &Context<'_>, dispatcher: &Dispatcher, alerts: Vec<&ShownAlert>, times: Times) -> Self {
+        let tally = Tally { matching: alerts, by_line: Vec::new() };
+        let mut preview = Preview::default();
+        preview.describe_times(cx.request, times);
+        preview.count(cx.snapshot, cx.request, &tally, None);
+        preview.predict(cx, dispatcher, &tally, times, None);
         preview
     }
 
@@ -144,18 +152,25 @@ impl Preview {
         let shown = tally.matching.iter().take(SHOWN);
         self.alerts = shown.map(|alert| listed(alert)).collect();
         self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
-        let receivers: BTreeSet<&str> = tally
-            .matching
-            .iter()
-            .filter_map(|alert| snapshot.groups.get(alert.group))
-            .map(|group| &*group.info.receiver.name)
-            .collect();
-        if !receivers.is_empty() {
-            let names: Vec<String> =
-                receivers.iter().take(5).map(|name| format!("<b><bdi>{}</bdi></b>", Shown(name))).collect();
-            let rest = if receivers.len() > 5 { format!(" and {} more", receivers.len() - 5) } else { String::new() };
-            self.receivers = Html(format!("No longer notified: {}{rest}.", names.join(", ")));
+        if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
+            self.receivers = Html(format!("No longer notified: {names}."));
         }
+    }
+
+    /// Adds who is notified after the end.
+    fn predict(
+        &mut self,
+        cx: &Context<'_>,
+        dispatcher: &Dispatcher,
+        tally: &Tally<'_>,
+        times: Times,
+        own: Option<&SilenceId>,
+    ) {
+        let now = cx.request.time.now;
+        let Some(end) = times.end.filter(|end| *end > now) else { return };
+        let active = tally.matching.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, own, end));
+        let released: Vec<_> = active.map(|alert| (*alert, times.start.unwrap_or(now))).collect();
+        self.end = Html(format!("{} {}", self.end, forecast::after_silence(cx, dispatcher, &released, end)));
     }
 
     /// Repeats the times, because the browser may format date fields differently from the page.
@@ -166,12 +181,8 @@ impl Preview {
         let begins = start.map(|start| format!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
         let long = super::times::span(end - start.unwrap_or(time.now));
         self.end_short = Html(format!("{long}, until {}", time.short(end)));
-        self.end = Html(format!(
-            "{}Ends <b>{}</b>, in {}. What still fires then is notified at the next check of its group.",
-            begins.unwrap_or_default(),
-            time.short(end),
-            time.until(end)
-        ));
+        self.end =
+            Html(format!("{}Ends <b>{}</b>, in {}.", begins.unwrap_or_default(), time.short(end), time.until(end)));
         if end <= time.now {
             self.end = Html(format!("<b class=\"crit\">Ends in the past</b>, {}.", time.clock(end)));
             self.end_short = Html("<b class=\"crit\">ends in the past</b>".to_owned());

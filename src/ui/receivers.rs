@@ -1,14 +1,14 @@
 //! The receiver filter: a list, or a field with suggestions if there are many receivers. As in the API, the value is a
 //! regular expression, so names are escaped.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use super::{
     filter::contains,
-    html::{count, shown_text},
+    html::{Shown, count, listing, shown_text},
     lines::quoted,
     request::PageRequest,
-    snapshot::Snapshot,
+    snapshot::{ShownAlert, Snapshot},
 };
 use crate::config::Config;
 
@@ -35,6 +35,18 @@ impl Receivers {
             suggest: request.to("ui/suggest").with("what", "receiver").done(),
         }
     }
+}
+
+/// Lists the receivers of `alerts` that have an integration, in the order of their routes.
+pub fn of_alerts(snapshot: &Snapshot, alerts: &[&ShownAlert]) -> Option<String> {
+    let groups = alerts.iter().flat_map(|alert| alert.group_indices()).filter_map(|index| snapshot.groups.get(index));
+    let routes: BTreeSet<(usize, &str)> = groups
+        .filter(|group| group.has_integrations())
+        .map(|group| (group.info.route_index, &*group.info.receiver.name))
+        .collect();
+    let mut named = BTreeSet::new();
+    let names = routes.iter().filter(|(_, name)| named.insert(*name));
+    (!routes.is_empty()).then(|| listing(names.map(|(_, name)| format!("<b><bdi>{}</bdi></b>", Shown(name)))))
 }
 
 pub fn sorted_names(config: &Config) -> Vec<String> {

@@ -362,7 +362,7 @@ impl RowWriter<'_> {
         Html(out)
     }
 
-    /// For the table: why the alert is suppressed, or else its delivery state.
+    /// For the table: why the alert is suppressed, or else the delivery state of each receiver.
     pub fn status_cell(&self, alert: &ShownAlert, group: &Group) -> Html {
         let state = alert.state();
         if state != AlertState::Active {
@@ -372,8 +372,17 @@ impl RowWriter<'_> {
                 self.suppressed_by(alert, group)
             ));
         }
+        let mut groups = self.snapshot.groups_of(alert);
+        if groups.iter().any(|group| group.has_integrations()) {
+            groups.retain(|group| group.has_integrations());
+        }
+        Html(groups.into_iter().map(|group| self.short_delivery(group).0).collect::<Vec<_>>().join("<br>"))
+    }
+
+    fn short_delivery(&self, group: &Group) -> Html {
         let delivery = Delivery::of(self.dispatcher, &group.info, self.snapshot.now, &self.nodes);
         let (icon, word) = match delivery.kind {
+            _ if group.info.muted_by.is_some() => (Icon("muted", "suppressed"), "muted by time"),
             DeliveryState::Notified { .. } => (Icon("ok", "good"), "notified"),
             DeliveryState::Failing { .. } => (Icon("fail", "crit"), "not delivered"),
             DeliveryState::Sending => (Icon("wait", "info"), "sending"),

@@ -8,6 +8,7 @@ use http::StatusCode;
 use super::{
     context::Context,
     filter::contains,
+    forecast,
     html::{self, Html, Icon, Linked, Plain, Shown, count, cut, number, shown_text},
     last_silenced::LastSilenced,
     layout::{Layout, Tab},
@@ -204,7 +205,7 @@ fn effect(
             }
             let words = list(n, format!("silences <b>{}</b> now", number(n)));
             let soon = if silence.ends_at - request.time.now <= SOON {
-                format!("; <span class=\"warn\">{} what still fires then is notified</span>", Icon("wait", ""))
+                format!("; <span class=\"warn\">{} ends soon</span>", Icon("wait", ""))
             } else {
                 String::new()
             };
@@ -346,7 +347,7 @@ pub async fn detail_page(
     let made = matches!(request.query.text("done"), Some("created" | "changed")) && state != State::Expired;
     let page = SilencePage {
         layout: cx.layout(Tab::Silences, format!("Silence: {}", view.plain)),
-        note: done_note(request, &silence, state, alerts.len())
+        note: done_note(cx, dispatcher, &silence, state, alerts.len())
             .map(|note| Html(note.0 + &unreachable_note(cx.cluster()))),
         undo: view.expire.clone().filter(|_| made),
         was: undoable(silences, request),
@@ -391,7 +392,14 @@ fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastS
 }
 
 /// Confirms the change that led to this page.
-fn done_note(request: &PageRequest, silence: &Silence, state: State, alerts: usize) -> Option<Html> {
+fn done_note(
+    cx: &Context<'_>,
+    dispatcher: &Dispatcher,
+    silence: &Silence,
+    state: State,
+    alerts: usize,
+) -> Option<Html> {
+    let request = cx.request;
     let until = request.time.short(silence.ends_at);
     let alerts = count(alerts, "alert", "alerts");
     let words = match (request.query.text("done")?, state) {
@@ -399,7 +407,11 @@ fn done_note(request: &PageRequest, silence: &Silence, state: State, alerts: usi
         ("created", _) => format!("<b>Silence created</b>; it begins {}.", request.time.short(silence.starts_at)),
         ("changed", _) => format!("<b>Silence changed</b>; it ends {until} and silences {alerts} now."),
         ("expired", State::Expired) => {
-            "<b>Silence expired.</b> What still fires is notified at the next check of its group.".to_owned()
+            let active = matching(cx.snapshot, silence)
+                .into_iter()
+                .filter(|alert| !forecast::stays_suppressed(cx, alert, None, silence.ends_at));
+            let released: Vec<_> = active.map(|alert| (alert, silence.starts_at)).collect();
+            format!("<b>Silence expired.</b> {}", forecast::after_silence(cx, dispatcher, &released, silence.ends_at))
         }
         _ => return None,
     };
@@ -412,7 +424,9 @@ fn several_note(request: &PageRequest) -> Option<Html> {
         let n = request.query.text(name)?.parse::<usize>().ok()?;
         Some(count(n, "silence", "silences"))
     };
-    let expired = of("expired")
-        .map(|n| Html(format!("<b>{n} expired.</b> What still fires is notified at the next check of its group.")));
-    expired.or_else(|| Some(Html(format!("<b>{} made again,</b> until the same time as before.", of("restored")?))))
+    let expired = of("expired").map(|n| Html(format!("<b>{n} expired.</b>")));
+    let created = of("created").map(|n| Html(format!("<b>{n} created,</b> one for each alert.")));
+    expired
+        .or(created)
+        .or_else(|| Some(Html(format!("<b>{} made again,</b> until the same time as before.", of("restored")?))))
 }

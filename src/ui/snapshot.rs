@@ -49,6 +49,8 @@ pub struct ShownAlert {
     pub is_unmuted: bool,
     /// Its first group; every alert has one.
     pub group: usize,
+    /// Its other groups, from routes with `continue`.
+    pub more_groups: Vec<usize>,
 }
 
 /// A group and its alerts.
@@ -92,6 +94,11 @@ impl AlertState {
 }
 
 impl ShownAlert {
+    /// Indices of [`Snapshot::groups`]; not valid in a regrouped snapshot.
+    pub fn group_indices(&self) -> impl Iterator<Item = usize> {
+        std::iter::once(self.group).chain(self.more_groups.iter().copied())
+    }
+
     pub fn labels(&self) -> &Labels {
         self.entry.labels()
     }
@@ -120,6 +127,10 @@ impl ShownAlert {
 }
 
 impl Group {
+    pub fn has_integrations(&self) -> bool {
+        !self.info.receiver.integrations.is_empty()
+    }
+
     /// The alert's state in this group.
     pub fn state(&self, alert: &ShownAlert) -> AlertState {
         alert.state_in(self.mutes(alert))
@@ -157,6 +168,7 @@ impl Snapshot {
                 if let Some(at) = snapshot.by_fingerprint.get(&entry.fingerprint()).copied() {
                     if let Some(alert) = snapshot.alerts.get_mut(at) {
                         alert.is_unmuted |= unmuted;
+                        alert.more_groups.push(index);
                     }
                     members.push(at);
                     continue;
@@ -179,6 +191,7 @@ impl Snapshot {
                     inhibited_by: inhibitor.inhibited_by(entry.labels(), now),
                     is_unmuted: unmuted,
                     group: index,
+                    more_groups: Vec::new(),
                     entry,
                 });
             }
@@ -231,6 +244,13 @@ impl Snapshot {
 
     pub fn find(&self, fingerprint: Fingerprint) -> Option<&ShownAlert> {
         self.by_fingerprint.get(&fingerprint).and_then(|at| self.alerts.get(*at))
+    }
+
+    /// The groups of an alert, in the order of their routes.
+    pub fn groups_of(&self, alert: &ShownAlert) -> Vec<&Group> {
+        let mut groups: Vec<&Group> = alert.group_indices().filter_map(|index| self.groups.get(index)).collect();
+        groups.sort_by_key(|group| group.info.route_index);
+        groups
     }
 
     pub fn group(&self, id: Fingerprint) -> Option<&Group> {
@@ -398,18 +418,18 @@ impl Delivery {
                 next: delivery.next_try,
             })
         });
-        let told = integrations
+        let notified = integrations
             .iter()
             .filter_map(|integration| integration.last_notified.filter(|_| integration.is_open))
             .max_by_key(|(at, _)| *at);
-        let told = told.map(|(at, writer)| DeliveryState::Notified {
+        let notified = notified.map(|(at, writer)| DeliveryState::Notified {
             at,
             by: nodes.iter().find(|name| crate::nflog::Writer::named(name) == writer).cloned(),
         });
         let is_sending = integrations
             .iter()
             .any(|integration| integration.delivery.as_ref().is_some_and(|delivery| delivery.is_running));
-        let kind = failing.or(told).unwrap_or(if integrations.is_empty() {
+        let kind = failing.or(notified).unwrap_or(if integrations.is_empty() {
             DeliveryState::NoIntegration
         } else if is_sending {
             DeliveryState::Sending

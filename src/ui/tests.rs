@@ -2,6 +2,7 @@
 
 mod choices;
 mod live;
+mod selection;
 
 use std::collections::BTreeSet;
 
@@ -213,7 +214,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     // Expired, after a confirmation.
     let expire = format!("{}/expire", silence.split('?').next().unwrap());
     let question = browser.page(&expire).await;
-    assert!(question.contains("2 alerts are told again within 5 min, 2 of them critical"), "{question}");
+    assert!(question.contains("2 alerts become active, 2 of them critical"), "{question}");
     let (action, form) = fields(&question, "method=\"post\"");
     let done = browser.post(&resolved(&expire, &action), &form).await;
     assert_eq!(done.status, 303);
@@ -272,7 +273,7 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
             .map(|at| format!("{}{}{}", n[at], o[at], v[at]))
             .collect::<Vec<_>>()
     };
-    assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1"]);
+    assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1", "zone=z"]);
     assert!(one.contains("Silences 1 alert now"));
     let two = browser.page(&format!("/silences/new?pick={}&pick={}", fingerprint("i.1"), fingerprint("i.2"))).await;
     assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z"]);

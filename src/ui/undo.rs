@@ -14,6 +14,7 @@ use super::{
 use crate::{
     api::Answer,
     clock::Time,
+    dispatch::Dispatcher,
     silence::{Draft, MatcherText, Silence, Silences, State},
 };
 
@@ -52,7 +53,7 @@ fn expired(silences: &Silences, request: &PageRequest, text: &str) -> Option<(Ar
 }
 
 /// Recreates the silences. `trusted`: the form passed the CSRF check.
-pub async fn restore(cx: &Context<'_>, silences: &Silences, trusted: bool) -> Answer {
+pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, trusted: bool) -> Answer {
     let request = cx.request;
     if !trusted {
         let words = "Nothing was changed: this page was opened by another browser, or a long time ago. Go back, load it anew and try again.";
@@ -65,7 +66,7 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, trusted: bool) -> An
         match silences.set(again(request, silence, *until)).await {
             Ok(id) => made.push(id),
             Err(error) => {
-                return editor::not_restored(cx, silence, &error);
+                return editor::not_restored(cx, dispatcher, silence, &error);
             }
         }
     }

@@ -11,13 +11,15 @@ use http::StatusCode;
 use super::{
     context::Context,
     decision_text::{self, Event},
-    html::{self, Html, Icon, LabelLink, Plain, Shown, count, cut, is_web_url, matcher},
+    forecast,
+    html::{self, Html, Icon, LabelLink, Plain, Shown, count, cut, is_web_url, listing, matcher},
     layout::{Layout, Tab},
     list_query::ListQuery,
+    receivers,
     request::PageRequest,
     response::render,
     rows::{RowWriter, annotations},
-    snapshot::{AlertState, Group, ShownAlert, Snapshot},
+    snapshot::{AlertState, Group, ShownAlert},
     times::length,
 };
 use crate::{
@@ -68,6 +70,7 @@ struct Step {
 
 /// Everything that is known about the alert.
 struct Explanation<'s> {
+    cx: &'s Context<'s>,
     request: &'s PageRequest,
     writer: &'s RowWriter<'s>,
     alert: Option<Alert>,
@@ -101,12 +104,9 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatc
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: cx.node_names() };
     let shown = snapshot.find(fingerprint);
-    let groups = shown
-        .map(|_| snapshot.groups.iter().filter(|group| has(snapshot, group, fingerprint)).take(GROUPS_MAX))
-        .into_iter()
-        .flatten();
+    let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
     let groups = groups.map(|group| (group, dispatcher.integration_statuses_for(&group.info, Some(&labels)))).collect();
-    let explanation = Explanation { request, writer: &writer, alert, shown, groups, decisions: &found.decisions };
+    let explanation = Explanation { cx, request, writer: &writer, alert, shown, groups, decisions: &found.decisions };
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
     let page = WhyPage {
@@ -145,13 +145,6 @@ fn route_paths(dispatcher: &Dispatcher, root: &Arc<Route>, labels: &Labels) -> V
     ends.iter().filter_map(|end| path_to(root, *end)).collect()
 }
 
-fn has(snapshot: &Snapshot, group: &Group, fingerprint: Fingerprint) -> bool {
-    group
-        .members
-        .iter()
-        .any(|at| snapshot.alerts.get(*at).is_some_and(|shown| shown.entry.fingerprint() == fingerprint))
-}
-
 /// The routes above and including number `wanted` in depth-first order.
 fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
     fn walk(route: &Arc<Route>, next: &mut usize, wanted: usize, path: &mut Vec<Arc<Route>>) -> bool {
@@ -169,26 +162,49 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
 }
 
 impl Explanation<'_> {
-    /// The last firing notification: time, and receiver with integration.
-    fn told(&self) -> Option<(Time, String)> {
-        let told = self.groups.iter().flat_map(|(group, integrations)| {
-            integrations.iter().filter_map(|integration| {
-                Some((
-                    integration.fired?,
-                    format!("{} ({}/{})", group.info.receiver.name, integration.kind, integration.index),
-                ))
-            })
-        });
-        told.max_by_key(|(at, _)| *at)
+    /// The time of the last firing notification, and all integrations that got one, as HTML.
+    fn notified(&self) -> Option<(Time, String)> {
+        let last = self.integrations().filter_map(|(_, integration)| integration.fired).max()?;
+        let names = self
+            .integrations()
+            .filter(|(_, integration)| integration.fired.is_some())
+            .map(|(group, integration)| integration_name(group, integration));
+        Some((last, listing(names)))
     }
 
-    fn failing(&self) -> Option<(&Group, &IntegrationStatus)> {
-        self.groups.iter().find_map(|(group, integrations)| {
-            let integration = integrations
-                .iter()
-                .find(|integration| integration.delivery.as_ref().is_some_and(|delivery| delivery.failures > 0))?;
-            Some((*group, integration))
-        })
+    fn integrations(&self) -> impl Iterator<Item = (&Group, &IntegrationStatus)> {
+        self.groups
+            .iter()
+            .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
+    }
+
+    /// The verdict if any integration fails. It also names those that were notified.
+    fn failing(&self) -> Option<Verdict> {
+        let time = &self.request.time;
+        let (mut receivers, mut texts) = (Vec::new(), Vec::new());
+        for (group, integration) in self.integrations() {
+            let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) else {
+                continue;
+            };
+            let next = delivery.next_try.map(|at| format!(" The next try is at {}.", time.clock(at)));
+            receivers.push(Shown(&group.info.receiver.name).to_string());
+            texts.push(Html(format!(
+                "{}: {} since {}, the last with <b>{}</b>.{}",
+                integration_name(group, integration),
+                count(delivery.failures as usize, "failed try", "failed tries"),
+                time.short(delivery.since),
+                Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
+                next.unwrap_or_default()
+            )));
+        }
+        if receivers.is_empty() {
+            return None;
+        }
+        receivers.dedup();
+        texts.push(Html("Carillon keeps trying until it is accepted.".to_owned()));
+        let notified = self.notified().map(|(at, to)| format!("Notified at {}: {to}. ", time.clock(at)));
+        let title = format!("{}Not delivered to {}.", notified.unwrap_or_default(), listing(receivers.into_iter()));
+        Some(Verdict { class: " c", icon: Icon("fail", "crit"), title: Html(title), texts })
     }
 
     fn verdict(&self) -> Verdict {
@@ -197,46 +213,25 @@ impl Explanation<'_> {
             return self.suppressed(shown);
         }
         let time = &self.request.time;
-        if let Some((group, integration)) = self.failing() {
-            let delivery = integration.delivery.as_ref();
-            let tries = delivery.map_or(0, |delivery| delivery.failures as usize);
-            let error = delivery.and_then(|delivery| delivery.error.clone()).unwrap_or_default();
-            let next = delivery
-                .and_then(|delivery| delivery.next_try)
-                .map(|at| format!("The next try is at {}.", time.clock(at)))
-                .unwrap_or_default();
-            return Verdict {
-                class: " c",
-                icon: Icon("fail", "crit"),
-                title: Html(format!("Not delivered to {}.", Shown(&group.info.receiver.name))),
-                texts: vec![
-                    Html(format!(
-                        "{}; the last answer of {}/{}: <b>{}</b>",
-                        count(tries, "failed try", "failed tries"),
-                        integration.kind,
-                        integration.index,
-                        Shown(&cut(&error, 300))
-                    )),
-                    Html(format!("Carillon keeps trying until it is accepted. {next}")),
-                ],
-            };
+        if let Some(verdict) = self.failing() {
+            return verdict;
         }
-        if let Some((at, to)) = self.told() {
-            let mut texts = Vec::new();
-            if let Some((group, _)) = self.groups.first() {
-                let repeat = at + delta(group.info.route.repeat_interval);
-                texts.push(Html(format!("Next: nothing until <b>{}</b> (repeat after {}), unless an alert joins the group or all resolve. Next check at {}.", time.clock(repeat), length(delta(group.info.route.repeat_interval)), time.clock(group.info.next_flush))));
-            }
+        if let Some((at, to)) = self.notified() {
+            let repeats = self.groups.iter().filter_map(|(group, integrations)| {
+let interval = delta(group.info.route.repeat_interval);
+let repeat = integrations.iter().filter_map(|integration| integration.fired).max()? + interval;
+Some(Html(format!("<bdi>{}</bdi>: nothing until <b>{}</b> (repeat after {}), unless the group changes. Next check at {}.", Shown(&group.info.receiver.name), time.clock(repeat), length(interval), time.clock(group.info.next_flush)))) });
+            let texts = repeats.collect();
             return Verdict {
                 class: "",
                 icon: Icon("ok", "good"),
-                title: Html(format!("Notified at {}: {}.", time.clock(at), Shown(&to))),
+                title: Html(format!("Notified at {}: {to}.", time.clock(at))),
                 texts,
             };
         }
         let next = self.groups.iter().map(|(group, _)| group.info.next_flush).min();
-        let silent = self.groups.iter().all(|(_, integrations)| integrations.is_empty());
-        if silent {
+        let has_no_integration = self.groups.iter().all(|(_, integrations)| integrations.is_empty());
+        if has_no_integration {
             return Verdict {
                 class: " w",
                 icon: Icon("warn", "f warn"),
@@ -259,8 +254,8 @@ impl Explanation<'_> {
         let state = shown.state();
         let group = self.groups.first().map(|(group, _)| *group);
         let by = group.map(|group| self.writer.suppressed_by(shown, group)).unwrap_or_default();
-        let told = self.told();
-        let title = match (state, &told) {
+        let notified = self.notified();
+        let title = match (state, &notified) {
             (AlertState::Silenced, None) => "Not notified: silenced",
             (AlertState::Inhibited, None) => "Not notified: inhibited",
             (AlertState::Muted, None) => "Not notified: muted by time",
@@ -269,19 +264,23 @@ impl Explanation<'_> {
             _ => "No longer notified: muted by time",
         };
         let mut texts = Vec::new();
-        if let Some((at, to)) = told {
+        if let Some((at, to)) = &notified {
             texts.push(Html(format!(
-                "Before that a notification was sent, at {} to {}.",
-                self.request.time.clock(at),
-                Shown(&to)
+                "Before that a notification was sent, at {} to {to}.",
+                self.request.time.clock(*at)
             )));
         }
-        if let Some(group) = group {
-            let interval = length(delta(group.info.route.group_interval));
-            texts.push(Html(format!(
-                "When that ends and it still fires, <b><bdi>{}</bdi></b> is notified at the next check, within {interval}.",
-                Shown(&group.info.receiver.name)
-            )));
+        let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
+        if let Some(last) = silences.max_by_key(|silence| silence.ends_at).filter(|_| shown.inhibited_by.is_none()) {
+            texts.push(forecast::after_silence(
+                self.cx,
+                self.writer.dispatcher,
+                &[(shown, last.starts_at)],
+                last.ends_at,
+            ));
+        } else if let Some(names) = receivers::of_alerts(self.cx.snapshot, &[shown]) {
+            let next = if notified.is_some() { "the next repeat or change of its group" } else { "the next check" };
+            texts.push(Html(format!("Once nothing suppresses it, {next} notifies {names}.")));
         }
         Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: Html(format!("{title} {by}.")), texts }
     }
@@ -289,12 +288,12 @@ impl Explanation<'_> {
     /// The verdict for an alert that no longer fires.
     fn resolved(&self) -> Verdict {
         let time = &self.request.time;
-        let told = self.decisions.iter().find(|decision| decision.outcome == Outcome::Notified);
+        let notified = self.decisions.iter().find(|decision| decision.outcome == Outcome::Notified);
         let title = match &self.alert {
             Some(alert) => format!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
             None => "Resolved; only the decision log still has it.".to_owned(),
         };
-        let text = match told {
+        let text = match notified {
             Some(decision) => format!(
                 "Last notification at {} to <bdi>{}</bdi>, by <bdi>{}</bdi>.",
                 time.clock(decision.at),
@@ -456,7 +455,7 @@ impl Explanation<'_> {
     fn outcome(&self, is_suppressed: bool) -> Step {
         let time = &self.request.time;
         let mut texts = Vec::new();
-        let (mut told, mut failed) = (false, false);
+        let (mut notified, mut failed) = (false, false);
         for (group, integrations) in &self.groups {
             for integration in integrations {
                 let name = format!(
@@ -465,7 +464,7 @@ impl Explanation<'_> {
                     integration.kind,
                     integration.index
                 );
-                told |= integration.fired.is_some();
+                notified |= integration.fired.is_some();
                 if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
                     failed = true;
                     texts.push(Html(format!(
@@ -476,8 +475,8 @@ impl Explanation<'_> {
                 } else {
                     let words = match (integration.fired, integration.resolved) {
                         (Some(at), None) => format!("notified at {}", time.clock(at)),
-                        (Some(fired), Some(over)) if over > fired => {
-                            format!("notified as resolved at {}, before it fired again", time.clock(over))
+                        (Some(fired), Some(resolved)) if resolved > fired => {
+                            format!("notified as resolved at {}, before it fired again", time.clock(resolved))
                         }
                         (Some(at), Some(_)) => format!("notified at {}", time.clock(at)),
                         (None, _) => "not notified".to_owned(),
@@ -491,15 +490,19 @@ impl Explanation<'_> {
         }
         let class = if failed {
             "bad"
-        } else if told {
+        } else if notified {
             "ok"
         } else if is_suppressed {
             "off"
         } else {
             ""
         };
-        Step { class, icon: "bell", title: if told { "Notified" } else { "Not notified" }.to_owned(), texts }
+        Step { class, icon: "bell", title: if notified { "Notified" } else { "Not notified" }.to_owned(), texts }
     }
+}
+
+fn integration_name(group: &Group, integration: &IntegrationStatus) -> String {
+    format!("<bdi>{}</bdi> ({}/{})", Shown(&group.info.receiver.name), integration.kind, integration.index)
 }
 
 fn capital(word: &str) -> String {

@@ -7,6 +7,7 @@
 mod cross_origin;
 mod driver;
 mod live;
+mod receivers;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;
@@ -188,6 +189,7 @@ fn all_tasks(device: Device) {
     let user = User { window: &window, base: format!("http://{}", server.address) };
     user.reads_and_filters();
     user.follows_old_bookmarks();
+    user.sees_the_comment_and_widens_a_silence();
     user.silences_what_is_chosen();
     user.silences_a_group_in_two_clicks();
     user.edits_extends_and_expires();

@@ -49,6 +49,8 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
         ("silences-none", "/silences?state=pending".to_owned()),
         ("silence", format!("/silences/{silence}")),
         ("silence-new", format!("/silences/new?from={}", of("HostDown"))),
+        ("silence-each", format!("/silences/new?pick={}&pick={}", of("HostDown"), of(EVIL))),
+        ("silence-name", format!("/silences/new?from={}&scope=name", of("HostDown"))),
         ("silence-evil", format!("/silences/new?from={}", of(EVIL))),
         ("silence-edit", format!("/silences/{silence}/edit")),
         ("silence-expire", format!("/silences/{silence}/expire")),
@@ -172,6 +174,26 @@ impl User<'_> {
         }
     }
 
+    pub fn sees_the_comment_and_widens_a_silence(&self) {
+        let w = self.window;
+        self.go("/alerts?filter=alertname%3D%22HostDown%22");
+        w.click_on(".a summary");
+        w.click(&w.see_text(".a-body .btn", "Silence"));
+        w.see_text("#pn", "Silences 1 alert now");
+        let comment_is_focused_and_uncovered = || {
+            let script = "const el = document.activeElement, r = el.getBoundingClientRect();
+                return el.id === 'cm' && [r.top + 4, r.bottom - 4].every(y => document.elementFromPoint(r.left + 20, y) === el)";
+            (w.run(script, &[]) == true).then_some(())
+        };
+        wait_for("the cursor starts in the comment", Duration::from_secs(10), comment_is_focused_and_uncovered);
+        w.click_on(".sendbar .btn.go");
+        wait_for("the missing comment is shown", Duration::from_secs(10), comment_is_focused_and_uncovered);
+        w.type_into("#cm", "kept");
+        w.click(&w.see_text(".scopes a", "Everything named HostDown (2 alerts)"));
+        w.see_text("#pn", "Silences 2 alerts now");
+        assert_eq!(w.value(&w.see("#cm")), "kept");
+    }
+
     pub fn silences_what_is_chosen(&self) {
         let w = self.window;
         self.go("/alerts?filter=alertname%3D%22HostDown%22");
@@ -284,7 +306,7 @@ impl User<'_> {
         self.go("/silences");
         let expire = w.see_text(".sil .btn", "Expire");
         w.click(&expire);
-        w.see_text("main", "2 alerts are told again within 10 s, 2 of them critical");
+        w.see_text("main", "2 alerts become active, 2 of them critical. If nothing else changes, ops");
         w.screenshot("expire");
         let sure = w.see_text("button.stop", "Expire");
         w.click(&sure);

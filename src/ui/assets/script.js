@@ -247,7 +247,19 @@ if (ed) {
     $('#sure').hidden = !next.querySelector('.note.w b')?.textContent.startsWith('This');
     const effects = $$('[data-effects] li', next); $$('.mrow', ed).forEach((r, i) => { const w = $('.w', r); if (w) w.textContent = effects[i]?.textContent || ''; });
   };
-  const soon = () => { clearTimeout(timer); timer = setTimeout(preview, 100); };
+  const scopes = $$('[data-ticks]');
+  const soon = () => {
+    const ticks = $$('[name=on]:checked', ed).map(box => box.value).join(' ');
+    for (const a of scopes) a.setAttribute('aria-current', String(a.dataset.ticks === ticks));
+    clearTimeout(timer); timer = setTimeout(preview, 100);
+  };
+  // Ticks the lines in place, because following the link would lose what was typed.
+  for (const a of scopes) a.addEventListener('click', ev => {
+    ev.preventDefault();
+    for (const box of $$('[name=on]', ed)) box.checked = a.dataset.ticks.split(' ').includes(box.value);
+    if ($('#more [name=on]:checked')) $('#more').open = true;
+    soon();
+  });
   ed.addEventListener('input', ev => {
     const row = ev.target.closest('.mrow');
     if (row && ev.target.matches('[name=n], [name=o], [name=v]')) {
@@ -257,8 +269,8 @@ if (ed) {
     if (ev.target.matches('#ea')) $('[name=d][value=x]').checked = true;
     soon();
   });
-  const add = $('[data-addrow]'); add.hidden = false;
-  add.addEventListener('click', () => {
+  const add = $('[data-addrow]'); if (add) add.hidden = false;
+  add?.addEventListener('click', () => {
     const rows = $$('.mrow', $('#rows')), i = rows.length, r = rows[0].cloneNode(true), on = $('[name=on]', r);
     $$('.f input', r).forEach(f => { f.value = ''; f.removeAttribute('aria-invalid'); }); $('.w', r).textContent = '';
     $('.lb', r).replaceChildren(make('span', { className: 'l' }, 'new line')); on.checked = true; on.value = String(i); on.id = 'm-' + i; $('.lb', r).htmlFor = on.id;

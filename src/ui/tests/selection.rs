@@ -1,0 +1,81 @@
+//! A silence for selected alerts matches no others, now or later.
+
+use super::*;
+use crate::alert::Labels;
+
+type Pairs<'a> = &'a [(&'a str, &'a str)];
+
+fn editor_path(parameter: &str, alerts: &[Pairs<'_>]) -> String {
+    let pair = |pairs: &Pairs<'_>| format!("{parameter}={}", Labels::from_pairs(pairs.iter().copied()).fingerprint());
+    format!("/silences/new?{}", alerts.iter().map(pair).collect::<Vec<_>>().join("&"))
+}
+
+async fn submit(browser: &Browser, page: &str) -> crate::ui::testing::Reply {
+    let (_, mut form) = fields(page, "id=\"ed\"");
+    set(&mut form, "author", "mira");
+    set(&mut form, "comment", "x");
+    browser.post("/silences/new", &form).await
+}
+
+fn is_silenced(browser: &Browser, pairs: Pairs<'_>) -> bool {
+    let labels = Labels::from_pairs(pairs.iter().copied());
+    browser.api.silences.all().iter().any(|silence| silence.matches(&labels))
+}
+
+#[tokio::test]
+async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
+    let pod =
+        |deployment, pod| [("alertname", "CrashLoop"), ("namespace", "cart"), ("deployment", deployment), ("pod", pod)];
+    let (selected, replica, database) = (pod("api", "api-1"), pod("api", "api-2"), pod("db", "db-1"));
+    for (scope, silenced) in [("", [true, false, false]), ("service", [true, true, false]), ("name", [true; 3])] {
+        let browser = Browser::new();
+        browser.post_labels(&[&selected, &[("alertname", "Other")]]).await;
+        let path = format!("{}&scope={scope}", editor_path("from", &[&selected]));
+        assert_eq!(submit(&browser, &browser.page(&path).await).await.status, 303);
+        assert_eq!([selected, replica, database].map(|pairs| is_silenced(&browser, &pairs)), silenced, "{scope}");
+
+        browser.post_labels(&[&replica, &database]).await;
+        let page = browser.page(&path).await;
+        for text in ["Only this alert (1 alert)", "all of api (2 alerts)", "named CrashLoop in cart (3 alerts)"] {
+            assert!(page.contains(text), "{text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_alert_with_further_labels_is_not_silenced() {
+    let browser = Browser::new();
+    let (selected, other) = ([("alertname", "A")], [("alertname", "A"), ("disk", "b")]);
+    browser.post_labels(&[&selected, &other]).await;
+    assert_eq!(submit(&browser, &browser.page(&editor_path("from", &[&selected])).await).await.status, 303);
+    assert!(is_silenced(&browser, &selected) && !is_silenced(&browser, &other));
+}
+
+#[tokio::test]
+async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
+    let browser = Browser::new();
+    let alert = |name, team| [("alertname", name), ("severity", "critical"), ("team", team)];
+    let (errors, lag) = (alert("Errors", "checkout"), alert("Lag", "data"));
+    browser.post_labels(&[&errors, &lag]).await;
+    let page = browser.page(&editor_path("pick", &[&errors, &lag, &lag])).await;
+    assert!(page.contains("Silences 2 alerts now"), "{page}");
+    let next = resolved("/silences/new", &submit(&browser, &page).await.location.unwrap());
+    assert!(browser.page(&next).await.contains("2 silences created"));
+    let all = [errors, lag, alert("Errors", "data"), alert("Corruption", "data")];
+    assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, true, false, false]);
+}
+
+#[tokio::test]
+async fn a_selected_alert_that_resolves_is_reported_before_saving() {
+    let browser = Browser::new();
+    let (a, b) = ([("alertname", "A"), ("x", "1")], [("alertname", "B"), ("x", "2")]);
+    browser.post_labels(&[&a, &b]).await;
+    let page = browser.page(&editor_path("pick", &[&a, &b])).await;
+    let resolved = serde_json::json!([{"labels": {"alertname": "A", "x": "1"},
+        "startsAt": "2020-01-01T00:00:00Z", "endsAt": "2020-01-01T01:00:00Z"}]);
+    browser.post_alerts(&resolved.to_string()).await;
+    let refused = submit(&browser, &page).await;
+    assert!(refused.status == 422 && refused.text.contains("1 selected alert has resolved"));
+    assert_eq!(submit(&browser, &refused.text).await.status, 303);
+    assert_eq!(browser.silences(State::Active), ["alertname=\"B\",x=\"2\""]);
+}

@@ -1,0 +1,86 @@
+//! What the pages say about an alert's receivers is complete and comes true. Needs no browser.
+
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use serde_json::{Value, json};
+
+use crate::support::{Server, dir_with, hook::Hook, wait_for};
+
+const LIMIT: Duration = Duration::from_secs(20);
+
+fn config(pager: &Hook, mail: &Hook) -> String {
+    format!(
+        "
+route:
+  receiver: blackhole
+  group_wait: 0s
+  repeat_interval: 4h
+  routes:
+    - {{receiver: pager, group_interval: 1h, continue: true}}
+    - {{receiver: mail, group_interval: 1s, continue: true}}
+    - {{receiver: blackhole}}
+receivers:
+  - {{name: pager, webhook_configs: [{{url: '{}'}}]}}
+  - {{name: mail, webhook_configs: [{{url: '{}'}}]}}
+  - {{name: blackhole}}
+",
+        pager.url(),
+        mail.url()
+    )
+}
+
+/// Posts an alert and returns its fingerprint.
+fn fire(server: &Server) -> String {
+    server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}}]));
+    server.get("/api/v2/alerts")[0]["fingerprint"].as_str().unwrap().to_owned()
+}
+
+/// Waits until the page's text, without tags, contains `text`. Returns the HTML.
+fn see(server: &Server, path: &str, text: &str) -> String {
+    let without_tags = |html: &str| html.split('<').filter_map(|part| part.rsplit('>').next()).collect::<String>();
+    wait_for(&format!("{text:?} on {path}"), LIMIT, || {
+        Some(server.text(path)).filter(|html| without_tags(html).contains(text))
+    })
+}
+
+#[test]
+fn all_receivers_of_an_alert_are_named() {
+    let (pager, mail) = (Hook::start(), Hook::start());
+    mail.answer(500);
+    let dir = dir_with(&config(&pager, &mail));
+    let server = Server::start(dir.path(), &[]);
+    let alert = fire(&server);
+    see(&server, &format!("/why/{alert}"), ": pager (webhook/0). Not delivered to mail.");
+    see(&server, &format!("/silences/new?from={alert}"), "No longer notified: pager, mail.");
+    see(&server, "/alerts?view=flat", "pager  notified");
+    assert!(!see(&server, "/alerts?view=flat", "mail  not delivered").contains("notifies nobody"));
+}
+
+#[test]
+fn the_end_of_a_silence_notifies_as_predicted() {
+    let (pager, mail) = (Hook::start(), Hook::start());
+    let dir = dir_with(&config(&pager, &mail));
+    let server = Server::start(dir.path(), &[]);
+    let alert = fire(&server);
+    see(&server, &format!("/why/{alert}"), "pager (webhook/0), mail (webhook/0).");
+    // Only a silence of at least `group_interval` causes a notification at its end.
+    let repeat = "pager was already notified and gets a repeat at";
+    see(&server, &format!("/silences/new?from={alert}&for=30m"), repeat);
+    see(&server, &format!("/silences/new?from={alert}&for=2h"), "pager is notified at");
+
+    let silence = json!({"matchers": [{"name": "alertname", "value": "DiskFull", "isRegex": false}],
+        "createdBy": "mira", "comment": "x", "startsAt": Utc::now().to_rfc3339(),
+        "endsAt": (Utc::now() + TimeDelta::seconds(5)).to_rfc3339()});
+    let created: Value = serde_json::from_str(&server.post("/api/v2/silences", &silence).unwrap().1).unwrap();
+    let path = format!("/silences/{}", created["silenceID"].as_str().unwrap());
+    see(&server, &format!("/why/{alert}"), repeat);
+    let page = see(&server, &format!("{path}/expire"), "mail is notified at");
+    let at = page.split("gets a repeat at <time datetime=\"").nth(1).unwrap().split('"').next().unwrap();
+    let minutes = (at.parse::<DateTime<Utc>>().unwrap() - Utc::now()).num_minutes();
+    assert!((238..=240).contains(&minutes), "{minutes}");
+
+    mail.wait("mail is notified again", |received| (received.len() == 2).then_some(()));
+    see(&server, &format!("{path}?done=expired"), repeat);
+    assert_eq!(pager.wait("the pager's notifications", |received| Some(received.len())), 1);
+}
