@@ -320,7 +320,7 @@ fn pages_show_a_cluster_of_three_nodes() {
         let user = User { window: &window, base: format!("http://{}", cluster.nodes[0].web) };
         user.sees_all_nodes(3);
         user.asks_why_on_three_nodes();
-        // What is silenced on one node is quiet on the other.
+        // A silence created on one node appears on another.
         user.silences_by_filter("alertname=\"Alert07\"", &format!("planned, {}", device.width));
         let other = User { window: &window, base: format!("http://{}", cluster.nodes[1].web) };
         wait_for("the other node knows the silence", Duration::from_secs(10), || {

@@ -153,7 +153,7 @@ const feed = $('#alert-list')?.dataset.live, pill = $('[data-news]'), lost = $('
 const busy = () => document.activeElement?.matches('input:not([type=checkbox]), textarea, select') || selection().size > 0;
 const age = at => { const s = Math.max(0, (Date.now() - new Date(at)) / 1000); return s < 90 ? Math.floor(s) + ' s' : s < 5400 ? Math.round(s / 60) + ' min' : s < 172800 ? Math.round(s / 3600) + ' h' : Math.round(s / 86400) + ' d'; };
 if (feed) {
-  let good = Date.now(), asked = 0, heard = 0, version = '', line, timer;
+  let good = Date.now(), asked = 0, lastEvent = 0, version = '', line, timer;
   const alive = () => { good = Date.now(); lost.hidden = true; const mark = $('[data-live-at]'); if (mark) mark.textContent = 'live, ' + new Date().toLocaleTimeString([], { hour12: false }); };
   const put = (old, next) => { if (old && next && old.innerHTML !== next.innerHTML) old.replaceChildren(...next.cloneNode(true).childNodes); };
   // A resolved alert stays in place, struck out, until the list is reloaded.
@@ -213,12 +213,12 @@ if (feed) {
   const listen = () => {
     if (document.hidden) { line?.close(); line = null; return; }
     line ??= Object.assign(new EventSource(at('ui/stream')), {
-      onerror: () => { heard = 0; },
-      onmessage: ev => { heard = Date.now(); clearTimeout(timer); if (ev.data === 'news') timer = setTimeout(tick, Math.random() * 500); else if (lost.hidden) alive(); },
+      onerror: () => { lastEvent = 0; },
+      onmessage: ev => { lastEvent = Date.now(); clearTimeout(timer); if (ev.data === 'news') timer = setTimeout(tick, Math.random() * 500); else if (lost.hidden) alive(); },
     });
   };
   setInterval(() => {
-    if (Date.now() - asked > 30000 || Date.now() - heard > 15000 || !lost.hidden) tick();
+    if (Date.now() - asked > 30000 || Date.now() - lastEvent > 15000 || !lost.hidden) tick();
     for (const t of $$('.since time, .c-since time')) t.nextElementSibling.textContent = age(t.dateTime);
   }, 5000);
   listen(); addEventListener('visibilitychange', listen);
@@ -236,8 +236,8 @@ if (ed) {
   const preview = async () => {
     const mine = ++asked, url = new URL(ed.dataset.preview, location.href);
     for (const [k, v] of new FormData(ed)) if (k !== 'token' && k !== 'comment') url.searchParams.append(k, v);
-    const tell = text => { if (mine === asked) $('#pn2').textContent = text; }, wait = setTimeout(tell, 400, 'Loading');
-    let found; try { found = await fragment(url); } catch { tell('No answer: the preview is old'); return; } finally { clearTimeout(wait); }
+    const showStatus = text => { if (mine === asked) $('#pn2').textContent = text; }, wait = setTimeout(showStatus, 400, 'Loading');
+    let found; try { found = await fragment(url); } catch { showStatus('No answer: the preview is old'); return; } finally { clearTimeout(wait); }
     if (mine !== asked || !found) return;
     const next = $('#preview', found); if (!next) return;
     $('#preview').replaceWith(next);
