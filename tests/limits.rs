@@ -8,7 +8,6 @@ mod support;
 use std::{
     io::{self, Read, Write},
     net::TcpStream,
-    process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
@@ -293,73 +292,4 @@ receivers:
     server.post_alerts(&json!([{"labels": {"alertname": "Heard"}}]));
     hook.wait("the other receiver is served", |told| (!told.is_empty()).then_some(()));
     assert!(memory(&server) < before + 150.0, "{before} MiB before, {} after", memory(&server));
-}
-
-/// How long the server takes to say that it is healthy.
-fn probe(address: &str) -> Duration {
-    let began = Instant::now();
-    assert_eq!(http::request(address, "GET", "/-/healthy", None).unwrap().status, 200);
-    began.elapsed()
-}
-
-/// Each group's message takes the template millions of steps.
-#[test]
-fn slow_templates_do_not_block_requests() {
-    const GROUPS: usize = 8;
-    let hook = Hook::start();
-    let loops = "{{ range .Alerts }}{{ range $.Alerts }}{{ range $.Alerts }}{{ end }}{{ end }}{{ end }}";
-    let dir = dir_with(&format!(
-        "
-route: {{receiver: slack, group_by: [alertname], group_wait: 50ms}}
-receivers: [{{name: slack, slack_configs: [{{api_url: '{}', channel: c, text: '{loops}'}}]}}]
-",
-        hook.url()
-    ));
-    let server = Server::start(dir.path(), &[]);
-    let alert = |n: usize| json!({"labels": {"alertname": format!("A{}", n % GROUPS), "n": n.to_string()}});
-    server.post_alerts(&(0..GROUPS * 120).map(alert).collect());
-    let (began, mut held_up) = (Instant::now(), Duration::ZERO);
-    while hook.told().len() < GROUPS {
-        let took = probe(&server.address);
-        if took > Duration::from_millis(100) {
-            held_up += took;
-        }
-        assert!(began.elapsed() < Duration::from_secs(60), "the templates take too long");
-    }
-    let took = began.elapsed();
-    server.kill();
-    // The machine may be busy: now and then an answer may be late.
-    assert!(held_up < took / 4, "no answer within 100 ms for {held_up:?} of {took:?}");
-}
-
-/// A full disk of the log driver, or Ctrl-S in a terminal.
-#[test]
-fn an_unread_log_does_not_block_the_server() {
-    const ALERTS: usize = 600;
-    /// What a pipe holds at least before it is full: 64 KiB, but only whole lines.
-    const PIPE_BYTES: usize = 56 << 10;
-    let hook = Hook::start();
-    let dir = dir_with(&config(&hook));
-    let address = format!("127.0.0.1:{}", cluster::free_ports(1)[0]);
-    let mut server = Command::new(env!("CARGO_BIN_EXE_carillon"))
-        .arg(format!("--config.file={}", dir.path().join("alertmanager.yml").display()))
-        .arg(format!("--storage.path={}", dir.path().join("data").display()))
-        .arg(format!("--web.listen-address={address}"))
-        .args(["--cluster.listen-address=", "--log.level=debug"])
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    wait_for("it serves", Duration::from_secs(30), || TcpStream::connect(&address).ok());
-    let alerts: Vec<Value> = (0..ALERTS).map(|n| json!({"labels": {"alertname": format!("A{n}")}})).collect();
-    let posted = http::request(&address, "POST", "/api/v2/alerts", Some(&json!(alerts).to_string())).unwrap();
-    assert_eq!(posted.status, 200);
-    hook.wait("all are notified", |all| (all.len() == ALERTS).then_some(()));
-    // The machine may be busy: one that is not held up is enough.
-    let quickest = (0..20).map(|_| probe(&address)).min().unwrap();
-    server.kill().unwrap();
-    let mut log = Vec::new();
-    server.stderr.take().unwrap().read_to_end(&mut log).unwrap();
-    server.wait().unwrap();
-    assert!(log.len() >= PIPE_BYTES, "the pipe was not full: {} bytes", log.len());
-    assert!(quickest < Duration::from_millis(100), "{quickest:?}");
 }

@@ -76,7 +76,8 @@ impl Group {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, GroupState> {
-        self.state.lock()
+        // Held while silences and inhibition rules are matched.
+        crate::blocking::lock(&self.state)
     }
 }
 

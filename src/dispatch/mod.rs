@@ -62,6 +62,7 @@ pub use self::{
 };
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
+    blocking,
     clock::{Clock, Time},
     config::Receiver,
     decision_log::Decisions,
@@ -149,7 +150,7 @@ impl Dispatcher {
     /// their groups. Refreshes change no group.
     pub fn observe(&self, changes: &[(Arc<Entry>, Change)]) {
         let began = self.0.clock.monotonic();
-        let epoch = self.0.epoch.read();
+        let epoch = blocking::read(&self.0.epoch);
         for (entry, _) in changes {
             epoch.inhibitor.observe(entry);
         }
@@ -184,7 +185,7 @@ impl Dispatcher {
     /// These alerts were dropped from the store. `current` looks one up there: an alert that was posted again meanwhile
     /// has a new entry, which is not forgotten.
     pub fn forget(&self, fingerprints: &[Fingerprint], current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
-        let epoch = self.0.epoch.read();
+        let epoch = blocking::read(&self.0.epoch);
         epoch.router.forget(fingerprints);
         for fingerprint in fingerprints {
             epoch.inhibitor.forget(*fingerprint);
@@ -197,13 +198,13 @@ impl Dispatcher {
     /// The inhibition rules in force, with the alerts that they know. Waits while a configuration is loaded.
     #[must_use]
     pub fn inhibitor(&self) -> Arc<Inhibitor> {
-        Arc::clone(&self.0.epoch.read().inhibitor)
+        Arc::clone(&blocking::read(&self.0.epoch).inhibitor)
     }
 
     /// Whether a group still holds the alert. A group holds a resolved alert until it has been notified.
     #[must_use]
     pub fn holds(&self, entry: &Entry) -> bool {
-        let epoch = self.0.epoch.read();
+        let epoch = blocking::read(&self.0.epoch);
         let paths = epoch.router.paths_of(entry.fingerprint(), entry.labels());
         paths.routes.iter().filter_map(|index| epoch.route(*index)).any(|route| {
             let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
@@ -231,13 +232,13 @@ impl Dispatcher {
 
     /// Loads the routes of these alerts into the CPU cache, for calls of [`Dispatcher::receivers_of`] that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
-        self.0.epoch.read().router.prefetch(alerts);
+        blocking::read(&self.0.epoch).router.prefetch(alerts);
     }
 
     /// The receivers of the alert's routes in tree order, repetitions included.
     #[must_use]
     pub fn receivers_of(&self, fingerprint: Fingerprint, labels: &Labels) -> Arc<[Arc<str>]> {
-        self.0.epoch.read().router.paths_of(fingerprint, labels).receivers.clone()
+        blocking::read(&self.0.epoch).router.paths_of(fingerprint, labels).receivers.clone()
     }
 
     /// Groups with their alerts, sorted by labels, then by receiver. `select` is asked once for each group, by its
@@ -248,7 +249,7 @@ impl Dispatcher {
         &self,
         select: impl Fn(&Labels, &Receiver) -> Selection<W>,
     ) -> Vec<GroupView> {
-        let _no_reload = self.0.epoch.read();
+        let _no_reload = blocking::read(&self.0.epoch);
         let now = self.0.clock.now();
         GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &select))
     }
@@ -262,7 +263,7 @@ impl Dispatcher {
     /// All groups, in no order. Waits while a configuration is loaded.
     #[must_use]
     pub fn group_snapshots(&self, now: Time) -> Vec<GroupSnapshot> {
-        let epoch = self.0.epoch.read();
+        let epoch = blocking::read(&self.0.epoch);
         let groups = self.0.groups.all();
         drop(epoch);
         groups.into_iter().filter_map(|group| GroupSnapshot::of(group, now)).collect()
@@ -283,12 +284,12 @@ impl Dispatcher {
     /// The routes that match these labels, as indices in the depth-first order of the tree.
     #[must_use]
     pub fn routes_of(&self, labels: &Labels) -> Vec<usize> {
-        self.0.epoch.read().router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
+        blocking::read(&self.0.epoch).router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
     }
 
     /// Frees unused capacity; call it every `--dispatch.maintenance-interval`. Empty groups are removed without it.
     pub fn maintain(&self) {
-        self.0.epoch.read().router.shrink();
+        blocking::read(&self.0.epoch).router.shrink();
         self.0.groups.shrink();
         self.0.deliveries.shrink();
         self.0.reporter.sweep();

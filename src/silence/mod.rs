@@ -238,7 +238,8 @@ impl Silences {
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock()
+        // Held while silences are matched.
+        crate::blocking::lock(&self.ledger)
     }
 
     /// Locks the ledger and returns the time to query it at: `now`, or the later time that it has advanced to. Requests

@@ -56,11 +56,17 @@ impl Server {
 
     /// Like `start`; the log if the process ended before it served.
     pub fn try_start(dir: &Path, args: &[&str]) -> Result<Server, String> {
+        Self::try_start_with_env(dir, args, &[])
+    }
+
+    /// Like `try_start`, with these environment variables.
+    pub fn try_start_with_env(dir: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<Server, String> {
         let mut child = Command::new(env!("CARGO_BIN_EXE_carillon"))
             .arg(format!("--config.file={}", dir.join("alertmanager.yml").display()))
             .arg(format!("--storage.path={}", dir.join("data").display()))
             .args(["--web.listen-address=127.0.0.1:0", "--cluster.listen-address=", "--log.format=json"])
             .args(args)
+            .envs(env.iter().copied())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
 use self::shape::Shape;
+use crate::blocking;
 
 /// A pattern that Go's RE2 refuses too, or that is too large to run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -55,6 +56,8 @@ const CACHE_BYTES_MAX: usize = 256 << 10;
 
 /// Limit of a program's instructions. Larger programs take seconds to compile.
 const STEPS_MAX: u64 = 2_000_000;
+/// Compiling an instruction takes about as long as running it this often.
+const COMPILE_COST: u64 = 30;
 
 fn build(
     pattern: &str,
@@ -65,12 +68,13 @@ fn build(
     if node.steps() > STEPS_MAX {
         return Err(RegexError::new(TOO_LARGE, pattern));
     }
-    RegexBuilder::new(&print(node))
+    let mut builder = RegexBuilder::new(&print(node));
+    builder
         .dot_matches_new_line(dot_is_any)
         .nest_limit(NEST_MAX)
         .size_limit(PROGRAM_BYTES_MAX)
-        .dfa_size_limit(CACHE_BYTES_MAX)
-        .build()
+        .dfa_size_limit(CACHE_BYTES_MAX);
+    blocking::run_metered(node.steps() * COMPILE_COST, || builder.build())
         .map_err(|_| RegexError::new(TOO_LARGE, pattern))
 }
 
@@ -84,7 +88,8 @@ pub struct Anchored(Test);
 #[derive(Clone, Debug)]
 enum Test {
     Shape(Arc<Shape>),
-    Program(Arc<Regex>),
+    /// With the number of its instructions.
+    Program(Arc<Regex>, u32),
 }
 
 impl Anchored {
@@ -93,7 +98,7 @@ impl Anchored {
         let node = parse::parse(&source)?;
         match shape::of(&node) {
             Some(shape) => Ok(Anchored(Test::Shape(Arc::new(shape)))),
-            None => program(&source, &node).map(|program| Anchored(Test::Program(program))),
+            None => Ok(Anchored(Test::Program(program(&source, &node)?, node.steps().try_into().unwrap_or(u32::MAX)))),
         }
     }
 
@@ -101,7 +106,10 @@ impl Anchored {
     pub fn is_match(&self, text: &str) -> bool {
         match &self.0 {
             Test::Shape(shape) => shape.is_match(text),
-            Test::Program(program) => program.is_match(text),
+            // At worst every instruction runs for every byte.
+            Test::Program(program, steps) => {
+                blocking::run_metered(u64::from(*steps) * text.len() as u64, || program.is_match(text))
+            }
         }
     }
 
@@ -110,7 +118,7 @@ impl Anchored {
     pub fn literals(&self) -> Option<&[Box<str>]> {
         match &self.0 {
             Test::Shape(shape) => shape.literals(),
-            Test::Program(_) => None,
+            Test::Program(..) => None,
         }
     }
 
@@ -119,7 +127,7 @@ impl Anchored {
     pub fn start(&self) -> &str {
         match &self.0 {
             Test::Shape(shape) => shape.start(),
-            Test::Program(_) => "",
+            Test::Program(..) => "",
         }
     }
 }
