@@ -88,7 +88,7 @@ impl Runner {
         match timer {
             Timer::Flush(group) => {
                 // Groups are incomplete while a reload routes the alerts.
-                let _no_reload = crate::blocking::read(&epoch);
+                let _no_reload = crate::blocking::read(epoch);
                 for attempt in self.flusher.flush(&group, at) {
                     self.spawn(attempt);
                 }

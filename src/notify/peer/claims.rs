@@ -218,6 +218,7 @@ impl Claims {
         for remote in &mut state.others {
             if remote.holder == *asker {
                 remote.agreed = yes;
+                remote.outdated = tells > remote.tells;
                 continue;
             }
             let age = now.saturating_duration_since(remote.at);
@@ -299,6 +300,7 @@ impl Claims {
             hand_overs: claim.hand_overs,
             incumbent: claim.incumbent,
             agreed: false,
+            outdated: false,
             is_logged: false,
             concurrent_count: 0,
         };
@@ -337,7 +339,7 @@ impl Claims {
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
             let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
-            if let Some(remote) = open {
+            if let Some(remote) = open.filter(|remote| !remote.is_stale_question(now)) {
                 state.orphans.adopt(holder, remote.started, remote.limit, now);
             }
         }
@@ -362,6 +364,7 @@ impl Claims {
         let Some(state) = self.keys.get_mut(&key) else { return };
         for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
             remote.is_logged |= wrote(&remote.holder, remote.started);
+            remote.outdated = tells > remote.tells;
             if remote.phase == Phase::Sending && !remote.is_logged {
                 remote.concurrent_count = tells;
             }

@@ -252,6 +252,19 @@ fn an_unreachable_holder_is_asked_for_a_minute() {
 }
 
 #[test]
+fn an_old_question_that_arrives_after_a_partition_leaves_no_orphan() {
+    for (logged, lost_after, is_orphan) in [(1, 19.0, false), (1, 3.0, true), (0, 19.0, true)] {
+        let (now, mut three) = (now(), Three::new());
+        let question = three.ask(0, now);
+        let (roster, claims) = &mut three.0[1];
+        claims.answer(&"a".into(), &question, logged, roster, now);
+        let at = now + secs(lost_after);
+        claims.peer_lost(&"a".into(), at);
+        assert_eq!(claims.orphaned_until(id(), at).is_some(), is_orphan, "{logged} logged, lost after {lost_after} s");
+    }
+}
+
+#[test]
 fn what_a_dead_node_sent_may_arrive_for_a_minute() {
     let (now, mut three) = (now(), Three::new());
     let a = three.ask(0, now);
