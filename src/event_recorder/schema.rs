@@ -160,8 +160,10 @@ impl Messages {
             }
             // Every fingerprint refers to an element of `alerts`, so muted alerts are listed there too.
             Schema::V2 => {
-                out.messages((1, "alerts"), alerts.iter().chain(muted), |out, alert| self.grouped_alert(out, alert));
                 let by_hash: HashMap<_, _> = alerts.iter().map(|alert| (AlertHash::of(&alert.labels), alert)).collect();
+                // An alert that was muted at the flush may have been sent by a later attempt.
+                let unsent = muted.iter().filter(|alert| !by_hash.contains_key(&AlertHash::of(&alert.labels)));
+                out.messages((1, "alerts"), alerts.iter().chain(unsent), |out, alert| self.grouped_alert(out, alert));
                 for (field, hashes) in states {
                     let alerts = hashes.iter().filter_map(|hash| by_hash.get(hash));
                     out.messages(field, alerts, |out, alert| self.alert_id(out, alert));

@@ -554,3 +554,11 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_silence_is_over_exactly_at_its_end() {
+    let start = crate::clock::Time::UNIX_EPOCH;
+    let end = start + TimeDelta::minutes(1);
+    let silence = Silence::with_matchers("id", Vec::new(), start, end, start);
+    assert!(silence.silences_at(end - TimeDelta::nanoseconds(1)) && !silence.silences_at(end));
+}
