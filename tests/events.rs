@@ -56,7 +56,7 @@ fn the_life_of_an_alert_is_recorded_and_a_reload_changes_the_outputs() {
     let (first, second) = (dir.path().join("events.jsonl"), dir.path().join("later.jsonl"));
     let server = Server::start(dir.path(), &["--enable-feature=event-recorder"]);
     let startup = wait(&first, "alertmanagerStartupEvent", |_| true);
-    assert_eq!(startup["version"], "0.34.0");
+    assert_eq!(startup["version"], "0.35.1");
 
     server.post_alerts(&json!([alert(&json!({"alertname": "A"}), false)]));
     wait(&first, "alertCreated", |event| event["alert"]["name"] == "A");

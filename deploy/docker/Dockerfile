@@ -1,4 +1,4 @@
-# The image: docker build -f deploy/docker/Dockerfile -t carillon:v0.34.0 .   (from the root of the repository)
+# The image: docker build -f deploy/docker/Dockerfile -t carillon:v0.35.1 .   (from the root of the repository)
 #
 # Paths, entry point, arguments, user and port are those of the well-known Alertmanager image, so that it can take
 # its place: /bin/alertmanager, /bin/amtool, /etc/alertmanager/alertmanager.yml, /alertmanager, nobody, 9093.
@@ -6,6 +6,9 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+# For --version, both optional. The context has no .git: without a commit, a hash of the sources is shown.
+ARG CARILLON_COMMIT
+ARG SOURCE_DATE_EPOCH
 RUN cargo build --locked --release --bin carillon --bin carillonctl \
     && mkdir -p /out/bin /out/lib /out/etc/ssl/certs /out/usr/share \
     && cp -r /usr/share/zoneinfo /out/usr/share/ \

@@ -5,7 +5,7 @@
 name: carillon
 
 x-node: &node
-  image: carillon:v0.34.0
+  image: carillon:v0.35.1
   build:
     context: ../..
     dockerfile: deploy/docker/Dockerfile

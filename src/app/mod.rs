@@ -55,11 +55,11 @@ use supervisor::Supervisor;
 /// The Alertmanager version that this one is a drop-in for, and the own version beside it: clients want a plain
 /// semantic version of Alertmanager (docs/alertmanager/deployers.md).
 pub const BUILD: BuildInfo = BuildInfo {
-    version: "0.34.0",
-    revision: concat!("carillon-", env!("CARGO_PKG_VERSION")),
+    version: "0.35.1",
+    revision: concat!("carillon-", env!("CARILLON_VERSION")),
     branch: "carillon",
     build_user: "carillon",
-    build_date: "unknown",
+    build_date: env!("CARILLON_BUILD_DATE"),
     go_version: "none (Rust)",
     goos: std::env::consts::OS,
     goarch: if cfg!(target_arch = "x86_64") {

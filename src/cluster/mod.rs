@@ -161,7 +161,7 @@ impl ClusterConfig {
     pub fn new(name: impl Into<String>, listen: HostPort) -> Self {
         ClusterConfig {
             name: name.into(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: env!("CARILLON_VERSION").to_owned(),
             listen,
             advertise: None,
             allow_public_address: false,

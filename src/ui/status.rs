@@ -189,9 +189,9 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
         (
             "version",
             Html(format!(
-                "Carillon {} ({}), compatible with Alertmanager {}",
-                env!("CARGO_PKG_VERSION"),
-                Shown(build.revision),
+                "Carillon {} (build date {}), compatible with Alertmanager {}",
+                env!("CARILLON_VERSION"),
+                Shown(build.build_date),
                 Shown(build.version)
             )),
         ),

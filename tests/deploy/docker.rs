@@ -58,6 +58,7 @@ fn the_image_has_the_layout_of_alertmanagers() {
 fn what_the_image_copies_exists_and_is_not_ignored() {
     let known = [
         "FROM",
+        "ARG",
         "WORKDIR",
         "COPY",
         "RUN",
@@ -88,7 +89,7 @@ fn what_the_image_copies_exists_and_is_not_ignored() {
             }
         }
     }
-    for needed in ["Cargo.toml", "Cargo.lock", "src"] {
+    for needed in ["Cargo.toml", "Cargo.lock", "build.rs", "src"] {
         assert!(!ignored.iter().any(|line| line == needed), "{needed} is needed to build");
     }
 }

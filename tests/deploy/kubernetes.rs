@@ -193,6 +193,6 @@ fn kustomize_builds_both() {
         command.arg("kustomize").arg(deploy(&format!("kubernetes/{folder}")));
         let text = output(command);
         assert_eq!(text.lines().filter(|line| line.starts_with("kind: ")).count(), kinds, "{text}");
-        assert!(text.contains("image: registry.example.org/carillon:v0.34.0"));
+        assert!(text.contains("image: registry.example.org/carillon:v0.35.1"));
     }
 }

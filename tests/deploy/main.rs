@@ -6,6 +6,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod build_script;
 mod deployers;
 mod docker;
 mod kubernetes;

@@ -16,7 +16,7 @@ images:
   # Yours: deploy/docker/Dockerfile builds it. The tag is the Alertmanager version it stands in for.
   - name: carillon
     newName: registry.example.org/carillon
-    newTag: v0.34.0
+    newTag: v0.35.1
 configMapGenerator:
   - name: carillon-config
     files:
