@@ -258,6 +258,20 @@ receivers:
     }
 
     #[test]
+    fn a_check_of_a_nested_key_is_reported_at_that_key() {
+        for (receiver, path) in [
+            ("opsgenie_configs: [{responders: [{id: i, type: x}]}]", "responders[0].type"),
+            ("victorops_configs: [{routing_key: k, custom_fields: {entity_id: x}}]", "custom_fields.entity_id"),
+            ("slack_configs: [{app_token: t, http_config: {authorization: {}}}]", "http_config.authorization"),
+            ("email_configs: [{to: a, headers: {To: a, to: b}}]", "headers.to"),
+            ("labels: {name: q}", "labels.name"),
+        ] {
+            let shown = explained(&format!("route: {{receiver: r}}\nreceivers: [{{name: r, {receiver}}}]"));
+            assert!(shown.contains(&format!("[0].{path}: ")), "{shown}");
+        }
+    }
+
+    #[test]
     fn words_are_whole() {
         assert!(has_word("at most one of token & token_file", "token"));
         assert!(!has_word("bearer_token_file is", "token"));

@@ -68,9 +68,12 @@ structure! {
 }
 
 impl OpsGenieConfig {
-    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+    fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         inline_or_file("api_key", &self.api_key, &self.api_key_file)?;
-        self.responders.iter().try_for_each(OpsGenieResponder::check)
+        for (index, responder) in self.responders.iter().enumerate() {
+            decoder.check_key(&format!("responders[{index}]"), responder.check());
+        }
+        Ok(())
     }
 }
 

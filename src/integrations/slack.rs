@@ -112,6 +112,7 @@ impl SlackConfig {
         at_most_one(&[("api_url/api_url_file", url || file), ("app_token/app_token_file", self.has_token())])?;
         let authorized = self.http_config.as_ref().is_some_and(|http| http.authorization.is_some());
         required(!(self.has_token() && authorized), "http authorization can't be set when using Slack App tokens")
+            .map_err(|stop| stop.at_key("http_config.authorization"))
     }
 }
 

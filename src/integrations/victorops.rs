@@ -67,7 +67,8 @@ impl VictorOpsConfig {
         match RESERVED_KEYS.iter().find(|key| self.custom_fields.contains_key(**key)) {
             Some(key) => Err(Stop::because(format!(
                 "victorOps config contains custom field {key} which cannot be used as it conflicts with the fixed/static fields"
-            ))),
+            ))
+            .at_key(format!("custom_fields.{key}"))),
             None => Ok(()),
         }
     }

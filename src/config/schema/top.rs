@@ -55,7 +55,8 @@ impl Receiver {
                 "receiver label \"name\" must match receiver name {}, got {}",
                 quote(&self.name),
                 quote(other)
-            ))),
+            ))
+            .at_key("labels.name")),
             _ => {
                 self.labels.insert("name".to_owned(), self.name.clone());
                 Ok(())

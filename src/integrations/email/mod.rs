@@ -79,10 +79,11 @@ impl EmailConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         required(!self.to.is_empty(), "missing to address in email config")?;
         let mut headers = BTreeMap::new();
-        for (name, value) in std::mem::take(&mut self.headers) {
-            let name = canonical_header(&name);
+        for (written, value) in std::mem::take(&mut self.headers) {
+            let name = canonical_header(&written);
             if headers.contains_key(&name) {
-                return Err(Stop::because(format!("duplicate header {} in email config", quote(&name))));
+                return Err(Stop::because(format!("duplicate header {} in email config", quote(&name)))
+                    .at_key(format!("headers.{written}")));
             }
             headers.insert(name, value);
         }
