@@ -375,13 +375,13 @@ fn without_ids_and_times(text: &str) -> String {
 
 /// Runs a sequence of changes to silences and alerts with one tool, and returns its output.
 fn story(tools: &Tools, program: &Path, address: &str) -> String {
-    let mut told = String::new();
+    let mut notifications = String::new();
     let mut call = |line: &str, ids: &[&str]| {
         let mut args = words(line);
         args.extend(ids.iter().map(|id| (*id).to_owned()));
         let output = tools.call(program, address, &args);
         let text = plain(&output.stdout);
-        told += &format!("{line}\n{}{text}{}\n", output.status, error_of(&output.stderr));
+        notifications += &format!("{line}\n{}{text}{}\n", output.status, error_of(&output.stderr));
         text.trim().to_owned()
     };
     call("alert add added a=b node=\"1@2\" --annotation=summary=s --annotation=x=y=z --generator-url=http://g/", &[]);
@@ -409,7 +409,7 @@ fn story(tools: &Tools, program: &Path, address: &str) -> String {
     std::fs::write(&file, "[{\"id\":\"i\",\"nothing\":1}]").unwrap();
     call("silence import import.json", &[]);
     call("silence query three", &[]);
-    without_ids_and_times(&told)
+    without_ids_and_times(&notifications)
 }
 
 #[test]

@@ -60,12 +60,12 @@ fn a_receiver_is_tested_when_the_server_allows_it() {
     let shown = text(&dry.stdout);
     assert!(dry.status.success() && shown.contains("webhook[0], attempt 1: would send"), "{shown}");
     assert!(shown.contains("CarillonReceiverTest") && !shown.contains(&hook.url()), "{shown}");
-    assert!(hook.told().is_empty());
+    assert!(hook.notifications().is_empty());
 
     let sent = ctl(dir.path(), &[&url(&open), "receiver", "test", "team", "severity=none"]);
     assert!(sent.status.success(), "{}{}", text(&sent.stdout), text(&sent.stderr));
     assert!(text(&sent.stdout).starts_with("webhook[0], attempt 1: sent after "), "{}", text(&sent.stdout));
-    assert_eq!(hook.told().len(), 1);
+    assert_eq!(hook.notifications().len(), 1);
     let nobody = ctl(dir.path(), &[&url(&open), "receiver", "test", "nobody"]);
     assert!(text(&nobody.stderr).contains("there is no receiver"), "{}", text(&nobody.stderr));
 }
@@ -113,8 +113,8 @@ fn diff_lists_alerts_that_change_receivers() {
     server.post_alerts(&json!([alert("a"), alert("b"), alert("c")]));
     let diff = ctl(dir.path(), &[&url(&server), "diff", "--exit-code", "new.yml"]);
     assert_eq!(diff.status.code(), Some(1));
-    let told = text(&diff.stdout);
-    assert!(told.contains("2 of 3 alert(s) go elsewhere"), "{told}{}", text(&diff.stderr));
+    let notifications = text(&diff.stdout);
+    assert!(notifications.contains("2 of 3 alert(s) go elsewhere"), "{notifications}{}", text(&diff.stderr));
     fs::write(dir.path().join("sets.json"), r#"[{"team": "c"}]"#).unwrap();
     let diff = ctl(dir.path(), &["diff", "--alerts=sets.json", "--exit-code", "alertmanager.yml", "new.yml"]);
     assert!(diff.status.success(), "{}{}", text(&diff.stdout), text(&diff.stderr));
@@ -129,12 +129,12 @@ fn check_config_adds_the_error_location_to_amtools_output() {
         text(&checked.stdout),
         "Checking 'alertmanager.yml'  FAILED: undefined receiver \"nobody\" used in route\n\n"
     );
-    let told = text(&checked.stderr);
+    let notifications = text(&checked.stderr);
     assert!(
-        told.starts_with(
+        notifications.starts_with(
             "alertmanager.yml:2: route.receiver: undefined receiver \"nobody\" used in route\n    allowed: r\n"
         ),
-        "{told}"
+        "{notifications}"
     );
     fs::write(dir.path().join("odd.yml"), "route: {receiver: r, repeat_interval: 1m}\nreceivers: [{name: r}]\n")
         .unwrap();

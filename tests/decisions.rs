@@ -64,7 +64,7 @@ fn a_notification_after_a_silence_names_the_silence() {
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&json!([alert(&json!({"alertname": "Back"}))]));
-    wait(&server, "filter=alertname%3DBack&outcome=told", |told| told.get("silenceEnded").is_none());
+    wait(&server, "filter=alertname%3DBack&outcome=told", |notifications| notifications.get("silenceEnded").is_none());
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "Back", "isRegex": false}],
         "startsAt": Utc::now().to_rfc3339(), "endsAt": (Utc::now() + TimeDelta::milliseconds(900)).to_rfc3339(),
@@ -72,7 +72,8 @@ fn a_notification_after_a_silence_names_the_silence() {
     });
     let (_, body) = server.post("/api/v2/silences", &silence).unwrap();
     let id = &serde_json::from_str::<Value>(&body).unwrap()["silenceID"];
-    let again = wait(&server, "filter=alertname%3DBack&outcome=told", |told| told["silenceEnded"] == *id);
+    let again =
+        wait(&server, "filter=alertname%3DBack&outcome=told", |notifications| notifications["silenceEnded"] == *id);
     assert_eq!(again["reason"], "repeat interval elapsed");
     let page = server.text(&format!("/why/{}", again["alerts"][0]["fingerprint"].as_str().unwrap()));
     assert!(page.contains("has ended"), "{page}");
@@ -86,14 +87,17 @@ fn every_reason_to_notify_or_not_is_recorded() {
 
     // Notified.
     server.post_alerts(&json!([alert(&json!({"alertname": "Plain", "job": "j"}))]));
-    let told = wait(&server, "filter=alertname%3DPlain&outcome=told", |_| true);
-    assert_eq!((&told["reason"], &told["count"]), (&json!("first notification"), &json!(1)));
-    assert_eq!((&told["receiver"], &told["integration"]), (&json!("hook"), &json!({"name": "webhook", "index": 0})));
-    assert_eq!(told["group"]["labels"], json!({"alertname": "Plain"}));
-    assert_eq!(told["alerts"][0]["labels"], json!({"alertname": "Plain", "job": "j"}));
-    assert_eq!((&told["alerts"][0]["told"], &told["log"]["tells"]), (&json!(true), &json!(1)));
-    assert_eq!((&told["attempt"]["number"], told["attempt"].get("error")), (&json!(1), None));
-    let fingerprint = told["alerts"][0]["fingerprint"].as_str().unwrap().to_owned();
+    let notifications = wait(&server, "filter=alertname%3DPlain&outcome=told", |_| true);
+    assert_eq!((&notifications["reason"], &notifications["count"]), (&json!("first notification"), &json!(1)));
+    assert_eq!(
+        (&notifications["receiver"], &notifications["integration"]),
+        (&json!("hook"), &json!({"name": "webhook", "index": 0}))
+    );
+    assert_eq!(notifications["group"]["labels"], json!({"alertname": "Plain"}));
+    assert_eq!(notifications["alerts"][0]["labels"], json!({"alertname": "Plain", "job": "j"}));
+    assert_eq!((&notifications["alerts"][0]["told"], &notifications["log"]["tells"]), (&json!(true), &json!(1)));
+    assert_eq!((&notifications["attempt"]["number"], notifications["attempt"].get("error")), (&json!(1), None));
+    let fingerprint = notifications["alerts"][0]["fingerprint"].as_str().unwrap().to_owned();
     // Flushes with nothing due are counted in one record.
     let idle = wait(&server, &format!("fingerprint={fingerprint}&outcome=not_due"), |d| d["count"].as_u64() > Some(2));
     assert_eq!(idle["reason"], "nothing new");
@@ -141,15 +145,15 @@ fn every_reason_to_notify_or_not_is_recorded() {
     assert_eq!((&failed["attempt"]["kind"], &failed["alerts"][0]["told"]), (&json!("serverError"), &json!(true)));
     assert!(failed["until"].as_str() >= failed["at"].as_str());
     hook.answer(200);
-    let told = wait(&server, "filter=alertname%3DStubborn&outcome=told", |_| true);
-    assert!(told["attempt"]["number"].as_u64() > Some(2), "{told}");
+    let notifications = wait(&server, "filter=alertname%3DStubborn&outcome=told", |_| true);
+    assert!(notifications["attempt"]["number"].as_u64() > Some(2), "{notifications}");
 
     // The full history is newest first, has no secrets, and survives `kill -9`.
     let story = decisions(&server, "filter=alertname%3DStubborn&limit=500");
     let moments: Vec<&str> = story.iter().map(|decision| decision["at"].as_str().unwrap()).collect();
     assert!(moments.is_sorted_by(|a, b| a >= b), "{moments:?}");
     assert!(!server.text("/api/v2/carillon/decisions?limit=500").contains("hidden-in-the-url"));
-    let number = told["id"].clone();
+    let number = notifications["id"].clone();
     support::pass(Duration::from_millis(1_500));
     server.kill();
     let server = Server::start(dir.path(), &[]);
@@ -204,7 +208,7 @@ fn a_disabled_log_writes_nothing_and_the_api_reports_it() {
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), &["--decisions.max-size=0"]);
     server.post_alerts(&json!([alert(&json!({"alertname": "Plain"}))]));
-    hook.wait("it is told", |told| (!told.is_empty()).then_some(()));
+    hook.wait("it is told", |notifications| (!notifications.is_empty()).then_some(()));
     let page = server.get("/api/v2/carillon/decisions");
     assert_eq!((&page["decisions"], &page["nodes"][0]["state"]), (&json!([]), &json!("off")));
     assert!(!dir.path().join("data/decisions").exists());

@@ -53,7 +53,7 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     /// How often the receiver was notified of each group in this state.
     fn notified(&self, status: &str) -> BTreeMap<String, u32> {
         let mut counts = BTreeMap::new();
-        for notification in self.hook.told().iter().filter(|notification| notification.status() == status) {
+        for notification in self.hook.notifications().iter().filter(|notification| notification.status() == status) {
             let group = notification.json["groupLabels"]["alertname"].as_str().unwrap();
             *counts.entry(group.to_owned()).or_default() += 1;
         }

@@ -89,19 +89,19 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     // notification.
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&(1..=posted).map(|n| alert(&format!("a{n}"))).collect());
-    hook.wait("every alert is told", |told| {
-        let names: BTreeSet<String> = told.iter().flat_map(|t| t.alerts("alertname")).collect();
+    hook.wait("every alert is told", |notifications| {
+        let names: BTreeSet<String> = notifications.iter().flat_map(|t| t.alerts("alertname")).collect();
         (1..=posted).all(|n| names.contains(&format!("a{n}"))).then_some(())
     });
     pass(Duration::from_millis(600));
     drop(server);
-    let mut told: BTreeMap<String, Vec<Instant>> = BTreeMap::new();
-    for notification in hook.told() {
+    let mut notifications: BTreeMap<String, Vec<Instant>> = BTreeMap::new();
+    for notification in hook.notifications() {
         assert_eq!(notification.status(), "firing", "nothing was resolved: {}", notification.json);
-        told.entry(notification.json["groupKey"].to_string()).or_default().push(notification.arrived);
+        notifications.entry(notification.json["groupKey"].to_string()).or_default().push(notification.arrived);
     }
     let mut excused: Vec<Duration> = Vec::new();
-    for (group, times) in &told {
+    for (group, times) in &notifications {
         for pair in times.windows(2) {
             // A request may also be read from the socket of a sender that is dead already.
             let apart = |kill: &Instant| (*kill).max(pair[0]).duration_since((*kill).min(pair[0]));
@@ -115,7 +115,7 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         "{KILLS} kills, {posted} alerts, {} silences: none lost; {} groups told, {} of them twice, since the kill came before \
          the answer or at most {:?} after it",
         acknowledged.len(),
-        told.len(),
+        notifications.len(),
         excused.len(),
         excused.iter().max().unwrap_or(&Duration::ZERO),
     );

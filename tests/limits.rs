@@ -189,7 +189,7 @@ fn at_the_limit_of_connections_new_ones_wait_while_notifications_go_on() {
         body.len()
     )
     .unwrap();
-    hook.wait("the alert is told though no client gets in", |told| (!told.is_empty()).then_some(()));
+    hook.wait("the alert is told though no client gets in", |notifications| (!notifications.is_empty()).then_some(()));
 
     held.drain(..40);
     let ready = wait_for("there is room again", Duration::from_secs(10), || node.request("GET", "/-/ready", None).ok());
@@ -290,6 +290,6 @@ receivers:
     });
     assert!(server.metric("alertmanager_notifications_in_flight").unwrap() <= 64.0);
     server.post_alerts(&json!([{"labels": {"alertname": "Heard"}}]));
-    hook.wait("the other receiver is served", |told| (!told.is_empty()).then_some(()));
+    hook.wait("the other receiver is served", |notifications| (!notifications.is_empty()).then_some(()));
     assert!(memory(&server) < before + 150.0, "{before} MiB before, {} after", memory(&server));
 }

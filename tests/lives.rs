@@ -37,16 +37,16 @@ fn is_over(since: DateTime<Utc>, end: DateTime<Utc>) -> Value {
 
 /// Fires and resolves the alert, waits for both notifications, and lets it be collected.
 fn live_once(server: &Server, hook: &Hook) {
-    let (since, told) = (Utc::now(), hook.told().len());
+    let (since, notifications) = (Utc::now(), hook.notifications().len());
     server.post_alerts(&fires(since));
-    hook.wait("it fires", |all| (all.len() == told + 1).then_some(()));
+    hook.wait("it fires", |all| (all.len() == notifications + 1).then_some(()));
     server.post_alerts(&is_over(since, Utc::now()));
-    hook.wait("it is over", |all| (all.len() == told + 2).then_some(()));
+    hook.wait("it is over", |all| (all.len() == notifications + 2).then_some(()));
     pass(FORGOTTEN);
 }
 
 fn statuses(hook: &Hook) -> Vec<String> {
-    hook.told().iter().map(|told| told.status().to_owned()).collect()
+    hook.notifications().iter().map(|notifications| notifications.status().to_owned()).collect()
 }
 
 #[test]
@@ -121,8 +121,8 @@ fn said(lives: &mut [Life]) -> Value {
 /// The last status that the receiver got for each alert.
 fn believed(hook: &Hook) -> BTreeMap<String, String> {
     let mut last = BTreeMap::new();
-    for told in hook.told() {
-        for alert in told.json["alerts"].as_array().into_iter().flatten() {
+    for notifications in hook.notifications() {
+        for alert in notifications.json["alerts"].as_array().into_iter().flatten() {
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             last.insert(text(&alert["labels"]["number"]), text(&alert["status"]));
         }

@@ -12,7 +12,7 @@ use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
 use support::{
     cluster::{self, Node},
-    hook::{Hook, Told},
+    hook::{Hook, Notification},
     pass, peer, wait_for,
 };
 
@@ -66,12 +66,14 @@ fn silences(node: &Node) -> BTreeMap<String, Value> {
     list.as_array().unwrap().iter().map(|s| (s["id"].as_str().unwrap().to_owned(), s.clone())).collect()
 }
 
-fn count(told: &[Told], name: &str, status: &str) -> usize {
-    told.iter().filter(|t| t.status() == status && t.alerts("alertname").iter().any(|n| n == name)).count()
+fn count(notifications: &[Notification], name: &str, status: &str) -> usize {
+    notifications.iter().filter(|t| t.status() == status && t.alerts("alertname").iter().any(|n| n == name)).count()
 }
 
-fn wait_told(hook: &Hook, name: &str, status: &str) {
-    hook.wait(&format!("{name} is told as {status}"), |told| (count(told, name, status) > 0).then_some(()));
+fn wait_notified(hook: &Hook, name: &str, status: &str) {
+    hook.wait(&format!("{name} is told as {status}"), |notifications| {
+        (count(notifications, name, status) > 0).then_some(())
+    });
 }
 
 #[test]
@@ -95,8 +97,8 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
     let lifted = node.post_silence(&silence("Lifted")).unwrap();
     assert_eq!(node.request("DELETE", &format!("/api/v2/silence/{lifted}"), None).unwrap().status, 200);
     senders_repeat(&node, &["Disk", "Network", "Quiet"]);
-    wait_told(&hook, "Disk", "firing");
-    wait_told(&hook, "Network", "firing");
+    wait_notified(&hook, "Disk", "firing");
+    wait_notified(&hook, "Network", "firing");
     let before = silences(&node);
     assert_eq!(node.stop(), Some(0));
 
@@ -104,11 +106,11 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
     let node = started(OURS, &flags, &web, dir.path());
     assert_eq!(silences(&node), before);
     senders_repeat(&node, &["Disk", "Network", "Quiet"]);
-    assert_eq!(hook.told().len(), 2, "nothing is told again: {:?}", hook.told());
+    assert_eq!(hook.notifications().len(), 2, "nothing is told again: {:?}", hook.notifications());
     senders_repeat(&node, &["New"]);
-    wait_told(&hook, "New", "firing");
+    wait_notified(&hook, "New", "firing");
     assert!(node.post_alerts(&json!([over("Disk")])));
-    wait_told(&hook, "Disk", "resolved");
+    wait_notified(&hook, "Disk", "resolved");
     let later = node.post_silence(&silence("Later")).unwrap();
     let before = silences(&node);
     assert_eq!(node.stop(), Some(0));
@@ -119,16 +121,16 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
     assert_eq!(found, before);
     assert!([&quiet, &lifted, &later].iter().all(|id| found.contains_key(*id)));
     senders_repeat(&node, &["Network", "New", "Quiet", "Later"]);
-    assert_eq!(hook.told().len(), 4, "nothing is told again: {:?}", hook.told());
+    assert_eq!(hook.notifications().len(), 4, "nothing is told again: {:?}", hook.notifications());
     assert_eq!(node.stop(), Some(0));
 
     // Carillon again.
     let node = started(OURS, &flags, &web, dir.path());
     assert_eq!(silences(&node), found);
     senders_repeat(&node, &["Network", "New", "Quiet", "Later"]);
-    let told = hook.told();
-    assert_eq!(told.len(), 4, "nothing is told again: {told:?}");
-    assert_eq!(count(&told, "Quiet", "firing") + count(&told, "Later", "firing"), 0);
+    let notifications = hook.notifications();
+    assert_eq!(notifications.len(), 4, "nothing is told again: {notifications:?}");
+    assert_eq!(count(&notifications, "Quiet", "firing") + count(&notifications, "Later", "firing"), 0);
 }
 
 #[test]
@@ -162,7 +164,7 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
     let id = nodes[0].post_silence(&silence("Quiet")).unwrap();
     post(&nodes, "Before");
     post(&nodes, "Quiet");
-    wait_told(&hook, "Before", "firing");
+    wait_notified(&hook, "Before", "firing");
     wait_for("the silence is everywhere", Duration::from_secs(20), || {
         nodes.iter().all(|node| node.silences().is_some_and(|s| s.contains(&id))).then_some(())
     });
@@ -174,7 +176,7 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
         assert!(nodes[i].silences().unwrap().contains(&id));
         let name = format!("During{i}");
         post(&nodes, &name);
-        wait_told(&hook, &name, "firing");
+        wait_notified(&hook, &name, "firing");
         post(&nodes, "Before");
         post(&nodes, "Quiet");
         pass(SOME_FLUSHES);
@@ -184,11 +186,11 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
         post(&nodes, name);
     }
     post(&nodes, "After");
-    wait_told(&hook, "After", "firing");
+    wait_notified(&hook, "After", "firing");
     pass(SOME_FLUSHES);
 
-    let told = hook.told();
-    let times = |name: &str| count(&told, name, "firing");
+    let notifications = hook.notifications();
+    let times = |name: &str| count(&notifications, name, "firing");
     println!(
         "told: Before {}, During0 {}, During1 {}, During2 {}, After {}",
         times("Before"),

@@ -129,7 +129,7 @@ receivers:
 
     // Firing: both rules in one notification, by webhook and by mail.
     app.broken.store(true, Ordering::SeqCst);
-    let first = hook.wait("the first notification", |told| told.first().cloned());
+    let first = hook.wait("the first notification", |notifications| notifications.first().cloned());
     assert_eq!(
         (first.alerts("alertname"), first.status()),
         (vec!["AppBroken".to_owned(), "AppNeedsCare".to_owned()], "firing")
@@ -154,12 +154,17 @@ receivers:
         (state("AppNeedsCare"), state("AppBroken")),
         (Some(Value::from("suppressed")), Some(Value::from("active")))
     );
-    let before = hook.told().len();
+    let before = hook.notifications().len();
     pass(Duration::from_secs(5));
-    assert_eq!(hook.told().len(), before, "nothing new, nothing told: Prometheus refreshed the alerts each second");
+    assert_eq!(
+        hook.notifications().len(),
+        before,
+        "nothing new, nothing told: Prometheus refreshed the alerts each second"
+    );
 
     app.broken.store(false, Ordering::SeqCst);
-    let last = hook.wait("the end is told", |told| told.iter().find(|t| t.status() == "resolved").cloned());
+    let last =
+        hook.wait("the end is told", |notifications| notifications.iter().find(|t| t.status() == "resolved").cloned());
     assert_eq!(last.alerts("alertname"), ["AppBroken"]);
     smtp.wait("the end is mailed", |mails| mails.iter().any(|m| m.text.contains("[RESOLVED]")).then_some(()));
     wait_for("nothing is left", Duration::from_secs(20), || {

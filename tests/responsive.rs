@@ -91,7 +91,7 @@ receivers: [{{name: slack, slack_configs: [{{api_url: '{}', channel: c, text: '{
     let server = start(dir.path());
     let alert = |n: usize| json!({"labels": {"alertname": format!("A{}", n % GROUPS), "n": n.to_string()}});
     server.post_alerts(&(0..GROUPS * 120).map(alert).collect());
-    assert_healthy_until(&server, || hook.told().len() == GROUPS);
+    assert_healthy_until(&server, || hook.notifications().len() == GROUPS);
 }
 
 /// A full disk of the log driver, or Ctrl-S in a terminal.

@@ -146,7 +146,7 @@ fn silence(minute: u64) -> Value {
 }
 
 /// What happens to the nodes in this minute.
-fn trouble(cluster: &LocalCluster, minute: u64, told: usize) {
+fn trouble(cluster: &LocalCluster, minute: u64, notifications: usize) {
     let _ = cluster.nodes[0].post_silence(&silence(minute));
     if minute % 5 == 2 {
         cluster.nodes.iter().for_each(|node| node.signal("HUP"));
@@ -157,7 +157,7 @@ fn trouble(cluster: &LocalCluster, minute: u64, told: usize) {
         victim.kill();
         pass(Duration::from_secs(2));
         victim.start();
-        println!("      {} was killed and started again; {told} messages so far", victim.name);
+        println!("      {} was killed and started again; {notifications} messages so far", victim.name);
     }
 }
 
@@ -193,7 +193,7 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         let started = Instant::now();
         if plan.trouble && minute > 0 {
             fleet.churn(minute);
-            trouble(&cluster, minute, hook.told().len());
+            trouble(&cluster, minute, hook.notifications().len());
         }
         let bodies = fleet.bodies(life);
         thread::scope(|scope| {
@@ -222,7 +222,7 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         println!();
     }
     let seen = cluster.nodes[0].get("/api/v2/alerts").map_or(0, |alerts| alerts.as_array().map_or(0, Vec::len));
-    println!("{} messages, n0 shows {seen} alerts", hook.told().len());
+    println!("{} messages, n0 shows {seen} alerts", hook.notifications().len());
     assert!(seen >= plan.alerts, "{seen}");
     judge(&first);
 }

@@ -86,5 +86,5 @@ fn every_node_soon_has_every_log_entry() {
         let entries = sum(&cluster.nodes, "alertmanager_nflog_gossip_messages_propagated_total");
         (entries >= f64::from(2 * GROUPS)).then_some(())
     });
-    assert_eq!(hook.told().len(), GROUPS as usize, "each once");
+    assert_eq!(hook.notifications().len(), GROUPS as usize, "each once");
 }

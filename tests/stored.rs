@@ -9,7 +9,7 @@ use carillon::{
     app::BUILD,
     clock::{Clock, Time},
     metrics::{Metrics, MetricsOptions},
-    nflog::{AlertHash, Nflog, NflogConfig, Told, Word, Writer},
+    nflog::{AlertHash, History, LastStatus, Nflog, NflogConfig, Writer},
     outbox::Outbox,
     random::Random,
     replication::AlertKeeper,
@@ -65,9 +65,9 @@ fn open(recorded: &str) -> Opened {
 
 impl Opened {
     /// What the log has of this alert.
-    fn told(&self, name: &str) -> Option<Told> {
+    fn history(&self, name: &str) -> Option<History> {
         let hash = AlertHash::of(&Labels::from_pairs([("alertname", name)]));
-        self.nflog.all().iter().find_map(|(_, entry)| entry.told(hash).cloned())
+        self.nflog.all().iter().find_map(|(_, entry)| entry.history(hash).cloned())
     }
 }
 
@@ -79,10 +79,10 @@ async fn what_earlier_releases_stored_opens_whole() {
         let (silence, _) = silences.first().unwrap_or_else(|| panic!("{recorded}: the silence is lost"));
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
         assert_eq!(opened.alerts, ["Firing", "Over", "Refused"], "{recorded}");
-        let word = |name| opened.told(name).unwrap_or_default();
-        assert!(matches!(word("Firing").last_word(), Word::Fired(_)), "{recorded}");
-        assert!(matches!(word("Over").last_word(), Word::Resolved(_)), "{recorded}");
-        let missed = opened.told("Refused").and_then(|told| told.missed);
+        let status = |name| opened.history(name).unwrap_or_default();
+        assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
+        assert!(matches!(status("Over").last_status(), LastStatus::Resolved(_)), "{recorded}");
+        let missed = opened.history("Refused").and_then(|history| history.missed);
         assert_eq!(missed.is_some(), recorded == "missed", "{recorded}");
     }
 }

@@ -343,7 +343,7 @@ mod tests {
 
     /// Two posts of one sender at one moment to two nodes: "it ended at 107" and "it fires since 112".
     #[test]
-    fn a_firing_that_began_after_the_end_is_not_ended_by_it_whoever_heard_what() {
+    fn an_end_does_not_cover_a_later_firing_on_any_node() {
         let fires = [(43, 43, 79, false)];
         let ended = received(&[fires[0], (118, 43, 107, false)]);
         let again = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);

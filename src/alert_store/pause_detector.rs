@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_heard_after_a_gap_may_have_been_said_since_its_beginning() {
+    async fn a_message_after_a_pause_may_date_from_its_start() {
         let (pauses, (clock, _)) = (PauseDetector::default(), clock());
         let start = clock.monotonic();
         let at = |seconds| start + Duration::from_secs(seconds);

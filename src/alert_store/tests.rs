@@ -152,7 +152,7 @@ fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
 }
 
 #[test]
-fn clean_up_takes_what_is_over_and_owed_to_nobody() {
+fn gc_removes_resolved_alerts_that_are_not_needed() {
     let alerts = store(0);
     alerts.put(&[post("a", 1, 5, 20), post("a", 2, 5, 20), post("a", 3, 5, 200)], at(10));
     let is_needed = post("a", 2, 0, 0).fingerprint;
@@ -213,7 +213,7 @@ fn restored_alerts_that_ran_out_fire_for_half_of_their_life() {
 }
 
 #[test]
-fn a_record_of_a_peer_is_told_once() {
+fn a_peers_record_is_reported_as_a_change_once() {
     let (here, there) = (store(0), store(0));
     let posted = post("a", 1, 5, 100);
     let (theirs, _) = there.put(std::slice::from_ref(&posted), at(8)).changes.remove(0);

@@ -83,8 +83,8 @@ impl Answerer {
         let (now, roster) = (self.clock.monotonic(), self.membership.roster());
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
         for (index, ask) in asks.asks.iter().enumerate() {
-            let tells = self.records.log_entry(&key_of(ask)).map_or(0, |entry| entry.tells);
-            for rival in self.claims.lock().rivals(from, &ask.claim, tells, &roster, now) {
+            let log_count = self.records.log_entry(&key_of(ask)).map_or(0, |entry| entry.log_count);
+            for rival in self.claims.lock().rivals(from, &ask.claim, log_count, &roster, now) {
                 rivals.entry(rival).or_default().push(index);
             }
         }
@@ -123,8 +123,8 @@ impl Answerer {
     fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>) -> Answer {
         let key = key_of(ask);
         let entry = self.records.log_entry(&key);
-        let tells = entry.as_ref().map_or(0, |entry| entry.tells);
-        let reply = self.claims.lock().answer(from, &ask.claim, tells, roster, self.clock.monotonic());
+        let log_count = entry.as_ref().map_or(0, |entry| entry.log_count);
+        let reply = self.claims.lock().answer(from, &ask.claim, log_count, roster, self.clock.monotonic());
         let entry = entry.filter(|entry| entry.content_hash() != ask.log);
         Answer {
             yes: reply.yes,

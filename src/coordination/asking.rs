@@ -56,7 +56,7 @@ struct Waiting {
 /// A question that has been sent.
 struct Asked {
     key: KeyId,
-    tells: u64,
+    log_count: u64,
     answers: oneshot::Sender<Answers>,
 }
 
@@ -118,9 +118,9 @@ impl Asker {
         let mut claims = self.claims.lock();
         for Waiting { question, answers } in batch {
             let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
-            let tells = seen.map_or(0, |entry| entry.tells);
-            peers.extend(claims.unreachable_holders(key, tells, roster, now).iter().map(|name| name.to_string()));
-            let claim = claims.ask(key, tells, question.limit, now);
+            let log_count = seen.map_or(0, |entry| entry.log_count);
+            peers.extend(claims.unreachable_holders(key, log_count, roster, now).iter().map(|name| name.to_string()));
+            let claim = claims.ask(key, log_count, question.limit, now);
             tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), ?claim, ?peers, "asking");
             asks.push(Ask {
                 claim,
@@ -133,7 +133,7 @@ impl Asker {
                 log: seen.map_or(0, crate::nflog::LogEntry::content_hash),
                 alerts: Alerts::of(&question.alerts),
             });
-            asked.push(Asked { key, tells, answers });
+            asked.push(Asked { key, log_count, answers });
         }
         drop(claims);
         let payload = message::encode(&Request::Asks(Asks { silences: self.records.silences_sum(), asks }));
@@ -166,7 +166,7 @@ impl Asker {
             claims.receive_relayed(&holder.as_str().into(), &roster.me, &claim, age, now);
         }
         if !answer.yes {
-            tracing::debug!(component = "cluster", %from, tells = one.tells, "another node goes first");
+            tracing::debug!(component = "cluster", %from, log_count = one.log_count, "another node goes first");
             claims.refused(one.key, now);
         }
     }

@@ -7,7 +7,7 @@ use crate::{
     alert::{Alert, Fingerprint},
     alert_store::{Alerts, grace_until},
     clock::Time,
-    nflog::{AlertHash, LogEntry, Word},
+    nflog::{AlertHash, LastStatus, LogEntry},
 };
 
 /// The alerts that are in a grace period.
@@ -78,7 +78,7 @@ impl GracePeriods {
     /// Ends the grace periods of alerts that the log entry records as resolved.
     pub fn end_for_resolved(&mut self, logged: &LogEntry, alerts: &Alerts) {
         self.0.retain(|fingerprint, grace| {
-            let Word::Resolved(end) = logged.word(grace.hash) else { return true };
+            let LastStatus::Resolved(end) = logged.status(grace.hash) else { return true };
             let Some(entry) = alerts.get(*fingerprint) else { return false };
             let mut alert = entry.lock();
             if end.is_end_of(&alert) {

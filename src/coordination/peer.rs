@@ -42,16 +42,16 @@ impl Neighbours for ClusterPeer {
         })
     }
 
-    fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others {
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
         let roster = self.membership.roster();
-        self.claims.lock().others(key, tells, base, &roster, self.clock.monotonic())
+        self.claims.lock().others(key, log_count, base, &roster, self.clock.monotonic())
     }
 
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
         self.asker.ask(question)
     }
 
-    fn begin(&self, key: &LogKey, tells: u64) -> bool {
+    fn begin(&self, key: &LogKey, log_count: u64) -> bool {
         // A claim relayed in an answer can arrive after the log entry that releases it.
         self.records.release_notified_claims(key);
         let (now, key) = (self.clock.monotonic(), KeyId::of(key));
@@ -59,9 +59,9 @@ impl Neighbours for ClusterPeer {
             self.claims.lock().invalidate_question(key);
         }
         let roster = self.membership.roster();
-        let begins = self.claims.lock().begin(key, tells, &roster, now);
+        let begins = self.claims.lock().begin(key, log_count, &roster, now);
         tracing::trace!(
-            component = "cluster", me = %roster.me, at = %self.clock.now(), ?key, tells, begins, "checked claim"
+            component = "cluster", me = %roster.me, at = %self.clock.now(), ?key, log_count, begins, "checked claim"
         );
         begins
     }
@@ -70,8 +70,8 @@ impl Neighbours for ClusterPeer {
         self.claims.lock().limit(KeyId::of(key))
     }
 
-    fn failures(&self, key: &LogKey, tells: u64) -> u32 {
-        self.claims.lock().failures(KeyId::of(key), tells, &self.membership.roster())
+    fn failures(&self, key: &LogKey, log_count: u64) -> u32 {
+        self.claims.lock().failures(KeyId::of(key), log_count, &self.membership.roster())
     }
 
     fn extend(&self, key: &LogKey, limit: Duration) {
@@ -94,12 +94,12 @@ impl Neighbours for ClusterPeer {
         }
     }
 
-    fn holder(&self, key: &LogKey, tells: u64) -> Option<(Name, Phase)> {
-        self.claims.lock().holder(KeyId::of(key), tells, self.clock.monotonic())
+    fn holder(&self, key: &LogKey, log_count: u64) -> Option<(Name, Phase)> {
+        self.claims.lock().holder(KeyId::of(key), log_count, self.clock.monotonic())
     }
 
-    fn order(&self, key: &LogKey, tells: u64) -> Vec<Name> {
-        self.claims.lock().order(KeyId::of(key), tells, &self.membership.roster())
+    fn order(&self, key: &LogKey, log_count: u64) -> Vec<Name> {
+        self.claims.lock().order(KeyId::of(key), log_count, &self.membership.roster())
     }
 
     fn name_of(&self, writer: Writer) -> Option<Name> {

@@ -121,7 +121,7 @@ impl Records {
     /// Tracks the grace periods of alerts that expire while the process is paused.
     pub fn extend_alerts_after(self: &Arc<Self>, pauses: &Pauses) {
         let records = Arc::downgrade(self);
-        pauses.tell(move |alerts, now| {
+        pauses.delivered(move |alerts, now| {
             if let Some(records) = records.upgrade() {
                 records.grace_periods.lock().add(alerts, now);
             }
@@ -156,7 +156,7 @@ impl Records {
         match self.replica.merge(kind, record, self.clock.now()).ok()? {
             Merged::Known => Some(false),
             Merged::News => Some(true),
-            Merged::Told(key) => {
+            Merged::LogEntry(key) => {
                 self.on_log_entry(&key);
                 Some(true)
             }
@@ -200,10 +200,10 @@ impl Records {
 
     fn release_claims(&self, key: &LogKey, entry: &LogEntry) {
         let (now, monotonic) = (self.clock.now(), self.clock.monotonic());
-        self.claims.lock().note_logged(KeyId::of(key), entry.tells, |holder, began| {
+        self.claims.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
             let began = self.replica.alerts.earliest_sent(began);
             let began = now - delta(monotonic.saturating_duration_since(began) + CLOCKS_DIFFER);
-            entry.has_words_of(Writer::named(holder), began)
+            entry.has_notification_by(Writer::named(holder), began)
         });
     }
 

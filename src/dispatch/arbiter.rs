@@ -73,14 +73,14 @@ impl Arbiter {
         };
         let (mut asked, mut rounds) = (false, 0);
         let (until, reason) = loop {
-            let others = self.peer.others(&target.key, content.tells(), retry_at.unwrap_or(since));
+            let others = self.peer.others(&target.key, content.log_count(), retry_at.unwrap_or(since));
             let now = self.clock.monotonic();
             match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {
                 Decision::Skip => return self.nothing_to_send(content),
                 Decision::Wait(until) if others.claim_until == Some(until) => break (until, WaitReason::Claimed),
                 Decision::Wait(until) if retry_at == Some(until) => break (until, WaitReason::BackOff),
                 Decision::Wait(until) => break (until, WaitReason::Position),
-                Decision::Send if self.peer.begin(&target.key, content.tells()) => {
+                Decision::Send if self.peer.begin(&target.key, content.log_count()) => {
                     return Verdict::Go(content, Permit { peer: self.peer.clone(), limit: self.limit(attempt) });
                 }
                 // A peer got there first. The next pass finds its claim, or asks again.
@@ -133,7 +133,7 @@ impl Arbiter {
         let (key, now) = (&target.key, self.clock.now());
         let mut batch = Batch::fresh(&target.group, &self.silences, now, hold)?;
         let seen = self.nflog.peek(key);
-        self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.tells));
+        self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.log_count));
         let wait = self.peer.ends_wait_until(key);
         let left_out = if wait.is_some() { batch.leave_out_ends() } else { Vec::new() };
         let wait = wait.filter(|_| !left_out.is_empty());

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     alert::{Alert, Entry, Fingerprint, Labels},
     clock::{Time, delta},
-    nflog::{AlertHash, End, LogEntry, Note, Tell, Word},
+    nflog::{AlertHash, Delivered, End, LastStatus, LogEntry, Note},
     notify::{
         HandedOver, Memory, Notification, Reason,
         due::{self, Fact, Flush, Standing, Terms},
@@ -213,7 +213,8 @@ impl Batch {
 
     fn held_until(&self, seen: Option<&LogEntry>) -> Option<Time> {
         let entry = seen.filter(|_| !self.hold.is_zero())?;
-        let held = self.facts.iter().filter(|fact| fact.held && matches!(entry.word(fact.hash), Word::Fired(_)));
+        let held =
+            self.facts.iter().filter(|fact| fact.held && matches!(entry.status(fact.hash), LastStatus::Fired(_)));
         held.filter_map(|fact| fact.ends_at?.checked_add_signed(delta(self.hold))).min()
     }
 
@@ -223,7 +224,7 @@ impl Batch {
             return;
         }
         for (fact, alert) in self.facts.iter().zip(&self.alerts) {
-            let logged = content.seen.as_deref().and_then(|entry| entry.told(fact.hash));
+            let logged = content.seen.as_deref().and_then(|entry| entry.history(fact.hash));
             tracing::trace!(at = %self.now, integration = ?integration.lane, reason = ?content.reason, labels = ?alert.labels, ?fact, ?logged, "due");
         }
     }
@@ -335,8 +336,8 @@ impl Content {
     }
 
     /// The log entry's count of notifications.
-    pub fn tells(&self) -> u64 {
-        self.seen.as_deref().map_or(0, |entry| entry.tells)
+    pub fn log_count(&self) -> u64 {
+        self.seen.as_deref().map_or(0, |entry| entry.log_count)
     }
 
     /// The resolved alerts, including those that are only logged.
@@ -345,8 +346,8 @@ impl Content {
     }
 
     /// The record to write to the log after the delivery.
-    pub fn into_log_record(self, sent: Time, done: Time, memory: Option<Memory>, route: &RouteInfo) -> Tell {
-        Tell {
+    pub fn into_log_record(self, sent: Time, done: Time, memory: Option<Memory>, route: &RouteInfo) -> Delivered {
+        Delivered {
             seen: self.seen,
             due: self.due,
             sent,

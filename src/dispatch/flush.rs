@@ -158,7 +158,7 @@ impl Flusher {
         let (mut attempts, mut entries) = (Vec::with_capacity(due.len()), Vec::new());
         for Candidate { integration, key, entry } in due {
             let target = Target { group: group.clone(), route: state.route.clone(), integration, key };
-            let count = entry.as_deref().map_or(0, |entry| entry.tells);
+            let count = entry.as_deref().map_or(0, |entry| entry.log_count);
             if let Some(attempt) = self.deliveries.submit(target, found, count, span) {
                 attempts.push(attempt);
                 entries.push(entry);
@@ -234,7 +234,7 @@ impl Flusher {
 fn align_with_log(state: &mut GroupState, candidates: &[Candidate]) -> Option<Time> {
     let is_new = state.anchor_source == AnchorSource::Unknown;
     state.has_flushed = true;
-    let reset_at = state.flush(state.tick).anew;
+    let reset_at = state.flush(state.tick).reset_at;
     let entries = candidates.iter().filter_map(|candidate| candidate.entry.as_deref());
     let newest = entries.filter(|entry| reset_at.is_none_or(|at| entry.due_at >= at)).max_by_key(|entry| entry.due_at);
     if is_new && newest.is_some_and(|entry| is_about_other_alerts(entry, state)) {
@@ -256,6 +256,6 @@ fn align_with_log(state: &mut GroupState, candidates: &[Candidate]) -> Option<Ti
 
 /// Whether all firing alerts of the last notification have left the group, because a reload routed them elsewhere.
 fn is_about_other_alerts(entry: &LogEntry, state: &GroupState) -> bool {
-    let notified: HashSet<AlertHash> = due::told_firing(entry).collect();
+    let notified: HashSet<AlertHash> = due::notified_firing(entry).collect();
     !notified.is_empty() && state.members.iter().all(|member| !notified.contains(&member.hash))
 }

@@ -123,8 +123,8 @@ impl GroupState {
     /// The flush at this point of the grid.
     pub fn flush(&self, tick: Time) -> Flush {
         // Routes with the same key share a log entry, but each keeps its own schedule.
-        let anew = if self.route.shares_name { Some(tick) } else { self.reset_at };
-        Flush { tick, anew }
+        let reset_at = if self.route.shares_name { Some(tick) } else { self.reset_at };
+        Flush { tick, reset_at }
     }
 
     /// Whether flushes have seen all alerts resolved, so that the newly firing `alert` starts the group over. An

@@ -2,7 +2,7 @@
 
 use crate::{
     clock::Time,
-    nflog::{AlertHash, End, LogEntry, LogKey, Nflog, Note, Told, Word},
+    nflog::{AlertHash, End, History, LastStatus, LogEntry, LogKey, Nflog, Note},
     notify::due::Fact,
 };
 
@@ -24,10 +24,10 @@ pub(super) fn missed(nflog: &Nflog, key: &LogKey, alerts: impl Iterator<Item = A
         return;
     }
     let entry = nflog.peek(key);
-    let is_noted = |record: &Told| record.missed.is_some() && record.missed >= record.last_said();
+    let is_noted = |record: &History| record.missed.is_some() && record.missed >= record.last_notified();
     let is_unknown = |hash: &AlertHash| {
-        let record = entry.as_deref().and_then(|entry| entry.told(*hash));
-        record.is_none_or(|record| !matches!(record.last_word(), Word::Fired(_)) && !is_noted(record))
+        let record = entry.as_deref().and_then(|entry| entry.history(*hash));
+        record.is_none_or(|record| !matches!(record.last_status(), LastStatus::Fired(_)) && !is_noted(record))
     };
     let notes: Vec<(AlertHash, Note)> = alerts.filter(is_unknown).map(|alert| (alert, Note::Missed(now))).collect();
     write(nflog, key, &notes);

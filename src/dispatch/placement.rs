@@ -21,7 +21,7 @@ use super::{
 use crate::{
     alert::{Alert, Change, Entry, text},
     clock::{Clock, Time},
-    nflog::{AlertHash, LogEntry, Nflog, Note, Word},
+    nflog::{AlertHash, LastStatus, LogEntry, Nflog, Note},
     notify::{
         due::{self, Fact},
         lanes::Lane,
@@ -139,7 +139,7 @@ impl Placer {
     /// Whether some integration was not notified that the alert fires.
     fn is_unnotified(&self, group: &Group, route: &RouteInfo, entry: &Entry) -> bool {
         let hash = AlertHash::of(entry.labels());
-        let knows = |log: Arc<LogEntry>| matches!(log.word(hash), Word::Fired(_));
+        let knows = |log: Arc<LogEntry>| matches!(log.status(hash), LastStatus::Fired(_));
         !route
             .integrations
             .iter()
@@ -183,7 +183,7 @@ impl Placer {
             route.integrations.iter().filter(|integration| pending.contains(&(integration.lane.clone(), hash)))
         {
             let key = integration.log_key(&group.key);
-            if self.nflog.peek(&key).is_none_or(|log| log.told(hash).is_none()) {
+            if self.nflog.peek(&key).is_none_or(|log| log.history(hash).is_none()) {
                 self.nflog.note(&key, &[(hash, Note::Missed(self.clock.now()))]);
             }
         }

@@ -204,19 +204,19 @@ impl Inspector {
     ) -> IntegrationStatus {
         let key = integration.log_key(&snapshot.key);
         let entry = self.nflog.peek(&key);
-        let tells = entry.as_deref().map_or(0, |entry| entry.tells);
-        let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.told(alert));
+        let log_count = entry.as_deref().map_or(0, |entry| entry.log_count);
+        let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.history(alert));
         IntegrationStatus {
             kind: integration.lane.kind,
             index: integration.lane.index,
             last_notified: entry
                 .as_deref()
-                .filter(|entry| entry.tells > 0)
-                .map(|entry| (entry.told_at, last_writer(entry))),
+                .filter(|entry| entry.log_count > 0)
+                .map(|entry| (entry.notified_at, last_writer(entry))),
             is_open: entry.as_deref().is_some_and(LogEntry::is_open),
             delivery: self.deliveries.status(&key),
-            order: self.peer.order(&key, tells),
-            holder: self.peer.holder(&key, tells),
+            order: self.peer.order(&key, log_count),
+            holder: self.peer.holder(&key, log_count),
             fired: record.and_then(|record| record.fired).map(|sent| sent.done),
             resolved: record.and_then(|record| record.resolved).map(|sent| sent.done),
         }
@@ -225,7 +225,7 @@ impl Inspector {
 
 /// The node that sent the entry's last notification.
 pub(super) fn last_writer(entry: &LogEntry) -> Writer {
-    let sends = entry.all_told().flat_map(|(_, record)| {
+    let sends = entry.histories().flat_map(|(_, record)| {
         let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));
         let resolved = record.resolved.as_ref().map(|sent| (sent.done, sent.writer));
         [fired, resolved]

@@ -8,7 +8,7 @@ use std::{collections::HashSet, fmt, sync::Arc, time::Duration};
 
 use xxhash_rust::xxh64::{Xxh64, xxh64};
 
-use super::notified::ToldList;
+use super::notified::Histories;
 pub use crate::integrations::{Memory, MemoryValue};
 use crate::{
     alert::{Alert, Labels},
@@ -126,7 +126,7 @@ pub struct Known {
 
 /// The notification history of one alert at one integration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Told {
+pub struct History {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
     pub known: Option<Known>,
@@ -136,7 +136,7 @@ pub struct Told {
 
 /// The status of an alert in the last notification that the receiver got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Word<'a> {
+pub enum LastStatus<'a> {
     /// Never notified.
     None,
     Fired(&'a Fired),
@@ -145,14 +145,14 @@ pub enum Word<'a> {
     Unsure,
 }
 
-impl Told {
+impl History {
     /// The status that the receiver got last.
     #[must_use]
-    pub fn last_word(&self) -> Word<'_> {
+    pub fn last_status(&self) -> LastStatus<'_> {
         match (&self.fired, &self.resolved) {
-            (None, None) => Word::None,
-            (Some(fired), None) => Word::Fired(fired),
-            (None, Some(resolved)) => Word::Resolved(resolved),
+            (None, None) => LastStatus::None,
+            (Some(fired), None) => LastStatus::Fired(fired),
+            (None, Some(resolved)) => LastStatus::Resolved(resolved),
             (Some(fired), Some(resolved)) => later_of(fired, resolved),
         }
     }
@@ -168,13 +168,13 @@ impl Told {
 
     /// When the alert was last notified, if ever.
     #[must_use]
-    pub fn last_said(&self) -> Option<Time> {
+    pub fn last_notified(&self) -> Option<Time> {
         self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
     }
 
     /// When the alert was last notified or missed.
     fn last_noted(&self) -> Option<Time> {
-        self.last_said().max(self.missed)
+        self.last_notified().max(self.missed)
     }
 
     /// When the last request with this alert began.
@@ -182,7 +182,7 @@ impl Told {
         self.fired.map(|f| f.sent).max(self.resolved.as_ref().map(|r| r.sent))
     }
 
-    pub(super) fn join(&mut self, other: &Told) {
+    pub(super) fn join(&mut self, other: &History) {
         match (&mut self.fired, &other.fired) {
             (Some(mine), Some(theirs)) => mine.join(theirs),
             (mine, theirs) => *mine = mine.or(*theirs),
@@ -207,36 +207,36 @@ impl Fired {
 impl Resolved {
     fn join(&mut self, other: &Resolved) {
         (self.done, self.writer) = (self.done, self.writer).max((other.done, other.writer));
-        let said = |word: &Resolved| (word.sent, word.period, word.explicit, word.ends_at);
-        (self.sent, self.period, self.explicit, self.ends_at) = said(self).max(said(other));
+        let notified = |status: &Resolved| (status.sent, status.period, status.explicit, status.ends_at);
+        (self.sent, self.period, self.explicit, self.ends_at) = notified(self).max(notified(other));
         self.saw = self.saw.max(other.saw);
     }
 }
 
-fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> Word<'a> {
+fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
     let fired_knew = fired.saw.is_some_and(|saw| saw >= resolved.done);
     let resolved_knew = resolved.saw.is_some_and(|saw| saw >= fired.done);
     if fired_knew && !resolved_knew {
-        return Word::Fired(fired);
+        return LastStatus::Fired(fired);
     }
     if resolved_knew && !fired_knew {
-        return Word::Resolved(resolved);
+        return LastStatus::Resolved(resolved);
     }
     let gap = (resolved.sent - fired.done).max(fired.sent - resolved.done);
     if !fired_knew && fired.writer != resolved.writer && gap.num_milliseconds() <= ORDER_UNCERTAINTY_MS {
-        return Word::Unsure;
+        return LastStatus::Unsure;
     }
     // One writer, or far apart: the clock decides, and "firing" is the safer of two equals.
-    if fired.done >= resolved.done { Word::Fired(fired) } else { Word::Resolved(resolved) }
+    if fired.done >= resolved.done { LastStatus::Fired(fired) } else { LastStatus::Resolved(resolved) }
 }
 
 /// The notification history of one key.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogEntry {
     /// Counts notifications. A node writes the highest count that it has seen, plus one.
-    pub tells: u64,
+    pub log_count: u64,
     /// When the newest notification was answered.
-    pub told_at: Time,
+    pub notified_at: Time,
     /// The flush time of the newest notification. Later flushes and `repeat_interval` count from it on all nodes, so a
     /// slow receiver does not shift them.
     pub due_at: Time,
@@ -246,87 +246,95 @@ pub struct LogEntry {
     pub memory: Memory,
     /// `notified_at` of the notification that set `memory`.
     pub memory_at: Time,
-    told: ToldList,
+    history: Histories,
 }
 
 impl LogEntry {
     /// Builds an entry from decoded parts. Histories may be in any order; those of one alert are merged.
     #[must_use]
     pub fn new(
-        tells: u64,
-        told_at: Time,
+        log_count: u64,
+        notified_at: Time,
         expires_at: Time,
         memory: (Memory, Time),
-        told: impl IntoIterator<Item = (AlertHash, Told)>,
+        history: impl IntoIterator<Item = (AlertHash, History)>,
     ) -> Self {
-        LogEntry::of(tells, told_at, expires_at, memory, told.into_iter().collect())
+        LogEntry::of(log_count, notified_at, expires_at, memory, history.into_iter().collect())
     }
 
-    fn of(tells: u64, told_at: Time, expires_at: Time, (memory, memory_at): (Memory, Time), told: ToldList) -> Self {
-        LogEntry { tells, told_at, due_at: told_at, expires_at, memory, memory_at, told }
+    fn of(
+        log_count: u64,
+        notified_at: Time,
+        expires_at: Time,
+        (memory, memory_at): (Memory, Time),
+        history: Histories,
+    ) -> Self {
+        LogEntry { log_count, notified_at, due_at: notified_at, expires_at, memory, memory_at, history }
     }
 
     /// The history of this alert, if it has one.
     #[must_use]
-    pub fn told(&self, hash: AlertHash) -> Option<&Told> {
-        self.told.get(hash)
+    pub fn history(&self, hash: AlertHash) -> Option<&History> {
+        self.history.get(hash)
     }
 
     /// The status of this alert that the receiver got last.
     #[must_use]
-    pub fn word(&self, hash: AlertHash) -> Word<'_> {
-        self.told(hash).map_or(Word::None, Told::last_word)
+    pub fn status(&self, hash: AlertHash) -> LastStatus<'_> {
+        self.history(hash).map_or(LastStatus::None, History::last_status)
     }
 
     /// The note that this end was seen, for an alert that fires as far as the receiver knows; `None`: a later end
     /// or a later firing is known.
     #[must_use]
     pub fn note_of(&self, end: End) -> Option<(AlertHash, Note)> {
-        let told = self.told(end.alert)?;
-        let Word::Fired(word) = told.last_word() else { return None };
-        if told.known.is_some_and(|known| known.ends_at > word.sent) {
+        let history = self.history(end.alert)?;
+        let LastStatus::Fired(status) = history.last_status() else { return None };
+        if history.known.is_some_and(|known| known.ends_at > status.sent) {
             return None;
         }
         // The end belongs to a firing before the notified one.
-        if word.period > end.period && end.ends_at <= word.sent {
+        if status.period > end.period && end.ends_at <= status.sent {
             return None;
         }
         // With a slow receiver the firing may have been sent after its end.
-        let ends_at = end.ends_at.max(word.sent + chrono::TimeDelta::nanoseconds(1));
+        let ends_at = end.ends_at.max(status.sent + chrono::TimeDelta::nanoseconds(1));
         Some((end.alert, Note::Ended(Known { period: end.period, explicit: end.explicit, ends_at })))
     }
 
     /// The histories of all alerts, in order of hashes.
-    pub fn all_told(&self) -> impl ExactSizeIterator<Item = (AlertHash, &Told)> + Clone {
-        self.told.iter()
+    pub fn histories(&self) -> impl ExactSizeIterator<Item = (AlertHash, &History)> + Clone {
+        self.history.iter()
     }
 
     /// Whether a notification of `writer` was answered at or after `since`.
     #[must_use]
-    pub fn has_words_of(&self, writer: Writer, since: Time) -> bool {
-        let fired = |told: &Told| told.fired.map(|word| (word.writer, word.done));
-        let resolved = |told: &Told| told.resolved.map(|word| (word.writer, word.done));
-        let mut words = self.told.iter().flat_map(|(_, told)| [fired(told), resolved(told)]).flatten();
-        words.any(|(by, done)| by == writer && done >= since)
+    pub fn has_notification_by(&self, writer: Writer, since: Time) -> bool {
+        let fired = |history: &History| history.fired.map(|status| (status.writer, status.done));
+        let resolved = |history: &History| history.resolved.map(|status| (status.writer, status.done));
+        let mut statuses = self.history.iter().flat_map(|(_, history)| [fired(history), resolved(history)]).flatten();
+        statuses.any(|(by, done)| by == writer && done >= since)
     }
 
     /// Whether the receiver may believe that some alert fires.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.told.iter().any(|(_, told)| matches!(told.last_word(), Word::Fired(_) | Word::Unsure))
+        self.history
+            .iter()
+            .any(|(_, history)| matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure))
     }
 
     /// Merges another copy into this one.
     pub fn join(&mut self, other: &LogEntry) {
-        self.tells = self.tells.max(other.tells);
-        self.told_at = self.told_at.max(other.told_at);
+        self.log_count = self.log_count.max(other.log_count);
+        self.notified_at = self.notified_at.max(other.notified_at);
         self.due_at = self.due_at.max(other.due_at);
         self.expires_at = self.expires_at.max(other.expires_at);
         if self.remembers_less_than(other) {
             self.memory_at = other.memory_at;
             self.memory.clone_from(&other.memory);
         }
-        self.told.join(&other.told);
+        self.history.join(&other.history);
     }
 
     /// The newer memory wins; of two that are equally new the one of greater rank.
@@ -337,26 +345,31 @@ impl LogEntry {
 
     /// `current` with one more delivered notification.
     #[must_use]
-    pub fn after(current: Option<&LogEntry>, tell: &Tell, writer: Writer, retention: Duration) -> LogEntry {
-        let told: ToldList = tell.words(writer).collect();
-        let done = told.iter().filter_map(|(_, told)| told.last_said()).max().unwrap_or(tell.done).max(tell.done);
-        let memory = tell.memory.clone().map(|memory| (memory, done));
-        let mut entry = LogEntry::of(1, done, done, memory.unwrap_or((Memory::new(), Time::MIN_UTC)), told);
-        entry.due_at = clamp(tell.due);
+    pub fn after(current: Option<&LogEntry>, delivered: &Delivered, writer: Writer, retention: Duration) -> LogEntry {
+        let history: Histories = delivered.statuses(writer).collect();
+        let done = history
+            .iter()
+            .filter_map(|(_, history)| history.last_notified())
+            .max()
+            .unwrap_or(delivered.done)
+            .max(delivered.done);
+        let memory = delivered.memory.clone().map(|memory| (memory, done));
+        let mut entry = LogEntry::of(1, done, done, memory.unwrap_or((Memory::new(), Time::MIN_UTC)), history);
+        entry.due_at = clamp(delivered.due);
         if let Some(current) = current {
             entry.join(current);
-            entry.tells = current.tells.saturating_add(1);
+            entry.log_count = current.log_count.saturating_add(1);
         }
-        entry.expires_at = entry.expires_at.max(entry.end_of_life(done, tell.repeat_interval, retention));
+        entry.expires_at = entry.expires_at.max(entry.end_of_life(done, delivered.repeat_interval, retention));
         entry
     }
 
     /// `current` with these notes. Notes do not count as notifications and do not move flush times.
     #[must_use]
     pub fn noted(current: Option<&LogEntry>, notes: &[(AlertHash, Note)], now: Time, retention: Duration) -> LogEntry {
-        let told = notes.iter().map(|(alert, note)| (*alert, note.told())).collect();
+        let history = notes.iter().map(|(alert, note)| (*alert, note.history())).collect();
         let never = Time::UNIX_EPOCH;
-        let mut entry = LogEntry::of(0, never, never, (Memory::new(), Time::MIN_UTC), told);
+        let mut entry = LogEntry::of(0, never, never, (Memory::new(), Time::MIN_UTC), history);
         entry.expires_at = now.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC);
         if let Some(current) = current {
             entry.join(current);
@@ -366,7 +379,7 @@ impl LogEntry {
 
     /// Resolutions are kept for the retention. Without any, twice the repeat interval is enough.
     fn end_of_life(&self, done: Time, repeat_interval: Duration, retention: Duration) -> Time {
-        let holds_ends = self.told.iter().any(|(_, told)| told.resolved.is_some());
+        let holds_ends = self.history.iter().any(|(_, history)| history.resolved.is_some());
         let life = if holds_ends { retention } else { retention.min(repeat_interval.saturating_mul(2)) };
         done.checked_add_signed(delta(life)).unwrap_or(Time::MAX_UTC)
     }
@@ -374,17 +387,17 @@ impl LogEntry {
     /// Drops histories older than `retention` whose alert is resolved or not `alive`. Returns whether any was dropped.
     pub fn trim(&mut self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> bool {
         let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return false };
-        self.told.retain(|hash, told| {
-            told.last_noted().is_some_and(|noted| noted > horizon)
-                || (!matches!(told.last_word(), Word::Resolved(_) | Word::None) && alive(hash))
+        self.history.retain(|hash, history| {
+            history.last_noted().is_some_and(|noted| noted > horizon)
+                || (!matches!(history.last_status(), LastStatus::Resolved(_) | LastStatus::None) && alive(hash))
         })
     }
 
     /// Drops histories from a peer's entry that are older than `retention` and not in `mine`.
     pub fn trim_to(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
         let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return };
-        let is_mine = |hash| mine.is_some_and(|mine| mine.told(hash).is_some());
-        self.told.retain(|hash, told| told.last_noted().is_none_or(|noted| noted > horizon) || is_mine(hash));
+        let is_mine = |hash| mine.is_some_and(|mine| mine.history(hash).is_some());
+        self.history.retain(|hash, history| history.last_noted().is_none_or(|noted| noted > horizon) || is_mine(hash));
     }
 
     /// A hash of the content, for comparing with peers.
@@ -393,24 +406,28 @@ impl LogEntry {
         let mut hash = Xxh64::new(0);
         let mut add = |number: u64| hash.update(&number.to_le_bytes());
         let nanos = |at: Time| clamp(at).timestamp_nanos_opt().unwrap_or(0).cast_unsigned();
-        for number in [self.tells, nanos(self.told_at), nanos(self.expires_at), nanos(self.memory_at)] {
+        for number in [self.log_count, nanos(self.notified_at), nanos(self.expires_at), nanos(self.memory_at)] {
             add(number);
         }
         add(nanos(self.due_at));
-        for (alert, told) in self.told.iter() {
+        for (alert, history) in self.history.iter() {
             add(alert.0);
-            if let Some(word) = told.fired {
-                let saw = word.saw.map_or(0, nanos);
-                [nanos(word.done), nanos(word.sent), saw, word.period, word.writer.0].into_iter().for_each(&mut add);
+            if let Some(status) = history.fired {
+                let saw = status.saw.map_or(0, nanos);
+                [nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0]
+                    .into_iter()
+                    .for_each(&mut add);
             }
-            if let Some(word) = told.resolved {
-                let saw = word.saw.map_or(0, nanos);
-                [nanos(word.done), nanos(word.sent), saw, word.period, word.writer.0, 1].into_iter().for_each(&mut add);
+            if let Some(status) = history.resolved {
+                let saw = status.saw.map_or(0, nanos);
+                [nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0, 1]
+                    .into_iter()
+                    .for_each(&mut add);
             }
-            if let Some(known) = told.known {
+            if let Some(known) = history.known {
                 [nanos(known.ends_at), known.period, 2 + u64::from(known.explicit)].into_iter().for_each(&mut add);
             }
-            if let Some(missed) = told.missed {
+            if let Some(missed) = history.missed {
                 [nanos(missed), 4].into_iter().for_each(&mut add);
             }
         }
@@ -419,8 +436,10 @@ impl LogEntry {
 
     /// Whether an existing alert was notified as firing, so that its resolution is outstanding.
     #[must_use]
-    pub fn is_owed(&self, alive: &dyn Fn(AlertHash) -> bool) -> bool {
-        self.told.iter().any(|(hash, told)| matches!(told.last_word(), Word::Fired(_) | Word::Unsure) && alive(hash))
+    pub fn awaits_resolution(&self, alive: &dyn Fn(AlertHash) -> bool) -> bool {
+        self.history.iter().any(|(hash, history)| {
+            matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure) && alive(hash)
+        })
     }
 
     /// Converts an entry of Alertmanager, which lists only its last batch and has no periods. Periods are inferred from
@@ -429,37 +448,37 @@ impl LogEntry {
     #[must_use]
     pub fn from_alertmanager(batch: &ListedBatch, before: Option<&LogEntry>) -> LogEntry {
         let at = clamp(batch.timestamp);
-        let told_before = |hash: &u64| before.and_then(|entry| entry.told(AlertHash(*hash)));
-        let mut told = Vec::with_capacity(batch.firing.len() + batch.resolved.len());
+        let history_before = |hash: &u64| before.and_then(|entry| entry.history(AlertHash(*hash)));
+        let mut history = Vec::with_capacity(batch.firing.len() + batch.resolved.len());
         for hash in &batch.firing {
-            let period = told_before(hash).map_or(LOWEST_PERIOD, |known| period_of_listed_firing(known, at));
+            let period = history_before(hash).map_or(LOWEST_PERIOD, |known| period_of_listed_firing(known, at));
             let fired = Fired { done: at, period, writer: Writer::UNKNOWN, sent: at, saw: None };
-            told.push((AlertHash(*hash), Told { fired: Some(fired), ..Told::default() }));
+            history.push((AlertHash(*hash), History { fired: Some(fired), ..History::default() }));
         }
         for hash in &batch.resolved {
-            told.push((AlertHash(*hash), ended(told_before(hash), at)));
+            history.push((AlertHash(*hash), ended(history_before(hash), at)));
         }
-        if let Some(before) = before.filter(|before| before.told_at < at) {
+        if let Some(before) = before.filter(|before| before.notified_at < at) {
             let listed: HashSet<u64> = batch.firing.iter().chain(&batch.resolved).copied().collect();
-            for (hash, known) in before.all_told() {
-                let is_open = matches!(known.last_word(), Word::Fired(_) | Word::Unsure);
+            for (hash, known) in before.histories() {
+                let is_open = matches!(known.last_status(), LastStatus::Fired(_) | LastStatus::Unsure);
                 if is_open && !listed.contains(&hash.0) {
-                    told.push((hash, ended(Some(known), at)));
+                    history.push((hash, ended(Some(known), at)));
                 }
             }
         }
-        LogEntry::new(0, at, batch.expires_at, (batch.memory.clone(), at), told)
+        LogEntry::new(0, at, batch.expires_at, (batch.memory.clone(), at), history)
     }
 
     /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.
     #[must_use]
     pub fn listed(&self) -> (Vec<u64>, Vec<u64>) {
-        let (mut firing, mut resolved) = (Vec::with_capacity(self.told.len()), Vec::new());
-        for (hash, told) in self.told.iter() {
-            match told.last_word() {
-                Word::Fired(_) | Word::Unsure => firing.push(hash.0),
-                Word::Resolved(_) => resolved.push(hash.0),
-                Word::None => {}
+        let (mut firing, mut resolved) = (Vec::with_capacity(self.history.len()), Vec::new());
+        for (hash, history) in self.history.iter() {
+            match history.last_status() {
+                LastStatus::Fired(_) | LastStatus::Unsure => firing.push(hash.0),
+                LastStatus::Resolved(_) => resolved.push(hash.0),
+                LastStatus::None => {}
             }
         }
         (firing, resolved)
@@ -468,20 +487,20 @@ impl LogEntry {
 
 /// Alertmanager said "firing" at `at`. After an end that we know to be older it was a new period, which
 /// our own store will number one higher when the alert is posted again.
-fn period_of_listed_firing(known: &Told, at: Time) -> u64 {
+fn period_of_listed_firing(known: &History, at: Time) -> u64 {
     let highest = known.highest_period().max(LOWEST_PERIOD);
-    match known.last_word() {
-        Word::Resolved(end) if end.done < at => highest.max(end.period.saturating_add(1)),
+    match known.last_status() {
+        LastStatus::Resolved(end) if end.done < at => highest.max(end.period.saturating_add(1)),
         _ => highest,
     }
 }
 
 /// Alertmanager said "resolved" at `at`, or must have said it before.
-fn ended(known: Option<&Told>, at: Time) -> Told {
+fn ended(known: Option<&History>, at: Time) -> History {
     let period = known.map_or(LOWEST_PERIOD, |known| known.highest_period().max(LOWEST_PERIOD));
     let (writer, explicit) = (Writer::UNKNOWN, false);
     let resolved = Resolved { done: at, period, writer, explicit, ends_at: at, sent: at, saw: None };
-    Told { resolved: Some(resolved), ..Told::default() }
+    History { resolved: Some(resolved), ..History::default() }
 }
 
 /// Equal content has equal rank; the order itself means nothing, it only has to be the same everywhere.
@@ -511,10 +530,12 @@ pub enum Note {
 }
 
 impl Note {
-    fn told(self) -> Told {
+    fn history(self) -> History {
         match self {
-            Note::Missed(at) => Told { missed: Some(clamp(at)), ..Told::default() },
-            Note::Ended(end) => Told { known: Some(Known { ends_at: clamp(end.ends_at), ..end }), ..Told::default() },
+            Note::Missed(at) => History { missed: Some(clamp(at)), ..History::default() },
+            Note::Ended(end) => {
+                History { known: Some(Known { ends_at: clamp(end.ends_at), ..end }), ..History::default() }
+            }
         }
     }
 }
@@ -530,7 +551,7 @@ pub struct End {
 
 /// A delivered notification, to be logged.
 #[derive(Clone, Debug)]
-pub struct Tell {
+pub struct Delivered {
     /// The entry as it was when the request began.
     pub seen: Option<Arc<LogEntry>>,
     /// The flush time that it belongs to.
@@ -550,33 +571,33 @@ pub struct Tell {
     pub repeat_interval: Duration,
 }
 
-impl Tell {
-    fn words(&self, writer: Writer) -> impl Iterator<Item = (AlertHash, Told)> {
+impl Delivered {
+    fn statuses(&self, writer: Writer) -> impl Iterator<Item = (AlertHash, History)> {
         let firing = self.firing.iter().map(move |(alert, period)| {
             let (done, sent, saw) = self.times(*alert, |seen| seen.resolved.map(|r| r.done));
             let fired = Fired { done, period: *period, writer, sent, saw };
-            (*alert, Told { fired: Some(fired), ..Told::default() })
+            (*alert, History { fired: Some(fired), ..History::default() })
         });
         let resolved = self.resolved.iter().map(move |end| {
             let (done, sent, saw) = self.times(end.alert, |seen| seen.fired.map(|f| f.done));
             let (explicit, ends_at) = (end.explicit, end.ends_at);
             let resolved = Resolved { done, period: end.period, writer, explicit, ends_at, sent, saw };
-            (end.alert, Told { resolved: Some(resolved), known: Some(known(end)), ..Told::default() })
+            (end.alert, History { resolved: Some(resolved), known: Some(known(end)), ..History::default() })
         });
-        let known = self.known.iter().map(|end| (end.alert, Told { known: Some(known(end)), ..Told::default() }));
+        let known = self.known.iter().map(|end| (end.alert, History { known: Some(known(end)), ..History::default() }));
         firing.chain(resolved).chain(known)
     }
 
     /// `done`, `sent` and `saw` for this alert. They are moved past the times in `seen`, so that a node with a slow
     /// clock does not lose its own write in the merge.
-    fn times(&self, alert: AlertHash, other: impl Fn(&Told) -> Option<Time>) -> (Time, Time, Option<Time>) {
-        let seen = self.seen.as_ref().and_then(|entry| entry.told(alert));
+    fn times(&self, alert: AlertHash, other: impl Fn(&History) -> Option<Time>) -> (Time, Time, Option<Time>) {
+        let seen = self.seen.as_ref().and_then(|entry| entry.history(alert));
         let after = |seen: Option<Time>, at: Time| {
             let after_seen = seen.map(|seen| seen + chrono::TimeDelta::nanoseconds(1));
             clamp(after_seen.map_or(at, |after| after.max(at)))
         };
-        let done = after(seen.and_then(Told::last_said), self.done);
-        (done, after(seen.and_then(Told::last_begun), self.sent).min(done), seen.and_then(other))
+        let done = after(seen.and_then(History::last_notified), self.done);
+        (done, after(seen.and_then(History::last_begun), self.sent).min(done), seen.and_then(other))
     }
 }
 

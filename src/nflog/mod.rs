@@ -12,8 +12,8 @@ use std::{collections::HashMap, io, sync::Arc, time::Duration};
 use parking_lot::{Mutex, MutexGuard};
 
 pub use entry::{
-    AlertHash, End, Fired, Known, LOWEST_PERIOD, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Note, Resolved,
-    Tell, Told, Word, Writer,
+    AlertHash, Delivered, End, Fired, History, Known, LOWEST_PERIOD, LastStatus, ListedBatch, LogEntry, LogKey, Memory,
+    MemoryValue, Note, Resolved, Writer,
 };
 use prost::Message;
 use wire::{MeshEntry, Read};
@@ -148,9 +148,10 @@ impl Nflog {
     }
 
     /// Logs a notification. It is visible at once, and durable when the future resolves.
-    pub fn record(&self, key: &LogKey, tell: &Tell) -> (Arc<LogEntry>, Durable) {
+    pub fn record(&self, key: &LogKey, delivered: &Delivered) -> (Arc<LogEntry>, Durable) {
         let mut entries = self.entries.near(key);
-        let entry = LogEntry::after(entries.get(key).map(Arc::as_ref), tell, self.config.writer, self.config.retention);
+        let entry =
+            LogEntry::after(entries.get(key).map(Arc::as_ref), delivered, self.config.writer, self.config.retention);
         self.put(&mut entries, key, entry)
     }
 
@@ -241,11 +242,11 @@ impl Nflog {
 
     /// The newest resolution of each alert that some receiver last got as resolved.
     #[must_use]
-    pub fn told_ends(&self) -> HashMap<AlertHash, Resolved> {
+    pub fn notified_ends(&self) -> HashMap<AlertHash, Resolved> {
         let mut ends: HashMap<AlertHash, Resolved> = HashMap::new();
         for (_, entry) in self.all() {
-            for (hash, told) in entry.all_told() {
-                if let Word::Resolved(end) = told.last_word() {
+            for (hash, history) in entry.histories() {
+                if let LastStatus::Resolved(end) = history.last_status() {
                     let newest = ends.entry(hash).or_insert(*end);
                     if (newest.period, newest.done) < (end.period, end.done) {
                         *newest = *end;
@@ -345,7 +346,7 @@ impl Entries {
 
 /// The entry without expired histories; `None` if the whole entry has expired.
 fn kept(entry: &LogEntry, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
-    if entry.expires_at <= now && !entry.is_owed(alive) {
+    if entry.expires_at <= now && !entry.awaits_resolution(alive) {
         return None;
     }
     let mut kept = entry.clone();

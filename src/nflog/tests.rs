@@ -16,18 +16,18 @@ fn a_time() -> impl Strategy<Value = Time> {
     (0..8i64).prop_map(|half_seconds| Time::UNIX_EPOCH + TimeDelta::milliseconds(half_seconds * 500))
 }
 
-fn a_word() -> impl Strategy<Value = (Time, Time, u64, u64, Option<Time>)> {
+fn a_status() -> impl Strategy<Value = (Time, Time, u64, u64, Option<Time>)> {
     (a_time(), a_time(), 1..3u64, 0..3u64, proptest::option::of(a_time()))
 }
 
 prop_compose! {
-    fn a_told()(
-        fired in proptest::option::of(a_word()),
-        resolved in proptest::option::of((a_word(), any::<bool>(), a_time())),
+    fn a_history()(
+        fired in proptest::option::of(a_status()),
+        resolved in proptest::option::of((a_status(), any::<bool>(), a_time())),
         known in proptest::option::of((1..3u64, any::<bool>(), a_time())),
         missed in proptest::option::of(a_time()),
-    ) -> Told {
-        Told {
+    ) -> History {
+        History {
             fired: fired.map(|(sent, done, period, writer, saw)| {
                 Fired { done, period, writer: Writer(writer), sent, saw }
             }),
@@ -51,14 +51,14 @@ fn a_memory() -> impl Strategy<Value = Memory> {
 
 prop_compose! {
     fn an_entry()(
-        tells in 1..4u64,
-        told_at in a_time(),
+        log_count in 1..4u64,
+        notified_at in a_time(),
         expires_at in a_time(),
         memory in (a_memory(), a_time()),
-        told in proptest::collection::vec((0..4u64, a_told()), 0..5),
+        history in proptest::collection::vec((0..4u64, a_history()), 0..5),
     ) -> LogEntry {
-        let told = told.into_iter().map(|(hash, told)| (AlertHash(hash), told));
-        LogEntry::new(tells, told_at, expires_at, memory, told)
+        let history = history.into_iter().map(|(hash, history)| (AlertHash(hash), history));
+        LogEntry::new(log_count, notified_at, expires_at, memory, history)
     }
 }
 
@@ -88,21 +88,21 @@ proptest! {
 
     #[test]
     fn what_is_said_of_an_alert_does_not_depend_on_the_others(
-        said in proptest::collection::vec(a_told(), 1..4),
+        notified in proptest::collection::vec(a_history(), 1..4),
         mine in proptest::collection::vec(0..4usize, 12),
         theirs in proptest::collection::vec(0..4usize, 12),
     ) {
         // Most alerts share their history with others; some have none.
-        let entry = |words: &[usize]| {
-            let told = words.iter().zip(0..).filter_map(|(word, hash)| Some((AlertHash(hash), said.get(*word)?.clone())));
-            LogEntry::new(1, at(0), at(0), (Memory::new(), at(0)), told)
+        let entry = |statuses: &[usize]| {
+            let history = statuses.iter().zip(0..).filter_map(|(status, hash)| Some((AlertHash(hash), notified.get(*status)?.clone())));
+            LogEntry::new(1, at(0), at(0), (Memory::new(), at(0)), history)
         };
         let (mine, theirs) = (entry(&mine), entry(&theirs));
         let both = joined(&mine, &theirs);
         for hash in (0..12).map(AlertHash) {
-            let mut expected = mine.told(hash).cloned().unwrap_or_default();
-            expected.join(&theirs.told(hash).cloned().unwrap_or_default());
-            prop_assert_eq!(both.told(hash).cloned().unwrap_or_default(), expected);
+            let mut expected = mine.history(hash).cloned().unwrap_or_default();
+            expected.join(&theirs.history(hash).cloned().unwrap_or_default());
+            prop_assert_eq!(both.history(hash).cloned().unwrap_or_default(), expected);
         }
     }
 
@@ -124,17 +124,17 @@ proptest! {
     }
 
     #[test]
-    fn whoever_tells_has_the_last_word_on_what_it_knew(
+    fn a_new_notification_wins_over_all_that_its_node_knew(
         seen in an_entry(), hash in 0..4u64, fires in any::<bool>(), done in a_time(),
     ) {
-        let tell = Tell { seen: Some(Arc::new(seen.clone())), ..tell(done, hash, fires) };
-        let after = LogEntry::after(Some(&seen), &tell, Writer(9), RETENTION);
-        match after.word(AlertHash(hash)) {
-            Word::Fired(_) => prop_assert!(fires),
-            Word::Resolved(_) => prop_assert!(!fires),
+        let delivered = Delivered { seen: Some(Arc::new(seen.clone())), ..delivered(done, hash, fires) };
+        let after = LogEntry::after(Some(&seen), &delivered, Writer(9), RETENTION);
+        match after.status(AlertHash(hash)) {
+            LastStatus::Fired(_) => prop_assert!(fires),
+            LastStatus::Resolved(_) => prop_assert!(!fires),
             other => prop_assert!(false, "{:?}", other),
         }
-        prop_assert_eq!(after.tells, seen.tells + 1);
+        prop_assert_eq!(after.log_count, seen.log_count + 1);
     }
 }
 
@@ -146,8 +146,8 @@ fn end(hash: u64, period: u64, ends_at: Time) -> End {
     End { alert: AlertHash(hash), period, explicit: true, ends_at }
 }
 
-fn tell(done: Time, hash: u64, fires: bool) -> Tell {
-    Tell {
+fn delivered(done: Time, hash: u64, fires: bool) -> Delivered {
+    Delivered {
         seen: None,
         due: done,
         sent: done,
@@ -169,48 +169,48 @@ fn resolved(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Resolved {
     Resolved { done, period: 1, writer: Writer(writer), explicit: true, ends_at, sent, saw }
 }
 
-fn word_of(fired: Fired, resolved: Resolved) -> &'static str {
-    let told = Told { fired: Some(fired), resolved: Some(resolved), known: None, missed: None };
-    match told.last_word() {
-        Word::None => "none",
-        Word::Fired(_) => "fired",
-        Word::Resolved(_) => "resolved",
-        Word::Unsure => "unsure",
+fn status_of(fired: Fired, resolved: Resolved) -> &'static str {
+    let history = History { fired: Some(fired), resolved: Some(resolved), known: None, missed: None };
+    match history.last_status() {
+        LastStatus::None => "none",
+        LastStatus::Fired(_) => "fired",
+        LastStatus::Resolved(_) => "resolved",
+        LastStatus::Unsure => "unsure",
     }
 }
 
 #[test]
-fn the_last_word_is_that_of_whoever_knew_of_the_other() {
+fn a_notification_that_knew_of_the_other_is_the_later_one() {
     // Said first by the clock, but in knowledge of the other.
-    assert_eq!(word_of(fired(10, 11, 1, Some(20)), resolved(19, 20, 2, None)), "fired");
-    assert_eq!(word_of(fired(19, 20, 1, None), resolved(10, 11, 2, Some(20))), "resolved");
-    assert_eq!(word_of(fired(19, 20, 1, Some(5)), resolved(10, 11, 2, None)), "fired");
+    assert_eq!(status_of(fired(10, 11, 1, Some(20)), resolved(19, 20, 2, None)), "fired");
+    assert_eq!(status_of(fired(19, 20, 1, None), resolved(10, 11, 2, Some(20))), "resolved");
+    assert_eq!(status_of(fired(19, 20, 1, Some(5)), resolved(10, 11, 2, None)), "fired");
 }
 
 #[test]
-fn words_of_two_writers_at_the_same_time_are_unsure() {
-    assert_eq!(word_of(fired(10, 50, 1, None), resolved(20, 21, 2, None)), "unsure");
-    assert_eq!(word_of(fired(10, 20, 1, None), resolved(21, 22, 2, None)), "unsure");
-    assert_eq!(word_of(fired(10, 20, 1, None), resolved(22, 23, 2, None)), "resolved");
-    assert_eq!(word_of(fired(10, 20, 1, None), resolved(20, 21, 1, None)), "resolved");
+fn concurrent_notifications_of_two_nodes_are_unsure() {
+    assert_eq!(status_of(fired(10, 50, 1, None), resolved(20, 21, 2, None)), "unsure");
+    assert_eq!(status_of(fired(10, 20, 1, None), resolved(21, 22, 2, None)), "unsure");
+    assert_eq!(status_of(fired(10, 20, 1, None), resolved(22, 23, 2, None)), "resolved");
+    assert_eq!(status_of(fired(10, 20, 1, None), resolved(20, 21, 1, None)), "resolved");
 }
 
 #[test]
-fn an_answer_that_a_node_hears_late_does_not_hide_what_others_have_said_since() {
+fn a_late_answer_does_not_hide_newer_notifications() {
     let says = |fired: Option<Fired>, resolved: Option<Resolved>| {
         LogEntry::new(
             1,
             at(0),
             at(0),
             (Memory::new(), at(0)),
-            vec![(AlertHash(1), Told { fired, resolved, known: None, missed: None })],
+            vec![(AlertHash(1), History { fired, resolved, known: None, missed: None })],
         )
     };
     // Node 1 was paused from 11 to 60. Node 2 notified the end and the next firing.
     let late = says(Some(fired(10, 60, 1, None)), None);
     let again = Fired { period: 2, ..fired(40, 41, 2, Some(21)) };
     let meanwhile = joined(&says(None, Some(resolved(20, 21, 2, None))), &says(Some(again), None));
-    assert!(matches!(joined(&late, &meanwhile).word(AlertHash(1)), Word::Fired(word) if word.period == 2));
+    assert!(matches!(joined(&late, &meanwhile).status(AlertHash(1)), LastStatus::Fired(status) if status.period == 2));
 }
 
 #[test]
@@ -219,36 +219,37 @@ fn an_alert_hash_is_that_of_the_reference() {
 }
 
 #[test]
-fn a_tell_lists_what_alertmanager_reads() {
-    let first = LogEntry::after(None, &tell(at(10), 7, true), Writer(1), RETENTION);
+fn a_notification_fills_the_lists_that_alertmanager_reads() {
+    let first = LogEntry::after(None, &delivered(at(10), 7, true), Writer(1), RETENTION);
     assert_eq!(first.listed(), (vec![7], vec![]));
     let seen = Some(Arc::new(first.clone()));
-    let second = LogEntry::after(Some(&first), &Tell { seen, ..tell(at(20), 7, false) }, Writer(1), RETENTION);
-    assert_eq!((second.listed(), second.told_at, second.tells), ((vec![], vec![7]), at(20), 2));
+    let second =
+        LogEntry::after(Some(&first), &Delivered { seen, ..delivered(at(20), 7, false) }, Writer(1), RETENTION);
+    assert_eq!((second.listed(), second.notified_at, second.log_count), ((vec![], vec![7]), at(20), 2));
 }
 
 #[test]
-fn an_entry_lives_twice_the_repeat_interval_and_with_a_told_end_as_long_as_the_retention() {
-    let firing = LogEntry::after(None, &tell(at(0), 1, true), Writer(1), RETENTION);
+fn an_entry_lives_twice_the_repeat_interval_and_with_a_notified_end_as_long_as_the_retention() {
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
     assert_eq!(firing.expires_at, at(2 * 3600));
-    let over = LogEntry::after(Some(&firing), &tell(at(10), 1, false), Writer(1), RETENTION);
+    let over = LogEntry::after(Some(&firing), &delivered(at(10), 1, false), Writer(1), RETENTION);
     assert_eq!(over.expires_at, at(10 + 120 * 3600));
 }
 
 #[test]
 fn an_entry_of_an_alert_that_still_exists_outlives_its_time() {
-    let firing = LogEntry::after(None, &tell(at(0), 1, true), Writer(1), RETENTION);
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
     let late = at(400 * 3600);
     assert_eq!(kept(&firing, late, RETENTION, &|_| true), Some(firing.clone()));
     assert_eq!(kept(&firing, late, RETENTION, &|_| false), None);
 }
 
 #[test]
-fn told_ends_are_dropped_after_the_retention_and_open_words_are_not() {
-    let firing = LogEntry::after(None, &tell(at(0), 1, true), Writer(1), RETENTION);
-    let both = LogEntry::after(Some(&firing), &tell(at(0), 2, false), Writer(1), RETENTION);
+fn resolutions_are_dropped_after_the_retention_and_firings_are_not() {
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    let both = LogEntry::after(Some(&firing), &delivered(at(0), 2, false), Writer(1), RETENTION);
     let kept = kept(&both, at(121 * 3600), RETENTION, &|_| true).unwrap();
-    assert_eq!(kept.all_told().map(|(hash, _)| hash.0).collect::<Vec<_>>(), [1]);
+    assert_eq!(kept.histories().map(|(hash, _)| hash.0).collect::<Vec<_>>(), [1]);
 }
 
 fn batch(timestamp: i64, firing: &[u64], resolved: &[u64]) -> ListedBatch {
@@ -265,27 +266,31 @@ fn batch(timestamp: i64, firing: &[u64], resolved: &[u64]) -> ListedBatch {
 fn an_entry_of_alertmanager_says_what_it_lists() {
     let entry = LogEntry::from_alertmanager(&batch(50, &[1], &[2]), None);
     assert!(
-        matches!(entry.word(AlertHash(1)), Word::Fired(word) if word.period == LOWEST_PERIOD && word.done == at(50))
+        matches!(entry.status(AlertHash(1)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD && status.done == at(50))
     );
-    assert!(matches!(entry.word(AlertHash(2)), Word::Resolved(word) if word.period == LOWEST_PERIOD));
-    assert_eq!((entry.listed(), entry.told_at), ((vec![1], vec![2]), at(50)));
+    assert!(matches!(entry.status(AlertHash(2)), LastStatus::Resolved(status) if status.period == LOWEST_PERIOD));
+    assert_eq!((entry.listed(), entry.notified_at), ((vec![1], vec![2]), at(50)));
 }
 
 #[test]
-fn what_alertmanager_told_since_is_taken_up_with_our_periods() {
-    let mut ours =
-        LogEntry::after(None, &Tell { firing: vec![(AlertHash(1), 4)], ..tell(at(10), 1, true) }, Writer(1), RETENTION);
+fn what_alertmanager_notified_since_is_taken_up_with_our_periods() {
+    let mut ours = LogEntry::after(
+        None,
+        &Delivered { firing: vec![(AlertHash(1), 4)], ..delivered(at(10), 1, true) },
+        Writer(1),
+        RETENTION,
+    );
     ours.join(&LogEntry::after(
         None,
-        &Tell { resolved: vec![end(2, 3, at(9))], ..tell(at(10), 2, false) },
+        &Delivered { resolved: vec![end(2, 3, at(9))], ..delivered(at(10), 2, false) },
         Writer(1),
         RETENTION,
     ));
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&ours));
     let joined = joined(&ours, &theirs);
     // 1 was firing in its period 4 and is over; 2 was over in period 3, so that it fires in a new one.
-    assert!(matches!(joined.word(AlertHash(1)), Word::Resolved(word) if word.period == 4));
-    assert!(matches!(joined.word(AlertHash(2)), Word::Fired(word) if word.period == 4));
+    assert!(matches!(joined.status(AlertHash(1)), LastStatus::Resolved(status) if status.period == 4));
+    assert!(matches!(joined.status(AlertHash(2)), LastStatus::Fired(status) if status.period == 4));
     // The same file read again changes nothing.
     let again = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&joined));
     assert_eq!(super::tests::joined(&joined, &again), joined);
@@ -293,8 +298,8 @@ fn what_alertmanager_told_since_is_taken_up_with_our_periods() {
 
 #[test]
 fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
-    let first = LogEntry::after(None, &tell(at(10), 1, true), Writer(1), RETENTION);
-    let ours = LogEntry::after(Some(&first), &tell(at(10), 2, true), Writer(1), RETENTION);
+    let first = LogEntry::after(None, &delivered(at(10), 1, true), Writer(1), RETENTION);
+    let ours = LogEntry::after(Some(&first), &delivered(at(10), 2, true), Writer(1), RETENTION);
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[]), Some(&ours));
     assert_eq!(joined(&ours, &theirs).listed(), (vec![2], vec![1]));
     // Our own entry, written back without our fields, says nothing new.
@@ -303,10 +308,10 @@ fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
 }
 
 #[test]
-fn an_old_file_of_alertmanager_changes_no_last_word() {
-    let ours = LogEntry::after(None, &tell(at(100), 1, false), Writer(1), RETENTION);
+fn an_old_file_of_alertmanager_changes_no_status() {
+    let ours = LogEntry::after(None, &delivered(at(100), 1, false), Writer(1), RETENTION);
     let theirs = LogEntry::from_alertmanager(&batch(50, &[1], &[]), Some(&ours));
-    assert!(matches!(joined(&ours, &theirs).word(AlertHash(1)), Word::Resolved(_)));
+    assert!(matches!(joined(&ours, &theirs).status(AlertHash(1)), LastStatus::Resolved(_)));
 }
 
 mod on_a_store {
@@ -324,10 +329,10 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_was_told_survives_a_loss_of_power() {
+    async fn what_was_notified_survives_a_loss_of_power() {
         let disk = MemoryDisk::new();
         let log = open(&disk).unwrap();
-        let (entry, durable) = log.record(&key(), &tell(at(1000), 1, true));
+        let (entry, durable) = log.record(&key(), &delivered(at(1000), 1, true));
         durable.await.unwrap();
         disk.lose_power(|| false);
         drop(log);
@@ -338,11 +343,11 @@ mod on_a_store {
     async fn a_snapshot_of_alertmanager_is_joined_at_start_and_kept() {
         let disk = MemoryDisk::new();
         let mut file = Vec::new();
-        let entry = LogEntry::after(None, &tell(at(900), 1, true), Writer(2), RETENTION);
+        let entry = LogEntry::after(None, &delivered(at(900), 1, true), Writer(2), RETENTION);
         snapshot::encode(&wire::message(&key(), &entry), &mut Vec::new(), &mut file).unwrap();
         disk.set_file(SNAPSHOT, file);
         let log = open(&disk).unwrap();
-        assert!(matches!(log.entry(&key()).unwrap().word(AlertHash(1)), Word::Fired(_)));
+        assert!(matches!(log.entry(&key()).unwrap().status(AlertHash(1)), LastStatus::Fired(_)));
         log.store.flush().await.unwrap();
         disk.set_file(SNAPSHOT, Vec::new());
         drop(log);
@@ -373,8 +378,8 @@ mod on_a_store {
         let disk = MemoryDisk::new();
         let log = open(&disk).unwrap();
         let other = LogKey { index: 2, ..key() };
-        log.record(&key(), &tell(at(1000), 1, true)).1.await.unwrap();
-        log.record(&other, &tell(at(1000), 2, true)).1.await.unwrap();
+        log.record(&key(), &delivered(at(1000), 1, true)).1.await.unwrap();
+        log.record(&other, &delivered(at(1000), 2, true)).1.await.unwrap();
         log.maintain(at(1000 + 3 * 3600), &|hash| hash == AlertHash(1)).unwrap();
         assert_eq!(log.all().iter().map(|(key, _)| key.index).collect::<Vec<_>>(), [1]);
         let (kept, store) = (log.all(), log.store.clone());
@@ -386,10 +391,10 @@ mod on_a_store {
 }
 
 #[test]
-fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_told() {
+fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
     let alert = AlertHash(1);
-    let told = |known| Told { fired: Some(fired(10, 20, 1, None)), resolved: None, known, missed: None };
-    let entry = |known| LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(alert, told(known))]);
+    let history = |known| History { fired: Some(fired(10, 20, 1, None)), resolved: None, known, missed: None };
+    let entry = |known| LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(alert, history(known))]);
     let end = |ends_at| End { alert, period: 1, explicit: true, ends_at: at(ends_at) };
     let noted = |known, ends_at| match entry(known).note_of(end(ends_at)) {
         Some((_, Note::Ended(known))) => Some(known.ends_at),
@@ -401,10 +406,10 @@ fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_told() {
 }
 
 #[test]
-fn an_end_that_is_older_than_the_firing_that_was_told_is_not_taken_for_its_end() {
+fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_end() {
     let second = Fired { period: 2, ..fired(10, 20, 1, None) };
-    let told = Told { fired: Some(second), ..Told::default() };
-    let entry = LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(AlertHash(1), told)]);
+    let history = History { fired: Some(second), ..History::default() };
+    let entry = LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(AlertHash(1), history)]);
     let note = |ends_at| entry.note_of(End { alert: AlertHash(1), period: 1, explicit: true, ends_at: at(ends_at) });
     assert_eq!(note(5), None);
     let later = Known { period: 1, explicit: true, ends_at: at(30) };

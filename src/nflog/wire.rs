@@ -9,7 +9,8 @@ use std::{collections::BTreeMap, sync::Arc};
 use prost_types::Timestamp;
 
 use super::{
-    AlertHash, Fired, Known, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Resolved, Told, Writer, entry::clamp,
+    AlertHash, Fired, History, Known, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Resolved, Writer,
+    entry::clamp,
 };
 use crate::{
     clock::Time,
@@ -42,11 +43,11 @@ struct EntryMessage {
     #[prost(btree_map = "string, message", tag = "8")]
     receiver_data: BTreeMap<String, DataMessage>,
     #[prost(uint64, tag = "1001")]
-    tells: u64,
+    log_count: u64,
     #[prost(message, optional, tag = "1002")]
-    told_at: Option<Timestamp>,
+    notified_at: Option<Timestamp>,
     #[prost(message, repeated, tag = "1003")]
-    told: Vec<ToldMessage>,
+    history: Vec<HistoryMessage>,
     #[prost(message, optional, tag = "1004")]
     memory_at: Option<Timestamp>,
     #[prost(message, optional, tag = "1005")]
@@ -124,7 +125,7 @@ struct KnownMessage {
 
 /// Ends are boxed: most alerts of most entries are firing.
 #[derive(Clone, PartialEq, prost::Message)]
-struct ToldMessage {
+struct HistoryMessage {
     #[prost(fixed64, tag = "1")]
     hash: u64,
     #[prost(message, optional, tag = "2")]
@@ -169,13 +170,13 @@ pub fn message(key: &LogKey, entry: &LogEntry) -> MeshEntry {
                 integration: key.integration.as_ref().to_owned(),
                 idx: key.index,
             }),
-            timestamp: Some(from_time(entry.told_at)),
+            timestamp: Some(from_time(entry.notified_at)),
             firing_alerts,
             resolved_alerts,
             receiver_data: entry.memory.iter().map(|(name, value)| (name.clone(), data_message(value))).collect(),
-            tells: entry.tells,
-            told_at: Some(from_time(entry.told_at)),
-            told: entry.all_told().map(|(hash, told)| told_message(hash, told)).collect(),
+            log_count: entry.log_count,
+            notified_at: Some(from_time(entry.notified_at)),
+            history: entry.histories().map(|(hash, history)| history_message(hash, history)).collect(),
             memory_at: Some(from_time(entry.memory_at)),
             due_at: Some(from_time(entry.due_at)),
         }),
@@ -199,7 +200,7 @@ pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
     let expires_at = to_time(message.expires_at.as_ref());
     let memory: Memory =
         entry.receiver_data.into_iter().filter_map(|(name, data)| Some((name, memory_value(data)?))).collect();
-    let Some(told_at) = entry.told_at else {
+    let Some(notified_at) = entry.notified_at else {
         return Ok((
             key,
             Read::Alertmanager(ListedBatch {
@@ -212,8 +213,9 @@ pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
         ));
     };
     let memory_at = entry.memory_at.as_ref().map_or(Time::MIN_UTC, |at| to_time(Some(at)));
-    let told = entry.told.iter().map(read_told);
-    let mut ours = LogEntry::new(entry.tells, to_time(Some(&told_at)), expires_at, (memory, memory_at), told);
+    let history = entry.history.iter().map(read_history);
+    let mut ours =
+        LogEntry::new(entry.log_count, to_time(Some(&notified_at)), expires_at, (memory, memory_at), history);
     if let Some(due_at) = &entry.due_at {
         ours.due_at = to_time(Some(due_at));
     }
@@ -248,54 +250,54 @@ fn time(nanos: i64) -> Time {
     Time::from_timestamp_nanos(nanos)
 }
 
-fn told_message(hash: AlertHash, told: &Told) -> ToldMessage {
-    ToldMessage {
+fn history_message(hash: AlertHash, history: &History) -> HistoryMessage {
+    HistoryMessage {
         hash: hash.0,
-        fired: told.fired.map(|word| FiredMessage {
-            period: word.period,
-            sent: nanos(word.sent),
-            done: nanos(word.done),
-            writer: word.writer.0,
-            saw: word.saw.map(nanos),
+        fired: history.fired.map(|status| FiredMessage {
+            period: status.period,
+            sent: nanos(status.sent),
+            done: nanos(status.done),
+            writer: status.writer.0,
+            saw: status.saw.map(nanos),
         }),
-        resolved: told.resolved.as_ref().map(|word| {
+        resolved: history.resolved.as_ref().map(|status| {
             Box::new(ResolvedMessage {
-                period: word.period,
-                sent: nanos(word.sent),
-                done: nanos(word.done),
-                writer: word.writer.0,
-                saw: word.saw.map(nanos),
-                explicit: word.explicit,
-                ends_at: Some(from_time(word.ends_at)),
+                period: status.period,
+                sent: nanos(status.sent),
+                done: nanos(status.done),
+                writer: status.writer.0,
+                saw: status.saw.map(nanos),
+                explicit: status.explicit,
+                ends_at: Some(from_time(status.ends_at)),
             })
         }),
-        known: told.known.as_ref().map(|known| {
+        known: history.known.as_ref().map(|known| {
             Box::new(KnownMessage {
                 period: known.period,
                 explicit: known.explicit,
                 ends_at: Some(from_time(known.ends_at)),
             })
         }),
-        missed: told.missed.map(nanos),
+        missed: history.missed.map(nanos),
     }
 }
 
-fn read_told(message: &ToldMessage) -> (AlertHash, Told) {
-    let fired = message.fired.map(|word| Fired {
-        done: time(word.done),
-        period: word.period,
-        writer: Writer(word.writer),
-        sent: time(word.sent),
-        saw: word.saw.map(time),
+fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
+    let fired = message.fired.map(|status| Fired {
+        done: time(status.done),
+        period: status.period,
+        writer: Writer(status.writer),
+        sent: time(status.sent),
+        saw: status.saw.map(time),
     });
-    let resolved = message.resolved.as_deref().map(|word| {
-        let (explicit, ends_at) = (word.explicit, to_time(word.ends_at.as_ref()));
-        let (done, sent, saw) = (time(word.done), time(word.sent), word.saw.map(time));
-        Resolved { done, period: word.period, writer: Writer(word.writer), explicit, ends_at, sent, saw }
+    let resolved = message.resolved.as_deref().map(|status| {
+        let (explicit, ends_at) = (status.explicit, to_time(status.ends_at.as_ref()));
+        let (done, sent, saw) = (time(status.done), time(status.sent), status.saw.map(time));
+        Resolved { done, period: status.period, writer: Writer(status.writer), explicit, ends_at, sent, saw }
     });
     let known = message.known.as_deref().map(|known| {
         let ends_at = to_time(known.ends_at.as_ref());
         Known { period: known.period, explicit: known.explicit, ends_at }
     });
-    (AlertHash(message.hash), Told { fired, resolved, known, missed: message.missed.map(time) })
+    (AlertHash(message.hash), History { fired, resolved, known, missed: message.missed.map(time) })
 }

@@ -12,7 +12,7 @@ use super::Reason;
 use crate::{
     alert::Alert,
     clock::{Time, delta},
-    nflog::{AlertHash, Fired, Known, LogEntry, Resolved, Told, Word},
+    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved},
 };
 
 /// A notification sent within this time after its flush is on time. Covers questions and the wait for the position.
@@ -82,15 +82,15 @@ pub struct Terms {
 pub struct Flush {
     /// Its scheduled time.
     pub tick: Time,
-    /// When the group was restarted, for example by a reload. Earlier notifications do not delay this flush.
-    pub anew: Option<Time>,
+    /// When the group was reset, for example by a reload. Earlier notifications do not delay this flush.
+    pub reset_at: Option<Time>,
 }
 
 /// The role of one alert in the next notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// It makes a notification due.
-    Owed,
+    Due,
     /// It is included if a notification is sent for another reason.
     Current,
     /// It is left out: its resolution was notified, or this copy is stale.
@@ -99,74 +99,77 @@ pub enum Standing {
 
 /// Compares an alert with its notification history.
 #[must_use]
-pub fn standing(fact: &Fact, told: Option<&Told>) -> Standing {
-    let nothing = Told::default();
-    let told = told.unwrap_or(&nothing);
-    if is_stale(fact, told) {
+pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
+    let nothing = History::default();
+    let history = history.unwrap_or(&nothing);
+    if is_stale(fact, history) {
         return Standing::LeftOut;
     }
-    match (told.last_word(), fact.resolved) {
+    match (history.last_status(), fact.resolved) {
         // The receiver may have "resolved" already, and a guess must not undo that. The end is due after the hold.
-        (Word::Unsure, false) if fact.held && told.resolved.is_some_and(|end| !is_newer(fact, &end)) => {
+        (LastStatus::Unsure, false) if fact.held && history.resolved.is_some_and(|end| !is_newer(fact, &end)) => {
             Standing::LeftOut
         }
-        (Word::Unsure, _) | (Word::Fired(_), true) => Standing::Owed,
-        (Word::None | Word::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
-        (Word::None, false) => Standing::Owed,
-        (Word::Fired(word), false) => after_fired(fact, word, told.known.as_ref()),
-        (Word::Resolved(word), false) => after_resolved(fact, word),
-        (Word::None, true) => if_missed(fact, told, Standing::Current),
-        (Word::Resolved(word), true) if is_newer(fact, word) && fact.end_for_log() != Some(word.ends_at) => {
-            if_missed(fact, told, Standing::LeftOut)
+        (LastStatus::Unsure, _) | (LastStatus::Fired(_), true) => Standing::Due,
+        (LastStatus::None | LastStatus::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
+        (LastStatus::None, false) => Standing::Due,
+        (LastStatus::Fired(status), false) => after_fired(fact, status, history.known.as_ref()),
+        (LastStatus::Resolved(status), false) => after_resolved(fact, status),
+        (LastStatus::None, true) => if_missed(fact, history, Standing::Current),
+        (LastStatus::Resolved(status), true)
+            if is_newer(fact, status) && fact.end_for_log() != Some(status.ends_at) =>
+        {
+            if_missed(fact, history, Standing::LeftOut)
         }
-        (Word::Resolved(_), true) => Standing::LeftOut,
+        (LastStatus::Resolved(_), true) => Standing::LeftOut,
     }
 }
 
 /// For a resolved alert that the receiver does not know as firing: due only if its firing was due and not delivered.
-fn if_missed(fact: &Fact, told: &Told, otherwise: Standing) -> Standing {
-    let missed = fact.was_due || told.missed.is_some_and(|missed| told.last_said().is_none_or(|said| said < missed));
-    if missed && !fact.muted { Standing::Owed } else { otherwise }
+fn if_missed(fact: &Fact, history: &History, otherwise: Standing) -> Standing {
+    let missed = fact.was_due
+        || history.missed.is_some_and(|missed| history.last_notified().is_none_or(|notified| notified < missed));
+    if missed && !fact.muted { Standing::Due } else { otherwise }
 }
 
 /// For a firing alert that was notified as firing: due only if a flush has seen an end in between.
-fn after_fired(fact: &Fact, word: &Fired, known: Option<&Known>) -> Standing {
-    let began_since = |end: &Known| word.sent < end.ends_at && end.ends_at < fact.newest_start.max(fact.accepted_at);
+fn after_fired(fact: &Fact, status: &Fired, known: Option<&Known>) -> Standing {
+    let began_since = |end: &Known| status.sent < end.ends_at && end.ends_at < fact.newest_start.max(fact.accepted_at);
     let is_another = fact.was_over || known.is_some_and(began_since);
-    if is_another && !fact.unconfirmed { Standing::Owed } else { Standing::Current }
+    if is_another && !fact.unconfirmed { Standing::Due } else { Standing::Current }
 }
 
-fn after_resolved(fact: &Fact, word: &Resolved) -> Standing {
+fn after_resolved(fact: &Fact, status: &Resolved) -> Standing {
     // An expiry is undone by a later end, unless that end has passed too.
-    let revived = !word.explicit && !fact.held && fact.ends_at.is_none_or(|end| end > word.ends_at);
-    if is_newer(fact, word) || revived { Standing::Owed } else { Standing::LeftOut }
+    let revived = !status.explicit && !fact.held && fact.ends_at.is_none_or(|end| end > status.ends_at);
+    if is_newer(fact, status) || revived { Standing::Due } else { Standing::LeftOut }
 }
 
 /// Whether this is a later firing than the one notified as resolved. The period alone is not enough: a node that had
 /// forgotten the alert restarts the numbering, and one that missed the end keeps the old number.
-fn is_newer(fact: &Fact, word: &Resolved) -> bool {
-    let began_since = fact.period == word.period && fact.newest_start > word.ends_at;
-    fact.period > word.period || fact.accepted_at > word.done || began_since
+fn is_newer(fact: &Fact, status: &Resolved) -> bool {
+    let began_since = fact.period == status.period && fact.newest_start > status.ends_at;
+    fact.period > status.period || fact.accepted_at > status.done || began_since
 }
 
 /// Whether the log has a later firing than this copy. A lower period that was accepted later is not stale, because a
 /// node that had forgotten the alert restarts the numbering.
-fn is_stale(fact: &Fact, told: &Told) -> bool {
-    let fired = told.fired.map(|word| (word.period, word.done));
-    let resolved = told.resolved.as_ref().map(|word| (word.period, word.done));
-    let known = told.known.as_ref().map(|known| (known.period, known.ends_at));
+fn is_stale(fact: &Fact, history: &History) -> bool {
+    let fired = history.fired.map(|status| (status.period, status.done));
+    let resolved = history.resolved.as_ref().map(|status| (status.period, status.done));
+    let known = history.known.as_ref().map(|known| (known.period, known.ends_at));
     let later = [fired, resolved, known].into_iter().flatten().filter(|(period, _)| fact.period < *period);
-    later.map(|(_, said)| said).any(|said| fact.accepted_at <= said)
+    later.map(|(_, notified)| notified).any(|notified| fact.accepted_at <= notified)
 }
 
 /// Applies the logged explicit end of the same firing, which wins over any firing copy.
 #[must_use]
 pub fn with_known_end(entry: Option<&LogEntry>, fact: &Fact) -> Fact {
-    after_known_end(entry.and_then(|entry| entry.told(fact.hash)), fact)
+    after_known_end(entry.and_then(|entry| entry.history(fact.hash)), fact)
 }
 
-fn after_known_end(told: Option<&Told>, fact: &Fact) -> Fact {
-    match told.and_then(|told| told.known.as_ref()) {
+fn after_known_end(history: Option<&History>, fact: &Fact) -> Fact {
+    match history.and_then(|history| history.known.as_ref()) {
         Some(known) if !fact.resolved && is_ended_by(known, fact) => {
             Fact { resolved: true, explicit: true, ends_at: Some(known.ends_at), ..*fact }
         }
@@ -183,8 +186,8 @@ fn is_ended_by(known: &Known, fact: &Fact) -> bool {
 /// [`standing`], with the history and the known end from `entry`.
 #[must_use]
 pub fn standing_in(entry: Option<&LogEntry>, fact: &Fact) -> Standing {
-    let told = entry.and_then(|entry| entry.told(fact.hash));
-    standing(&after_known_end(told, fact), told)
+    let history = entry.and_then(|entry| entry.history(fact.hash));
+    standing(&after_known_end(history, fact), history)
 }
 
 /// Why the integration must be notified now; `None` if nothing is due. Muted alerts are skipped.
@@ -199,22 +202,22 @@ pub fn due(
     flush: Flush,
     lifted: Option<&dyn Fn(usize, Time) -> bool>,
 ) -> Option<Reason> {
-    if entry.is_some_and(|entry| is_told_at(entry, flush, terms.group_interval)) {
+    if entry.is_some_and(|entry| was_notified_at(entry, flush, terms.group_interval)) {
         return None;
     }
     let mut sum = Sum::default();
     for fact in facts.iter().filter(|fact| !fact.muted) {
         // One look-up per alert: this is the hot path of idle groups.
-        let told = entry.and_then(|entry| entry.told(fact.hash));
-        let fact = &after_known_end(told, fact);
-        sum.add(fact, standing(fact, told), entry);
+        let history = entry.and_then(|entry| entry.history(fact.hash));
+        let fact = &after_known_end(history, fact);
+        sum.add(fact, standing(fact, history), entry);
     }
-    if sum.firing_owed {
+    if sum.firing_due {
         let first = entry.is_none_or(|entry| !says_firing(entry));
         Some(if first { Reason::FirstNotification } else { Reason::NewAlertsAdded })
-    } else if !sum.firing && (if terms.send_resolved { sum.resolved_owed } else { sum.ended }) {
+    } else if !sum.firing && (if terms.send_resolved { sum.resolved_due } else { sum.ended }) {
         Some(Reason::AllAlertsResolved)
-    } else if sum.firing && sum.resolved_owed && terms.send_resolved {
+    } else if sum.firing && sum.resolved_due && terms.send_resolved {
         Some(Reason::SomeAlertsResolved)
     } else if sum.repeatable && entry.is_some_and(|entry| is_repeat_due(entry, facts, terms, flush.tick, lifted)) {
         Some(Reason::RepeatIntervalElapsed)
@@ -225,9 +228,9 @@ pub fn due(
 
 /// Whether any node has notified this open group less than `group_interval` before this flush. A flush time far in the
 /// future comes from a wrong clock and is ignored.
-fn is_told_at(entry: &LogEntry, flush: Flush, group_interval: Duration) -> bool {
+fn was_notified_at(entry: &LogEntry, flush: Flush, group_interval: Duration) -> bool {
     let is_within = flush.tick < plus(entry.due_at, group_interval) && entry.due_at <= plus(flush.tick, group_interval);
-    is_within && flush.anew.is_none_or(|anew| entry.due_at >= anew) && says_firing(entry)
+    is_within && flush.reset_at.is_none_or(|reset_at| entry.due_at >= reset_at) && says_firing(entry)
 }
 
 fn is_repeat_due(
@@ -240,7 +243,7 @@ fn is_repeat_due(
     let any_back = |lifted: &dyn Fn(usize, Time) -> bool| {
         facts.iter().enumerate().any(|(place, fact)| {
             let fires = !fact.muted && !fact.resolved && !fact.unconfirmed;
-            fires && matches!(entry.word(fact.hash), Word::Fired(word) if lifted(place, word.sent))
+            fires && matches!(entry.status(fact.hash), LastStatus::Fired(status) if lifted(place, status.sent))
         })
     };
     is_repeat_over(entry, tick, terms) || lifted.is_some_and(any_back)
@@ -251,7 +254,7 @@ fn is_repeat_due(
 fn is_repeat_over(entry: &LogEntry, tick: Time, terms: Terms) -> bool {
     let is_over = plus(entry.due_at, terms.repeat_interval) <= tick;
     let tolerance = ON_TIME.min(terms.group_interval / 2);
-    let left = entry.all_told().flat_map(|(_, told)| sendings(told)).map(|(_, sent)| sent).max();
+    let left = entry.histories().flat_map(|(_, history)| sendings(history)).map(|(_, sent)| sent).max();
     is_over && left.is_none_or(|sent| plus(sent, terms.repeat_interval) <= plus(tick, tolerance))
 }
 
@@ -266,22 +269,22 @@ struct Sum {
     firing: bool,
     /// A firing alert is confirmed.
     repeatable: bool,
-    firing_owed: bool,
-    resolved_owed: bool,
+    firing_due: bool,
+    resolved_due: bool,
     /// An alert was notified as firing and is resolved now.
     ended: bool,
 }
 
 impl Sum {
     fn add(&mut self, fact: &Fact, standing: Standing, entry: Option<&LogEntry>) {
-        let owed = standing == Standing::Owed;
+        let is_due = standing == Standing::Due;
         if !fact.resolved {
             self.firing |= standing != Standing::LeftOut;
             self.repeatable |= standing != Standing::LeftOut && !fact.unconfirmed;
-            self.firing_owed |= owed;
-        } else if owed {
-            self.resolved_owed = true;
-            self.ended |= is_told_firing(entry, fact);
+            self.firing_due |= is_due;
+        } else if is_due {
+            self.resolved_due = true;
+            self.ended |= was_notified_firing(entry, fact);
         }
     }
 }
@@ -289,34 +292,34 @@ impl Sum {
 /// Whether the newest notification of the entry had firing alerts: the group is open.
 #[must_use]
 pub fn says_firing(entry: &LogEntry) -> bool {
-    told_firing(entry).next().is_some()
+    notified_firing(entry).next().is_some()
 }
 
 /// The firing alerts of the newest notification. Alerts that were only in earlier notifications do not count.
-pub fn told_firing(entry: &LogEntry) -> impl Iterator<Item = AlertHash> {
+pub fn notified_firing(entry: &LogEntry) -> impl Iterator<Item = AlertHash> {
     let newest = newest_sending(entry).map(|(_, sent)| sent);
-    let fires = move |told: &Told| match (told.last_word(), newest) {
-        (Word::Fired(word), Some(newest)) => word.sent == newest || word.done > newest,
-        (Word::Unsure, Some(_)) => true,
-        (Word::Fired(_) | Word::Unsure | Word::Resolved(_) | Word::None, _) => false,
+    let fires = move |history: &History| match (history.last_status(), newest) {
+        (LastStatus::Fired(status), Some(newest)) => status.sent == newest || status.done > newest,
+        (LastStatus::Unsure, Some(_)) => true,
+        (LastStatus::Fired(_) | LastStatus::Unsure | LastStatus::Resolved(_) | LastStatus::None, _) => false,
     };
-    entry.all_told().filter(move |(_, told)| fires(told)).map(|(alert, _)| alert)
+    entry.histories().filter(move |(_, history)| fires(history)).map(|(alert, _)| alert)
 }
 
 /// `done` and `sent` of the newest notification.
 fn newest_sending(entry: &LogEntry) -> Option<(Time, Time)> {
-    entry.all_told().filter_map(|(_, told)| last_sending(told)).max()
+    entry.histories().filter_map(|(_, history)| last_sending(history)).max()
 }
 
 /// `done` and `sent` of an alert's newest notification.
-fn last_sending(told: &Told) -> Option<(Time, Time)> {
-    sendings(told).max()
+fn last_sending(history: &History) -> Option<(Time, Time)> {
+    sendings(history).max()
 }
 
 /// `done` and `sent` of an alert's last firing and last resolved notification.
-fn sendings(told: &Told) -> impl Iterator<Item = (Time, Time)> {
-    let fired = told.fired.map(|word| (word.done, word.sent));
-    let resolved = told.resolved.as_ref().map(|word| (word.done, word.sent));
+fn sendings(history: &History) -> impl Iterator<Item = (Time, Time)> {
+    let fired = history.fired.map(|status| (status.done, status.sent));
+    let resolved = history.resolved.as_ref().map(|status| (status.done, status.sent));
     fired.into_iter().chain(resolved)
 }
 
@@ -324,20 +327,20 @@ fn sendings(told: &Told) -> impl Iterator<Item = (Time, Time)> {
 /// `send_resolved`, resolutions are logged when the last alert of the group ends.
 #[must_use]
 pub fn keeps(entry: Option<&LogEntry>, fact: &Fact, terms: Terms, any_firing: bool) -> bool {
-    if standing_in(entry, fact) != Standing::Owed {
+    if standing_in(entry, fact) != Standing::Due {
         return false;
     }
-    terms.send_resolved || (!any_firing && is_told_firing(entry, fact))
+    terms.send_resolved || (!any_firing && was_notified_firing(entry, fact))
 }
 
-fn is_told_firing(entry: Option<&LogEntry>, fact: &Fact) -> bool {
-    entry.is_some_and(|entry| matches!(entry.word(fact.hash), Word::Fired(_) | Word::Unsure))
+fn was_notified_firing(entry: Option<&LogEntry>, fact: &Fact) -> bool {
+    entry.is_some_and(|entry| matches!(entry.status(fact.hash), LastStatus::Fired(_) | LastStatus::Unsure))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nflog::{Note, Tell, Writer};
+    use crate::nflog::{Delivered, Note, Writer};
 
     const WAIT: Duration = Duration::from_secs(30);
 
@@ -364,16 +367,16 @@ mod tests {
     }
 
     /// The log after one notification for each pair of second and facts.
-    fn told(tells: &[(i64, &[Fact])]) -> LogEntry {
+    fn history(log_count: &[(i64, &[Fact])]) -> LogEntry {
         let mut entry: Option<LogEntry> = None;
-        for (seconds, facts) in tells {
+        for (seconds, facts) in log_count {
             let resolved = facts.iter().filter(|fact| fact.resolved).map(|fact| crate::nflog::End {
                 alert: fact.hash,
                 period: fact.period,
                 explicit: fact.explicit,
                 ends_at: fact.ends_at.unwrap(),
             });
-            let tell = Tell {
+            let delivered = Delivered {
                 seen: entry.clone().map(std::sync::Arc::new),
                 due: at(*seconds),
                 sent: at(*seconds),
@@ -384,7 +387,7 @@ mod tests {
                 memory: None,
                 repeat_interval: WAIT,
             };
-            entry = Some(LogEntry::after(entry.as_ref(), &tell, Writer::named("n"), WAIT));
+            entry = Some(LogEntry::after(entry.as_ref(), &delivered, Writer::named("n"), WAIT));
         }
         entry.unwrap()
     }
@@ -398,16 +401,16 @@ mod tests {
     }
 
     fn flush(tick: i64) -> Flush {
-        Flush { tick: at(tick), anew: None }
+        Flush { tick: at(tick), reset_at: None }
     }
 
     #[test]
-    fn reasons_follow_the_table_of_the_reference() {
+    fn reasons_are_those_of_alertmanager() {
         let (a, b) = (fact(1, None), fact(2, None));
         let (a_over, b_over) = (fact(1, Some(50)), fact(2, Some(50)));
-        let open = told(&[(30, &[a])]);
-        let both = told(&[(30, &[a, b])]);
-        let closed = told(&[(30, &[a]), (60, &[a_over])]);
+        let open = history(&[(30, &[a])]);
+        let both = history(&[(30, &[a, b])]);
+        let closed = history(&[(30, &[a]), (60, &[a_over])]);
         let again = Fact { period: 2, accepted_at: at(70), ..a };
         type Row<'a> = (Option<&'a LogEntry>, &'a [Fact], bool, Option<Reason>);
         let table: [Row<'_>; 12] = [
@@ -434,7 +437,7 @@ mod tests {
         let a = fact(1, None);
         let terms = Terms { group_interval: Duration::from_secs(300), ..terms(true) };
         let due_at = |left: i64, tick: i64| {
-            let mut entry = told(&[(left, &[a])]);
+            let mut entry = history(&[(left, &[a])]);
             entry.due_at = at(30);
             due(Some(&entry), &[a], terms, flush(tick), None).is_some()
         };
@@ -445,10 +448,10 @@ mod tests {
     #[test]
     fn the_repeat_is_due_at_the_tick_itself() {
         let a = fact(1, None);
-        let open = told(&[(30, &[a])]);
+        let open = history(&[(30, &[a])]);
         assert_eq!(reason(Some(&open), &[a], true, 3629), None);
         assert_eq!(reason(Some(&open), &[a], true, 3630), Some(Reason::RepeatIntervalElapsed));
-        let over = told(&[(30, &[a]), (60, &[fact(1, Some(50))])]);
+        let over = history(&[(30, &[a]), (60, &[fact(1, Some(50))])]);
         assert_eq!(reason(Some(&over), &[fact(1, Some(50))], true, 99_999), None);
     }
 
@@ -456,37 +459,37 @@ mod tests {
     fn muted_alerts_neither_cause_nor_repeat_anything() {
         let muted = Fact { muted: true, ..fact(1, None) };
         assert_eq!(reason(None, &[muted], true, 30), None);
-        assert_eq!(reason(Some(&told(&[(30, &[fact(1, None)])])), &[muted], true, 99_999), None);
+        assert_eq!(reason(Some(&history(&[(30, &[fact(1, None)])])), &[muted], true, 99_999), None);
     }
 
     #[test]
     fn an_end_that_others_know_ends_a_firing_of_before_it_however_it_is_numbered_here() {
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
         let waited = Fact { period: 2, accepted_at: at(45), newest_start: at(48), ..fact(1, None) };
         assert_eq!(standing_in(Some(&closed), &waited), Standing::LeftOut);
         let later = Fact { newest_start: at(55), ..waited };
-        assert_eq!(standing_in(Some(&closed), &later), Standing::Owed);
+        assert_eq!(standing_in(Some(&closed), &later), Standing::Due);
     }
 
     #[test]
-    fn a_firing_that_one_sender_ended_and_another_still_sees_is_told_once() {
-        let told_firing = told(&[(30, &[fact(1, None)])]);
+    fn a_firing_that_one_sender_ended_and_another_still_sees_is_notified_once() {
+        let notified_firing = history(&[(30, &[fact(1, None)])]);
         let goes_on = Fact { period: 2, accepted_at: at(90), newest_start: at(10), ..fact(1, None) };
-        assert_eq!(standing_in(Some(&told_firing), &goes_on), Standing::Current);
+        assert_eq!(standing_in(Some(&notified_firing), &goes_on), Standing::Current);
         let over = Fact { ends_at: Some(at(100)), explicit: true, resolved: true, ..goes_on };
-        assert_eq!(standing_in(Some(&told_firing), &over), Standing::Owed);
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
-        assert_eq!(standing_in(Some(&closed), &goes_on), Standing::Owed, "its end was told, and is not true");
+        assert_eq!(standing_in(Some(&notified_firing), &over), Standing::Due);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+        assert_eq!(standing_in(Some(&closed), &goes_on), Standing::Due, "its end was told, and is not true");
     }
 
     #[test]
-    fn a_firing_that_began_after_the_told_end_counts_as_new_though_its_period_is_the_same() {
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+    fn a_firing_that_began_after_the_notified_end_counts_as_new_though_its_period_is_the_same() {
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
         let again = Fact { newest_start: at(55), ..fact(1, None) };
-        assert_eq!(standing_in(Some(&closed), &again), Standing::Owed);
+        assert_eq!(standing_in(Some(&closed), &again), Standing::Due);
         let over = Fact { newest_start: at(55), ..fact(1, Some(100)) };
         assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut, "nobody heard that it fired again");
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))]), (90, &[again]), (120, &[over])]);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))]), (90, &[again]), (120, &[over])]);
         assert_eq!(standing_in(Some(&closed), &again), Standing::LeftOut);
         assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut);
     }
@@ -495,37 +498,37 @@ mod tests {
     fn an_end_that_its_sender_dates_before_the_start_is_known_as_the_end_of_that_firing() {
         let odd = Fact { newest_start: at(55), ..fact(1, Some(50)) };
         assert_eq!((odd.end_for_log(), fact(1, Some(50)).end_for_log()), (Some(at(55)), Some(at(50))));
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[Fact { ends_at: odd.end_for_log(), ..odd }])]);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[Fact { ends_at: odd.end_for_log(), ..odd }])]);
         assert_eq!(standing_in(Some(&closed), &odd), Standing::LeftOut);
     }
 
     #[test]
-    fn a_copy_from_before_its_end_was_told_is_left_out() {
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+    fn a_copy_older_than_the_notified_end_is_left_out() {
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
         assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::LeftOut);
         let first = Fact { period: 1, ..fact(1, None) };
-        let second = told(&[(30, &[Fact { period: 2, ..first }])]);
+        let second = history(&[(30, &[Fact { period: 2, ..first }])]);
         assert_eq!(standing_in(Some(&second), &first), Standing::LeftOut);
     }
 
     #[test]
     fn an_alert_whose_numbering_was_forgotten_counts_as_new_by_its_acceptance() {
         let fifth = Fact { period: 5, ..fact(1, Some(50)) };
-        let closed = told(&[(30, &[Fact { period: 5, ..fact(1, None) }]), (60, &[fifth])]);
+        let closed = history(&[(30, &[Fact { period: 5, ..fact(1, None) }]), (60, &[fifth])]);
         let reborn = Fact { period: 1, accepted_at: at(100), ..fact(1, None) };
-        assert_eq!(standing_in(Some(&closed), &reborn), Standing::Owed);
+        assert_eq!(standing_in(Some(&closed), &reborn), Standing::Due);
     }
 
     #[test]
-    fn an_alert_whose_numbering_was_forgotten_is_told_to_its_end() {
+    fn an_alert_whose_numbering_was_forgotten_is_notified_to_its_end() {
         let earlier = Fact { period: 3, ..fact(1, None) };
         let earlier_over = Fact { period: 3, ..fact(1, Some(50)) };
         let reborn = Fact { accepted_at: at(100), newest_start: at(100), ..fact(1, None) };
         let over = Fact { accepted_at: at(100), newest_start: at(100), ..fact(1, Some(150)) };
-        let open = told(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn])]);
+        let open = history(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn])]);
         assert_eq!(standing_in(Some(&open), &reborn), Standing::Current);
-        assert_eq!(standing_in(Some(&open), &over), Standing::Owed);
-        let closed = told(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn]), (160, &[over])]);
+        assert_eq!(standing_in(Some(&open), &over), Standing::Due);
+        let closed = history(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn]), (160, &[over])]);
         assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut);
         assert_eq!(standing_in(Some(&closed), &reborn), Standing::LeftOut, "an old copy");
     }
@@ -533,49 +536,49 @@ mod tests {
     #[test]
     fn an_end_that_was_only_concluded_is_taken_back_by_a_later_sign_of_life() {
         let expired = Fact { explicit: false, ..fact(1, Some(50)) };
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[expired])]);
-        assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::Owed);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[expired])]);
+        assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::Due);
         assert_eq!(standing_in(Some(&closed), &expired), Standing::LeftOut);
     }
 
     #[test]
     fn a_somewhat_later_end_that_has_passed_too_is_no_sign_of_life_though_somebody_did_not_answer() {
         let expired = Fact { explicit: false, ..fact(1, Some(50)) };
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[expired])]);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[expired])]);
         let held = Fact { ends_at: Some(at(51)), resolved: false, held: true, ..expired };
         assert_eq!(standing_in(Some(&closed), &held), Standing::LeftOut);
-        let open = told(&[(30, &[fact(1, None)])]);
+        let open = history(&[(30, &[fact(1, None)])]);
         assert_eq!(standing_in(Some(&open), &held), Standing::Current, "and nothing is concluded from it");
     }
 
     #[test]
     fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_a_peer_is_missing() {
         let expired = Fact { explicit: false, ..fact(1, Some(50)) };
-        let mut concurrent = told(&[(60, &[expired])]).told(expired.hash).unwrap().clone();
+        let mut concurrent = history(&[(60, &[expired])]).history(expired.hash).unwrap().clone();
         let writer = Writer::named("other");
         concurrent.fired = Some(Fired { done: at(60), writer, sent: at(60), period: 1, saw: None });
-        assert_eq!(concurrent.last_word(), Word::Unsure);
+        assert_eq!(concurrent.last_status(), LastStatus::Unsure);
         let held = Fact { resolved: false, held: true, ..expired };
         assert_eq!(standing(&held, Some(&concurrent)), Standing::LeftOut);
         for certain in [expired, fact(1, None), Fact { period: 2, ..held }] {
-            assert_eq!(standing(&certain, Some(&concurrent)), Standing::Owed, "{certain:?}");
+            assert_eq!(standing(&certain, Some(&concurrent)), Standing::Due, "{certain:?}");
         }
     }
 
     #[test]
-    fn a_group_of_which_only_departed_alerts_were_told_firing_is_closed() {
+    fn a_group_of_which_only_departed_alerts_were_notified_firing_is_closed() {
         let (a, b) = (fact(1, None), fact(2, None));
-        let entry = told(&[(30, &[a, b]), (60, &[b]), (90, &[fact(2, Some(80))])]);
+        let entry = history(&[(30, &[a, b]), (60, &[b]), (90, &[fact(2, Some(80))])]);
         assert!(!says_firing(&entry), "a was told firing at 30 and has left");
-        assert!(says_firing(&told(&[(30, &[a, b]), (60, &[b])])));
+        assert!(says_firing(&history(&[(30, &[a, b]), (60, &[b])])));
     }
 
     #[test]
-    fn without_send_resolved_only_an_end_of_what_was_told_is_kept_and_only_as_the_last() {
-        let told_firing = told(&[(30, &[fact(1, None)])]);
+    fn without_send_resolved_only_an_end_of_what_was_notified_is_kept_and_only_as_the_last() {
+        let notified_firing = history(&[(30, &[fact(1, None)])]);
         let over = fact(1, Some(50));
-        assert!(keeps(Some(&told_firing), &over, terms(false), false));
-        assert!(!keeps(Some(&told_firing), &over, terms(false), true));
+        assert!(keeps(Some(&notified_firing), &over, terms(false), false));
+        assert!(!keeps(Some(&notified_firing), &over, terms(false), true));
         let missed = Fact { was_due: true, ..over };
         assert!(!keeps(None, &missed, terms(false), false));
         assert!(keeps(None, &missed, terms(true), true));
@@ -585,21 +588,21 @@ mod tests {
     fn an_end_is_due_only_if_the_receiver_had_to_hear_of_the_firing() {
         let over = fact(1, Some(500));
         assert_eq!(standing(&over, None), Standing::Current, "it fired between two flushes, or was muted");
-        assert_eq!(standing(&Fact { was_due: true, ..over }, None), Standing::Owed);
+        assert_eq!(standing(&Fact { was_due: true, ..over }, None), Standing::Due);
         assert_eq!(standing(&Fact { was_due: true, muted: true, ..over }, None), Standing::Current);
-        let missed = |at| Told { missed: Some(at), ..Told::default() };
-        assert_eq!(standing(&over, Some(&missed(at(40)))), Standing::Owed, "after a restart");
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+        let missed = |at| History { missed: Some(at), ..History::default() };
+        assert_eq!(standing(&over, Some(&missed(at(40)))), Standing::Due, "after a restart");
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
         let again = Fact { period: 2, accepted_at: at(70), newest_start: at(70), ..fact(1, Some(90)) };
         let noted = |at| LogEntry::noted(Some(&closed), &[(AlertHash(1), Note::Missed(at))], at, WAIT);
         assert_eq!(standing_in(Some(&closed), &again), Standing::LeftOut);
-        assert_eq!(standing_in(Some(&noted(at(80))), &again), Standing::Owed);
+        assert_eq!(standing_in(Some(&noted(at(80))), &again), Standing::Due);
         assert_eq!(standing_in(Some(&noted(at(20))), &again), Standing::LeftOut, "that was before the end was told");
     }
 
     #[test]
     fn repeated_ends_are_no_news() {
-        let closed = told(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+        let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
         for (end, start) in [(50, 0), (120, 0), (120, 120)] {
             let repeated = Fact { newest_start: at(start), ..fact(1, Some(end)) };
             assert_eq!(standing_in(Some(&closed), &repeated), Standing::LeftOut, "{end} {start}");
@@ -608,15 +611,15 @@ mod tests {
 
     #[test]
     fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
-        let open = told(&[(30, &[fact(1, None)])]);
+        let open = history(&[(30, &[fact(1, None)])]);
         let again = Fact { period: 2, accepted_at: at(90), newest_start: at(89), ..fact(1, None) };
         assert_eq!(standing_in(Some(&open), &again), Standing::Current, "it flaps");
-        assert_eq!(standing_in(Some(&open), &Fact { was_over: true, ..again }), Standing::Owed);
+        assert_eq!(standing_in(Some(&open), &Fact { was_over: true, ..again }), Standing::Due);
         let end = Known { period: 1, explicit: true, ends_at: at(50) };
         let seen = LogEntry::noted(Some(&open), &[(AlertHash(1), Note::Ended(end))], at(60), WAIT);
-        assert_eq!(standing_in(Some(&seen), &again), Standing::Owed);
+        assert_eq!(standing_in(Some(&seen), &again), Standing::Due);
         assert!(says_firing(&seen) && seen.due_at == open.due_at, "nobody was notified");
-        let tell = Tell {
+        let delivered = Delivered {
             seen: None,
             due: at(90),
             sent: at(91),
@@ -627,7 +630,7 @@ mod tests {
             memory: None,
             repeat_interval: WAIT,
         };
-        let notified = LogEntry::after(Some(&seen), &tell, Writer::named("n"), WAIT);
+        let notified = LogEntry::after(Some(&seen), &delivered, Writer::named("n"), WAIT);
         assert_eq!(standing_in(Some(&notified), &again), Standing::Current);
     }
 
@@ -635,7 +638,7 @@ mod tests {
     fn what_only_the_disk_knows_is_news_when_a_sender_confirms_it() {
         let doubtful = Fact { unconfirmed: true, ..fact(1, None) };
         assert_eq!(standing(&doubtful, None), Standing::LeftOut);
-        let open = told(&[(30, &[fact(1, None)])]);
+        let open = history(&[(30, &[fact(1, None)])]);
         assert_eq!(standing_in(Some(&open), &doubtful), Standing::Current, "the receiver knows of it");
         assert_eq!(reason(Some(&open), &[doubtful], true, 99_999), None, "and is not told again");
     }
@@ -643,7 +646,7 @@ mod tests {
     #[test]
     fn what_still_fires_when_its_silence_ends_is_notified_again() {
         let (a, b) = (fact(1, None), fact(2, None));
-        let open = told(&[(30, &[a, b])]);
+        let open = history(&[(30, &[a, b])]);
         let reason = |facts: &[Fact]| {
             due(Some(&open), facts, terms(true), flush(330), Some(&|place, since| place == 1 && since == at(30)))
         };
@@ -655,9 +658,9 @@ mod tests {
     #[test]
     fn a_group_that_begins_anew_does_not_wait_for_the_flush_before() {
         let (a, b) = (fact(1, None), fact(2, None));
-        let open = told(&[(30, &[a])]);
+        let open = history(&[(30, &[a])]);
         let terms = Terms { group_interval: Duration::from_secs(300), ..terms(true) };
-        let due = |anew| due(Some(&open), &[a, b], terms, Flush { tick: at(40), anew }, None);
+        let due = |reset_at| due(Some(&open), &[a, b], terms, Flush { tick: at(40), reset_at }, None);
         assert_eq!((due(None), due(Some(at(40)))), (None, Some(Reason::NewAlertsAdded)));
     }
 }

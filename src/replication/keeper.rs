@@ -128,7 +128,7 @@ impl AlertKeeper {
     /// # Errors
     /// When the file is damaged. A single record that cannot be read is left out and logged.
     pub fn load(&self, nflog: &Nflog, now: Time) -> Result<Vec<Alert>, OpenError> {
-        let ends = nflog.told_ends();
+        let ends = nflog.notified_ends();
         let mut alerts = Vec::new();
         let mut keys = self.numbers.lock();
         for (key, bytes) in self.store.load(Table::Alerts)? {
@@ -162,7 +162,7 @@ mod tests {
         alert_store::AlertsConfig,
         clock::Clock,
         metrics::Metrics,
-        nflog::{End, LogKey, NflogConfig, Tell, Writer},
+        nflog::{Delivered, End, LogKey, NflogConfig, Writer},
         replication::wire::tests::{alert, at},
         storage::{MemoryDisk, WriterMode, testing},
     };
@@ -230,7 +230,7 @@ mod tests {
     /// Logs a notification at 60 that the alert's first period expired at 50.
     async fn notify_end(node: &Node, alert: &Entry) {
         let end = End { alert: AlertHash::of(alert.labels()), period: 1, explicit: false, ends_at: at(50) };
-        let notification = Tell {
+        let notification = Delivered {
             seen: None,
             due: at(60),
             sent: at(60),

@@ -36,7 +36,7 @@ pub enum Merged {
     /// A silence changed.
     News,
     /// The log entry with this key changed.
-    Told(LogKey),
+    LogEntry(LogKey),
     /// An alert changed: inhibitor and dispatcher have to observe it.
     Alert(Arc<Entry>, Change),
 }
@@ -59,7 +59,7 @@ impl Replica {
         let news = |changed| if changed { Merged::News } else { Merged::Known };
         match kind {
             Kind::Silence => self.silences.merge(bytes).map(news),
-            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Told)),
+            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::LogEntry)),
             Kind::Alert => {
                 let alert = decode_alert(bytes)?;
                 if self.was_collected(&alert, now) {

@@ -59,7 +59,7 @@ impl Pauses {
     }
 
     /// Sets the listener for grace periods. Later calls are ignored.
-    pub fn tell(&self, listener: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
+    pub fn delivered(&self, listener: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
         if let Some(inner) = &self.0 {
             let _ = inner.listener.set(Box::new(listener));
         }
@@ -111,7 +111,7 @@ impl Inner {
 
     fn give_grace(&self, since: Time, now: Time) {
         let expired = self.alerts.expired_during_pause(since, now);
-        let ends = if expired.is_empty() { Default::default() } else { self.nflog.told_ends() };
+        let ends = if expired.is_empty() { Default::default() } else { self.nflog.notified_ends() };
         let alerts: Vec<Alert> = expired
             .into_iter()
             .map(|alert| with_notified_end(alert, &ends, now))
@@ -189,7 +189,7 @@ mod tests {
             let pauses = Pauses::new(&clock, &alerts, &nflog, &AlertKeeper::new(store, Outbox::none(), &alerts));
             let extended: Arc<Mutex<Vec<String>>> = Arc::default();
             let sink = Arc::clone(&extended);
-            pauses.tell(move |alerts, _| sink.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
+            pauses.delivered(move |alerts, _| sink.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
             Node { pauses, alerts, correction, extended }
         }
 

@@ -263,11 +263,11 @@ impl Ledger {
     }
 
     /// See [`super::Silences::lifted`].
-    pub fn lifted(&mut self, labels: &Labels, told: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
+    pub fn lifted(&mut self, labels: &Labels, notified: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
         self.advance(now);
         // Those that end at this very moment are still among the active.
         let mut ending = self.active.iter().take_while(|(end, _)| *end <= now).peekable();
-        if self.ended.latest().is_none_or(|end| end <= told) && ending.peek().is_none() {
+        if self.ended.latest().is_none_or(|end| end <= notified) && ending.peek().is_none() {
             self.note_next_end();
             return None;
         }
@@ -275,7 +275,7 @@ impl Ledger {
         let mut attempt = |slot: Slot| {
             let Some(Entry { silence, .. }) = self.records.get(&slot) else { return };
             let is_later = last.is_none_or(|last| (last.ends_at, &last.id) < (silence.ends_at, &silence.id));
-            if is_later && silence.kept_quiet(told, least) && silence.matches(labels) {
+            if is_later && silence.kept_quiet(notified, least) && silence.matches(labels) {
                 last = Some(silence);
             }
         };

@@ -312,7 +312,7 @@ impl Silences {
         });
         self.check_size(&edited)?;
         self.log(&edited, "updated");
-        self.tell(SilenceChange::Updated, &edited);
+        self.notify(SilenceChange::Updated, &edited);
         Ok(edited)
     }
 
@@ -335,7 +335,7 @@ impl Silences {
         };
         self.check_size(&made)?;
         self.log(&made, "created");
-        self.tell(SilenceChange::Created, &made);
+        self.notify(SilenceChange::Created, &made);
         Ok(made)
     }
 
@@ -348,7 +348,7 @@ impl Silences {
         if size > limit { Err(SetError::TooLarge { size, limit }) } else { Ok(()) }
     }
 
-    fn tell(&self, act: SilenceChange, silence: &Silence) {
+    fn notify(&self, act: SilenceChange, silence: &Silence) {
         if let Some(watcher) = self.watcher.get() {
             watcher(act, silence);
         }
@@ -476,18 +476,18 @@ impl Silences {
         now.timestamp_millis() >= self.none_ends_until.load(Ordering::Relaxed)
     }
 
-    /// The silence whose end makes an alert due again: it matches these labels, ended after `told` (the last
+    /// The silence whose end makes an alert due again: it matches these labels, ended after `notified` (the last
     /// notification that the alert fires), and was active for at least `least` since then. Of several, the one that
     /// ended last. Ends are kept for an hour, or until the silence is removed.
     ///
     /// Another silence may still be active: see [`Silences::silenced_by`].
     #[must_use]
-    pub fn lifted(&self, labels: &Labels, told: Time, least: Duration, now: Time) -> Option<SilenceId> {
+    pub fn lifted(&self, labels: &Labels, notified: Time, least: Duration, now: Time) -> Option<SilenceId> {
         if !self.may_be_lifted(now) {
             return None;
         }
         let (mut ledger, now) = self.ledger_at(now);
-        ledger.lifted(labels, told, delta(least), now).map(|silence| silence.id.clone())
+        ledger.lifted(labels, notified, delta(least), now).map(|silence| silence.id.clone())
     }
 
     /// Loads the cached matches of these alerts into the CPU cache, ahead of queries.

@@ -159,9 +159,9 @@ impl Silence {
         self.starts_at <= now || self.starts_at <= self.updated_at
     }
 
-    /// Whether it was active for at least `least` between the notification at `told` and its end.
-    pub(super) fn kept_quiet(&self, told: Time, least: TimeDelta) -> bool {
-        let quiet = self.ends_at - self.starts_at.max(told);
+    /// Whether it was active for at least `least` between the notification at `notified` and its end.
+    pub(super) fn kept_quiet(&self, notified: Time, least: TimeDelta) -> bool {
+        let quiet = self.ends_at - self.starts_at.max(notified);
         // One that was expired before it began ends where it starts.
         quiet > TimeDelta::zero() && quiet >= least
     }

@@ -367,14 +367,14 @@ fn a_silence_created_active_is_active_where_the_clock_is_behind() {
 fn an_end_counts_if_it_came_after_the_notification_and_within_the_hour() {
     let mut ledger = Ledger::default();
     ledger.put(Arc::new(silence("x", "a=b", 1000, 2000, 0)), at(0));
-    let mut lifted = |value, told, least, now| {
-        ledger.lifted(&labels(&[("a", value)]), at(told), TimeDelta::seconds(least), at(now)).is_some()
+    let mut lifted = |value, notified, least, now| {
+        ledger.lifted(&labels(&[("a", value)]), at(notified), TimeDelta::seconds(least), at(now)).is_some()
     };
     for (now, expected) in [(1999, false), (2000, true), (2001, true), (5600, true), (5601, false), (2000, true)] {
         assert_eq!(lifted("b", 900, 1000, now), expected, "asked at {now}");
     }
-    for (told, least, expected) in [(900, 1001, false), (1500, 500, true), (1500, 501, false), (2000, 0, false)] {
-        assert_eq!(lifted("b", told, least, 2100), expected, "told at {told}, at least {least} s");
+    for (notified, least, expected) in [(900, 1001, false), (1500, 500, true), (1500, 501, false), (2000, 0, false)] {
+        assert_eq!(lifted("b", notified, least, 2100), expected, "told at {notified}, at least {least} s");
     }
     assert!(!lifted("c", 900, 1000, 2100));
 }
@@ -528,7 +528,7 @@ proptest! {
         let mut ledger = Ledger::default();
         let mut plain: BTreeMap<SilenceId, Silence> = BTreeMap::new();
         let mut now = at(1_000_000);
-        for (put, passed, collects, (alert, told_before, least)) in rounds {
+        for (put, passed, collects, (alert, notified_before, least)) in rounds {
             if let Some((id, text, starts_in, length)) = put {
                 let starts_at = (now + minutes(starts_in)).timestamp();
                 let new = silence(&id.to_string(), &text, starts_at, starts_at + length * 60, 0);
@@ -540,17 +540,17 @@ proptest! {
                 plain.retain(|_, silence| silence.expires_at > now);
                 ledger.collect_garbage(now);
             }
-            let (labels, told, least) = (an_alert(alert), now - minutes(told_before), minutes(least));
+            let (labels, notified, least) = (an_alert(alert), now - minutes(notified_before), minutes(least));
             let ended = plain.values().filter(|s| s.ends_at <= now && now - s.ends_at <= minutes(60));
             let counting = ended.filter(|s| {
-                s.starts_at < s.ends_at && s.ends_at > told && s.ends_at - s.starts_at.max(told) >= least
+                s.starts_at < s.ends_at && s.ends_at > notified && s.ends_at - s.starts_at.max(notified) >= least
             });
             let last = counting.filter(|s| s.matches(&labels)).max_by_key(|s| (s.ends_at, &s.id)).map(|s| &s.id);
             // A flush calls this first.
             let _ = ledger.silenced_by(labels.fingerprint(), &labels, now, &mut Work::default());
             let calm = now.timestamp_millis() < ledger.none_ends_until().load(Ordering::Relaxed);
             prop_assert!(!calm || last.is_none());
-            prop_assert_eq!(ledger.lifted(&labels, told, least, now).map(|s| &s.id), last);
+            prop_assert_eq!(ledger.lifted(&labels, notified, least, now).map(|s| &s.id), last);
         }
     }
 }

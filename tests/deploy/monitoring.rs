@@ -52,7 +52,7 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     for name in ["Quiet", "Loud"] {
         assert!(node.post_alerts(&json!([{"labels": {"alertname": name}}])));
     }
-    hook.wait("the loud one is told", |told| (!told.is_empty()).then_some(()));
+    hook.wait("the loud one is told", |notifications| (!notifications.is_empty()).then_some(()));
     wait_for("the quiet one is left out", Duration::from_secs(20), || {
         node.metric("alertmanager_notifications_suppressed_total").filter(|count| *count > 0.0)
     });

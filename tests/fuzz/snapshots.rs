@@ -114,7 +114,7 @@ impl Starter {
         for (silence, _) in silences.query(&Query::default()) {
             let _ = (silence.matches(&self.labels), silences.get(silence.id.as_str()));
         }
-        let _ = (silences.silenced_by(Fingerprint(1), &self.labels, now), silences.counts(now), nflog.told_ends());
+        let _ = (silences.silenced_by(Fingerprint(1), &self.labels, now), silences.counts(now), nflog.notified_ends());
         // So long ago that only what ends at the edge of the calendar is forgotten.
         silences.maintain(Time::MIN_UTC).expect("memory does not fail");
         nflog.maintain(Time::MIN_UTC, &|_| true).expect("memory does not fail");

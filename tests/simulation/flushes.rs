@@ -2,7 +2,7 @@
 //! an alert began, before each request, and when a node resumes.
 
 use crate::{
-    receiver::Heard,
+    receiver::Request,
     scenario::{Ms, SECOND, Scenario},
     senders::Facts,
 };
@@ -14,14 +14,15 @@ const TURNS: Ms = 3 * SECOND;
 pub struct Flushes<'a> {
     pub scenario: &'a Scenario,
     pub facts: &'a Facts,
-    pub heard: &'a [Heard],
+    pub requests: &'a [Request],
 }
 
 impl Flushes<'_> {
-    fn requests(&self, group: usize) -> impl Iterator<Item = &Heard> {
-        let is_of =
-            move |heard: &&Heard| heard.words.first().is_some_and(|w| self.facts.alerts[w.alert].group == group);
-        self.heard.iter().filter(is_of)
+    fn requests(&self, group: usize) -> impl Iterator<Item = &Request> {
+        let is_of = move |request: &&Request| {
+            request.statuses.first().is_some_and(|w| self.facts.alerts[w.alert].group == group)
+        };
+        self.requests.iter().filter(is_of)
     }
 
     /// Whether an open group may have flushed within this span.
@@ -32,9 +33,9 @@ impl Flushes<'_> {
         }
         let (from, to) = (from.saturating_sub(TURNS), to.saturating_add(TURNS));
         // Any earlier request counts: one that waited for a dead node's request is off schedule.
-        let mut before = self.requests(group).filter(|heard| heard.sent < from);
-        before.any(|heard| next_tick(heard.sent, from, self.scenario.group_interval) <= to)
-            || self.requests(group).any(|heard| (from..=to).contains(&heard.sent))
+        let mut before = self.requests(group).filter(|request| request.sent < from);
+        before.any(|request| next_tick(request.sent, from, self.scenario.group_interval) <= to)
+            || self.requests(group).any(|request| (from..=to).contains(&request.sent))
             // A node that missed a flush time flushes when it resumes or starts.
             || self.facts.paths.wakes().any(|at| (from..=to).contains(&at))
     }
@@ -52,8 +53,8 @@ impl Flushes<'_> {
 }
 
 /// The first tick from `from` on in the rhythm of a notification.
-pub fn next_tick(told: Ms, from: Ms, interval: Ms) -> Ms {
-    told + from.saturating_sub(told).div_ceil(interval).max(1) * interval
+pub fn next_tick(notified: Ms, from: Ms, interval: Ms) -> Ms {
+    notified + from.saturating_sub(notified).div_ceil(interval).max(1) * interval
 }
 
 #[cfg(test)]

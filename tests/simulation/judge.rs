@@ -8,7 +8,7 @@ use crate::{
     knowledge::Knowledge,
     losses,
     paths::MARGIN,
-    receiver::{Heard, Word},
+    receiver::{Request, Status},
     scenario::{Ms, SECOND, Scenario},
     senders::Facts,
 };
@@ -43,7 +43,7 @@ impl Verdict {
 
 /// What the receiver believes of one alert.
 struct Belief<'a> {
-    word: &'a Word,
+    status: &'a Status,
     /// The message that said so last.
     by: usize,
 }
@@ -53,7 +53,7 @@ struct Belief<'a> {
 enum Standing {
     News,
     /// This earlier message had the same status.
-    Told(usize),
+    Repeated(usize),
     /// This earlier message had a newer status.
     Stale(usize),
     /// The end of a firing that was never notified and never due.
@@ -63,50 +63,50 @@ enum Standing {
 struct Judge<'a> {
     scenario: &'a Scenario,
     facts: &'a Facts,
-    heard: &'a [Heard],
+    requests: &'a [Request],
     knowledge: Knowledge<'a>,
     flushes: Flushes<'a>,
     beliefs: BTreeMap<(usize, usize), Belief<'a>>,
     /// Send times of the accepted messages, by integration and group.
-    told: BTreeMap<(usize, usize), Vec<Ms>>,
+    notified: BTreeMap<(usize, usize), Vec<Ms>>,
     /// Pairs of concurrent requests after which the status was already sent once more.
     settled: BTreeSet<(usize, usize)>,
     verdict: Verdict,
 }
 
-pub fn judge(scenario: &Scenario, facts: &Facts, heard: &[Heard]) -> Verdict {
+pub fn judge(scenario: &Scenario, facts: &Facts, requests: &[Request]) -> Verdict {
     let mut judge = Judge {
         scenario,
         facts,
-        heard,
-        knowledge: Knowledge { facts, heard, scenario },
-        flushes: Flushes { scenario, facts, heard },
+        requests,
+        knowledge: Knowledge { facts, requests, scenario },
+        flushes: Flushes { scenario, facts, requests },
         beliefs: BTreeMap::new(),
-        told: BTreeMap::new(),
+        notified: BTreeMap::new(),
         settled: BTreeSet::new(),
-        verdict: Verdict { attempts: heard.len() as u64, ..Verdict::default() },
+        verdict: Verdict { attempts: requests.len() as u64, ..Verdict::default() },
     };
-    for id in taken(heard) {
+    for id in taken(requests) {
         judge.message(id);
     }
-    losses::find(scenario, facts, heard, &mut judge.verdict);
+    losses::find(scenario, facts, requests, &mut judge.verdict);
     judge.verdict
 }
 
 /// What the receiver took, in its order.
-pub fn taken(heard: &[Heard]) -> Vec<usize> {
-    let mut taken: Vec<usize> = (0..heard.len()).filter(|id| heard[*id].taken.is_some()).collect();
-    taken.sort_by_key(|id| (heard[*id].taken, *id));
+pub fn taken(requests: &[Request]) -> Vec<usize> {
+    let mut taken: Vec<usize> = (0..requests.len()).filter(|id| requests[*id].taken.is_some()).collect();
+    taken.sort_by_key(|id| (requests[*id].taken, *id));
     taken
 }
 
 impl Judge<'_> {
     fn message(&mut self, id: usize) {
-        let message = &self.heard[id];
-        let Some(first) = message.words.first() else { return };
+        let message = &self.requests[id];
+        let Some(first) = message.statuses.first() else { return };
         let group = (message.integration, self.facts.alerts[first.alert].group);
-        let standings: Vec<(&Word, Standing)> =
-            message.words.iter().map(|word| (word, self.standing(message, word))).collect();
+        let standings: Vec<(&Status, Standing)> =
+            message.statuses.iter().map(|status| (status, self.standing(message, status))).collect();
         let is_news = standings.iter().any(|(_, standing)| *standing == Standing::News);
         let repeat_due = self.repeat_due(message, group);
         if let Some(due) = repeat_due.filter(|_| !is_news) {
@@ -123,36 +123,36 @@ impl Judge<'_> {
         if known.contains(&Some(false)) && !known.contains(&Some(true)) {
             self.verdict.unknown += 1;
         }
-        for word in &message.words {
+        for status in &message.statuses {
             // The receiver believes the last message, even a wrong one.
-            self.beliefs.insert((message.integration, word.alert), Belief { word, by: id });
+            self.beliefs.insert((message.integration, status.alert), Belief { status, by: id });
         }
-        self.told.entry(group).or_default().push(message.sent);
+        self.notified.entry(group).or_default().push(message.sent);
     }
 
-    fn standing(&self, message: &Heard, word: &Word) -> Standing {
-        let Some(belief) = self.beliefs.get(&(message.integration, word.alert)) else {
-            return if word.firing || self.was_due(word) { Standing::News } else { Standing::Unheard };
+    fn standing(&self, message: &Request, status: &Status) -> Standing {
+        let Some(belief) = self.beliefs.get(&(message.integration, status.alert)) else {
+            return if status.firing || self.was_due(status) { Standing::News } else { Standing::Unheard };
         };
-        let known = belief.word;
-        if word.rank() < known.rank() {
+        let known = belief.status;
+        if status.rank() < known.rank() {
             return Standing::Stale(belief.by);
         }
-        let is_news = match (known.firing, word.firing) {
+        let is_news = match (known.firing, status.firing) {
             (true, true) => {
-                self.was_seen_to_end(word.alert, known.period, word.period)
-                    || self.was_silenced(word.alert, self.heard[belief.by].sent, message.sent)
+                self.was_seen_to_end(status.alert, known.period, status.period)
+                    || self.was_silenced(status.alert, self.requests[belief.by].sent, message.sent)
             }
-            (false, false) => word.period > known.period && self.was_due(word),
+            (false, false) => status.period > known.period && self.was_due(status),
             (true, false) | (false, true) => true,
         };
-        if is_news { Standing::News } else { Standing::Told(belief.by) }
+        if is_news { Standing::News } else { Standing::Repeated(belief.by) }
     }
 
     /// Whether a flush can have fallen into this firing, which is over.
-    fn was_due(&self, word: &Word) -> bool {
-        let life = &self.facts.alerts[word.alert];
-        let Some(period) = life.periods.get(word.period as usize) else { return false };
+    fn was_due(&self, status: &Status) -> bool {
+        let life = &self.facts.alerts[status.alert];
+        let Some(period) = life.periods.get(status.period as usize) else { return false };
         let accepted = period.accepted.first().map_or(period.starts, |post| post.at);
         // For the nodes it fires until one of them receives the end.
         let ended = period.ended.first().map_or(period.ends, |post| post.at.max(period.ends));
@@ -168,9 +168,9 @@ impl Judge<'_> {
 
     /// Whether a silence has ended between these notifications that kept the alert quiet for a flush interval: what still
     /// fires is notified again.
-    fn was_silenced(&self, alert: usize, told: Ms, now: Ms) -> bool {
+    fn was_silenced(&self, alert: usize, notified: Ms, now: Ms) -> bool {
         let least = self.scenario.group_interval.saturating_sub(MARGIN);
-        let ended = |from: Ms, until: Ms| until <= now + MARGIN && until >= from.max(told) + least;
+        let ended = |from: Ms, until: Ms| until <= now + MARGIN && until >= from.max(notified) + least;
         let silences = self.facts.silences.iter().filter(|s| s.alert == alert).map(|s| (s.acknowledged, s.until));
         // One that was ended early where nobody knew it runs out.
         let planned = self.facts.quiet.iter().filter(|(of, ..)| *of == alert).map(|(_, from, until)| (*from, *until));
@@ -178,25 +178,25 @@ impl Judge<'_> {
     }
 
     /// When a repeat of the message's group is due, if anything in it fires.
-    fn repeat_due(&self, message: &Heard, group: (usize, usize)) -> Option<Ms> {
-        let told = self.told.get(&group).filter(|_| message.words.iter().any(|word| word.firing))?;
+    fn repeat_due(&self, message: &Request, group: (usize, usize)) -> Option<Ms> {
+        let notified = self.notified.get(&group).filter(|_| message.statuses.iter().any(|status| status.firing))?;
         // Messages that were sent later but accepted earlier do not count.
-        let last = told.iter().filter(|told| **told <= message.sent).max()?;
+        let last = notified.iter().filter(|notified| **notified <= message.sent).max()?;
         Some(last + self.scenario.repeat_interval)
     }
 
     fn lateness(&mut self, id: usize, due: Ms) {
-        let (message, on_time) = (&self.heard[id], on_time(self.scenario));
+        let (message, on_time) = (&self.requests[id], on_time(self.scenario));
         // The previous notification was on time, unless its node was paused or ends waited for an orphaned request: one
         // whose sender died before it could publish the result.
-        let is_left_behind = |heard: &Heard| {
-            let runs = self.facts.paths.runs(heard.process());
-            runs.last().is_some_and(|(_, died)| *died <= heard.until().saturating_add(MARGIN))
+        let is_left_behind = |request: &Request| {
+            let runs = self.facts.paths.runs(request.process());
+            runs.last().is_some_and(|(_, died)| *died <= request.until().saturating_add(MARGIN))
         };
-        let ends_wait = if self.heard.iter().any(is_left_behind) { ENDS_WAIT } else { 0 };
+        let ends_wait = if self.requests.iter().any(is_left_behind) { ENDS_WAIT } else { 0 };
         let calm = self.scenario.calm_from + on_time + ends_wait;
-        let was_told_in_calm = due > calm + self.scenario.repeat_interval;
-        if was_told_in_calm
+        let was_notified_in_calm = due > calm + self.scenario.repeat_interval;
+        if was_notified_in_calm
             && !self.had_own_rhythm(message, due - self.scenario.repeat_interval)
             && self.scenario.class.is_receiver_well()
             && message.sent > due + on_time
@@ -209,38 +209,39 @@ impl Judge<'_> {
 
     /// Whether the notification sent at `notified` came from a node that had started or resumed since the previous one.
     /// Such a node has its own flush times and may send late.
-    fn had_own_rhythm(&self, message: &Heard, told: Ms) -> bool {
-        let group = |heard: &Heard| heard.words.first().map(|word| self.facts.alerts[word.alert].group);
-        let of_group = |heard: &&Heard| heard.integration == message.integration && group(heard) == group(message);
-        let earlier = self.heard.iter().filter(of_group).filter(|heard| heard.sent <= told);
-        let Some(last) = earlier.clone().max_by_key(|heard| heard.sent) else { return false };
-        let before = earlier.map(|heard| heard.sent).filter(|sent| *sent < last.sent).max().unwrap_or(0);
+    fn had_own_rhythm(&self, message: &Request, notified: Ms) -> bool {
+        let group = |request: &Request| request.statuses.first().map(|status| self.facts.alerts[status.alert].group);
+        let of_group =
+            |request: &&Request| request.integration == message.integration && group(request) == group(message);
+        let earlier = self.requests.iter().filter(of_group).filter(|request| request.sent <= notified);
+        let Some(last) = earlier.clone().max_by_key(|request| request.sent) else { return false };
+        let before = earlier.map(|request| request.sent).filter(|sent| *sent < last.sent).max().unwrap_or(0);
         let runs = self.facts.paths.runs(last.process());
         runs.into_iter().any(|(from, _)| from > before && from <= last.sent)
     }
 
     /// Checks for "resolved" of a firing alert. Returns whether the node could know; `None` if there is none.
     fn falsehood(&mut self, id: usize) -> Option<bool> {
-        let message = &self.heard[id];
-        let burns = |word: &&Word| !word.firing && self.facts.burning(word.alert, message.sent).is_some();
-        let burning: Vec<usize> = message.words.iter().filter(burns).map(|word| word.alert).collect();
+        let message = &self.requests[id];
+        let fires = |status: &&Status| !status.firing && self.facts.firing_at(status.alert, message.sent).is_some();
+        let firing_at: Vec<usize> = message.statuses.iter().filter(fires).map(|status| status.alert).collect();
         let known: Vec<usize> =
-            burning.iter().copied().filter(|alert| self.knowledge.of_firing(message, *alert)).collect();
+            firing_at.iter().copied().filter(|alert| self.knowledge.of_firing(message, *alert)).collect();
         if !known.is_empty() {
             self.verdict.falses += 1;
             let text = format!("FALSE message {id}: {known:?} resolved, and it could be known that they fire");
             self.verdict.violation(message.sent, text);
-        } else if !burning.is_empty() {
+        } else if !firing_at.is_empty() {
             self.verdict.untrue += 1;
         }
-        (!burning.is_empty()).then_some(!known.is_empty())
+        (!firing_at.is_empty()).then_some(!known.is_empty())
     }
 
     /// Firing under an acknowledged silence. Returns as [`Judge::falsehood`].
     fn silence(&mut self, id: usize) -> Option<bool> {
-        let message = &self.heard[id];
-        let firing = message.words.iter().filter(|word| word.firing);
-        let silences: Vec<bool> = firing.flat_map(|word| self.knowledge.of_silences(message, word.alert)).collect();
+        let message = &self.requests[id];
+        let firing = message.statuses.iter().filter(|status| status.firing);
+        let silences: Vec<bool> = firing.flat_map(|status| self.knowledge.of_silences(message, status.alert)).collect();
         let is_known = silences.contains(&true);
         if is_known {
             self.verdict.silenced += 1;
@@ -251,18 +252,20 @@ impl Judge<'_> {
     }
 
     /// Checks for a status older than one that the receiver has. Returns as [`Judge::falsehood`].
-    fn staleness(&mut self, id: usize, standings: &[(&Word, Standing)]) -> Option<bool> {
-        let message = &self.heard[id];
-        let stale: Vec<(&Word, usize)> = standings
+    fn staleness(&mut self, id: usize, standings: &[(&Status, Standing)]) -> Option<bool> {
+        let message = &self.requests[id];
+        let stale: Vec<(&Status, usize)> = standings
             .iter()
-            .filter_map(|(word, standing)| if let Standing::Stale(by) = standing { Some((*word, *by)) } else { None })
+            .filter_map(
+                |(status, standing)| if let Standing::Stale(by) = standing { Some((*status, *by)) } else { None },
+            )
             .collect();
-        let could_know = |(word, by): &&(&Word, usize)| {
+        let could_know = |(status, by): &&(&Status, usize)| {
             let is_overtaken = *by > id && self.overtakes(*by, id);
-            self.knowledge.of_each_other(id, *by) && !is_overtaken || self.knowledge.of_newer_word(message, word)
+            self.knowledge.of_each_other(id, *by) && !is_overtaken || self.knowledge.of_newer_status(message, status)
         };
         let known: Vec<String> =
-            stale.iter().filter(could_know).map(|(word, by)| format!("{word} after message {by}")).collect();
+            stale.iter().filter(could_know).map(|(status, by)| format!("{status} after message {by}")).collect();
         if !known.is_empty() {
             self.verdict.stale += 1;
             self.verdict.violation(message.sent, format!("STALE message {id}: {}", known.join(", ")));
@@ -271,11 +274,11 @@ impl Judge<'_> {
     }
 
     /// Nothing in it is news. Returns as [`Judge::falsehood`].
-    fn needlessness(&mut self, id: usize, standings: &[(&Word, Standing)]) -> Option<bool> {
+    fn needlessness(&mut self, id: usize, standings: &[(&Status, Standing)]) -> Option<bool> {
         let mut earlier = Vec::new();
         for (_, standing) in standings {
             match standing {
-                Standing::Told(by) => earlier.push(*by),
+                Standing::Repeated(by) => earlier.push(*by),
                 Standing::Unheard => {}
                 Standing::News | Standing::Stale(_) => return None,
             }
@@ -284,7 +287,7 @@ impl Judge<'_> {
         if is_known {
             self.verdict.duplicates += 1;
             let text = if earlier.is_empty() { "tells ends of what was not told".into() } else { list(&earlier) };
-            self.verdict.violation(self.heard[id].sent, format!("DUPLICATE message {id}: {text}"));
+            self.verdict.violation(self.requests[id].sent, format!("DUPLICATE message {id}: {text}"));
         }
         Some(is_known)
     }
@@ -292,20 +295,21 @@ impl Judge<'_> {
     /// Whether the message repeats the status after two conflicting requests of unknown order: they overlapped within
     /// the clocks' error, and the later sender could not know of the earlier one or could not wait for it.
     fn settles(&mut self, id: usize, earlier: &[usize]) -> bool {
-        let alerts: BTreeSet<usize> = self.heard[id].words.iter().map(|word| word.alert).collect();
+        let alerts: BTreeSet<usize> = self.requests[id].statuses.iter().map(|status| status.alert).collect();
         let is_such = |by: usize, other: usize| {
-            let (one, two) = (&self.heard[by], &self.heard[other]);
-            let differ = |a: &Word, b: &Word| a.alert == b.alert && a.rank() != b.rank() && alerts.contains(&a.alert);
+            let (one, two) = (&self.requests[by], &self.requests[other]);
+            let differ =
+                |a: &Status, b: &Status| a.alert == b.alert && a.rank() != b.rank() && alerts.contains(&a.alert);
             let margin = MARGIN + self.knowledge.disagreement(one, two);
             other != id
                 && one.integration == two.integration
                 && two.end().is_none_or(|end| end.may_be_taken())
                 && one.sent <= self.knowledge.learned(two).saturating_add(margin)
                 && two.sent <= self.knowledge.learned(one).saturating_add(margin)
-                && one.words.iter().any(|a| two.words.iter().any(|b| differ(a, b)))
+                && one.statuses.iter().any(|a| two.statuses.iter().any(|b| differ(a, b)))
                 && (!self.knowledge.of_each_other(by, other) || self.overtakes(by.max(other), by.min(other)))
         };
-        let pairs = earlier.iter().flat_map(|by| (0..self.heard.len()).map(|other| (*by, other)));
+        let pairs = earlier.iter().flat_map(|by| (0..self.requests.len()).map(|other| (*by, other)));
         let mut pairs = pairs.filter(|(by, other)| is_such(*by, *other)).map(|(a, b)| (a.min(b), a.max(b)));
         let unsettled = pairs.find(|pair| !self.settled.contains(pair));
         unsettled.is_some_and(|pair| self.settled.insert(pair))
@@ -314,13 +318,16 @@ impl Judge<'_> {
     /// Whether a request has a new firing while an earlier one is unanswered for `group_interval`. New firings wait no
     /// longer.
     fn overtakes(&self, id: usize, earlier: usize) -> bool {
-        if self.heard[id].sent + on_time(self.scenario) < self.heard[earlier].sent + self.scenario.group_interval {
+        if self.requests[id].sent + on_time(self.scenario) < self.requests[earlier].sent + self.scenario.group_interval
+        {
             return false;
         }
-        let of_integration = |heard: &&Heard| heard.integration == self.heard[id].integration;
-        let before = || self.heard[..id].iter().filter(of_integration).flat_map(|heard| &heard.words);
-        let said = |word: &Word| before().any(|told| (told.alert, told.rank()) == (word.alert, word.rank()));
-        self.heard[id].words.iter().any(|word| word.firing && !said(word))
+        let of_integration = |request: &&Request| request.integration == self.requests[id].integration;
+        let before = || self.requests[..id].iter().filter(of_integration).flat_map(|request| &request.statuses);
+        let posted = |status: &Status| {
+            before().any(|notified| (notified.alert, notified.rank()) == (status.alert, status.rank()))
+        };
+        self.requests[id].statuses.iter().any(|status| status.firing && !posted(status))
     }
 }
 
@@ -338,11 +345,11 @@ fn list(ids: &[usize]) -> String {
 }
 
 /// The life of a request, for the trace.
-pub fn lines(id: usize, heard: &Heard) -> Vec<(Ms, String)> {
-    let words: Vec<String> = heard.words.iter().map(Word::to_string).collect();
-    let head = format!("message {id} n{} hook {}", heard.node, heard.integration);
-    let mut lines = vec![(heard.sent, format!("{head} > {} ({})", words.join(", "), heard.reason))];
-    lines.extend(heard.taken.map(|at| (at, format!("{head} * taken"))));
-    lines.extend(heard.ended.map(|(at, end)| (at, format!("{head} | {end:?}"))));
+pub fn lines(id: usize, request: &Request) -> Vec<(Ms, String)> {
+    let statuses: Vec<String> = request.statuses.iter().map(Status::to_string).collect();
+    let head = format!("message {id} n{} hook {}", request.node, request.integration);
+    let mut lines = vec![(request.sent, format!("{head} > {} ({})", statuses.join(", "), request.reason))];
+    lines.extend(request.taken.map(|at| (at, format!("{head} * taken"))));
+    lines.extend(request.ended.map(|(at, end)| (at, format!("{head} | {end:?}"))));
     lines
 }

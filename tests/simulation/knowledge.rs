@@ -6,7 +6,7 @@
 
 use crate::{
     paths::Process,
-    receiver::{End, Heard, Word},
+    receiver::{End, Request, Status},
     scenario::{Ms, Scenario},
     senders::{Accepted, Facts, Silenced},
 };
@@ -17,25 +17,25 @@ const BACKLOG: Ms = 5_000;
 #[derive(Clone, Copy)]
 pub struct Knowledge<'a> {
     pub facts: &'a Facts,
-    pub heard: &'a [Heard],
+    pub requests: &'a [Request],
     pub scenario: &'a Scenario,
 }
 
 impl Knowledge<'_> {
     /// Whether the node that sent the later of two requests could know of the earlier one.
     pub fn of_each_other(&self, one: usize, other: usize) -> bool {
-        let (one, other) = (&self.heard[one], &self.heard[other]);
+        let (one, other) = (&self.requests[one], &self.requests[other]);
         if one.sent <= other.sent { self.of_request(other, one) } else { self.of_request(one, other) }
     }
 
     /// When the sender saw the result of a request. A pause delays that.
-    pub fn learned(&self, request: &Heard) -> Ms {
+    pub fn learned(&self, request: &Request) -> Ms {
         let runs = self.facts.paths.runs(request.process());
         let next = runs.into_iter().find(|(_, until)| request.until() < *until);
         next.map_or(request.until(), |(from, _)| from.max(request.until()))
     }
 
-    fn of_request(&self, decider: &Heard, earlier: &Heard) -> bool {
+    fn of_request(&self, decider: &Request, earlier: &Request) -> bool {
         let could_ask = || {
             let in_reach = self.facts.paths.in_reach(decider.node, decider.sent);
             decider.process() == earlier.process() || in_reach & (1 << earlier.node) != 0
@@ -49,27 +49,27 @@ impl Knowledge<'_> {
     }
 
     /// Whether it could know that this alert fires.
-    pub fn of_firing(&self, decider: &Heard, alert: usize) -> bool {
-        let burning = self.facts.burning(alert, decider.sent);
-        let posts = burning.into_iter().flat_map(|(_, period)| &period.accepted);
+    pub fn of_firing(&self, decider: &Request, alert: usize) -> bool {
+        let firing_at = self.facts.firing_at(alert, decider.sent);
+        let posts = firing_at.into_iter().flat_map(|(_, period)| &period.accepted);
         self.of_posts(decider, posts.filter(|post| decider.sent < post.ends_at))
     }
 
     /// Whether the node could know that this status is outdated, from a newer notification or a post. A node with a
     /// slow clock takes an end in its future for a firing.
-    pub fn of_newer_word(&self, decider: &Heard, word: &Word) -> bool {
-        let is_newer = |other: &Word| other.alert == word.alert && other.rank() > word.rank();
-        let told = |other: &&Heard| {
+    pub fn of_newer_status(&self, decider: &Request, status: &Status) -> bool {
+        let is_newer = |other: &Status| other.alert == status.alert && other.rank() > status.rank();
+        let notified = |other: &&Request| {
             let is_over = other.taken.is_some() && other.until() <= decider.sent;
-            other.integration == decider.integration && is_over && other.words.iter().any(is_newer)
+            other.integration == decider.integration && is_over && other.statuses.iter().any(is_newer)
         };
-        if self.heard.iter().filter(told).any(|other| self.of_request(decider, other)) {
+        if self.requests.iter().filter(notified).any(|other| self.of_request(decider, other)) {
             return true;
         }
-        let periods = &self.facts.alerts[word.alert].periods;
-        let own_end = periods.get(word.period as usize).filter(|_| word.firing).into_iter().flat_map(|p| &p.ended);
+        let periods = &self.facts.alerts[status.alert].periods;
+        let own_end = periods.get(status.period as usize).filter(|_| status.firing).into_iter().flat_map(|p| &p.ended);
         let own_end = own_end.filter(|post| post.ends_at + self.behind(post) <= post.at && !self.is_blurred(post));
-        let later = periods.iter().skip(word.period as usize + 1).flat_map(|period| &period.accepted);
+        let later = periods.iter().skip(status.period as usize + 1).flat_map(|period| &period.accepted);
         self.of_posts(decider, own_end.chain(later))
     }
 
@@ -92,12 +92,12 @@ impl Knowledge<'_> {
     }
 
     /// The difference between the clocks that timed two requests. Closer requests have no known order.
-    pub fn disagreement(&self, one: &Heard, two: &Heard) -> Ms {
+    pub fn disagreement(&self, one: &Request, two: &Request) -> Ms {
         self.error(one).abs_diff(self.error(two))
     }
 
     /// Error of the clock by which the sender of a request went: of three nodes or more the median's.
-    fn error(&self, request: &Heard) -> i64 {
+    fn error(&self, request: &Request) -> i64 {
         let near = self.facts.paths.in_reach(request.node, request.sent) | 1 << request.node;
         let seen = (0..self.scenario.nodes).filter(|node| near & (1 << node) != 0);
         let mut errors: Vec<i64> = seen.map(|node| self.scenario.skew[node]).collect();
@@ -105,19 +105,19 @@ impl Knowledge<'_> {
         errors[(errors.len() - 1) / 2]
     }
 
-    fn of_posts<'b>(&self, decider: &Heard, mut posts: impl Iterator<Item = &'b Accepted>) -> bool {
+    fn of_posts<'b>(&self, decider: &Request, mut posts: impl Iterator<Item = &'b Accepted>) -> bool {
         posts.any(|post| self.reaches(decider, post.process(), post.at))
     }
 
     /// Silences of this alert while it decided: whether it could know of each.
-    pub fn of_silences(&self, decider: &Heard, alert: usize) -> Vec<bool> {
+    pub fn of_silences(&self, decider: &Request, alert: usize) -> Vec<bool> {
         let at = decider.sent;
         let stand = |s: &&Silenced| s.alert == alert && s.acknowledged <= at && at < s.until;
         let silences = self.facts.silences.iter().filter(stand);
         silences.map(|silence| self.reaches(decider, silence.process, silence.acknowledged)).collect()
     }
 
-    fn reaches(&self, decider: &Heard, from: Process, since: Ms) -> bool {
+    fn reaches(&self, decider: &Request, from: Process, since: Ms) -> bool {
         self.facts.paths.reaches(from, since, decider.process(), decider.sent)
     }
 }

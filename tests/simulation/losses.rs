@@ -5,7 +5,7 @@ use crate::{
     judge::{self, Verdict},
     node::PEER_TIMEOUT,
     paths::Process,
-    receiver::{End, Heard, Word},
+    receiver::{End, Request, Status},
     scenario::{Ms, SECOND, Scenario},
     senders::{AlertLife, Facts, Period},
 };
@@ -17,11 +17,11 @@ const QUESTIONS: Ms = 250;
 /// Turns, and the time until nodes believe that one is dead.
 const TURNS: Ms = 10 * SECOND;
 
-pub fn find(scenario: &Scenario, facts: &Facts, heard: &[Heard], verdict: &mut Verdict) {
+pub fn find(scenario: &Scenario, facts: &Facts, requests: &[Request], verdict: &mut Verdict) {
     for integration in 0..scenario.integrations {
         for (alert, life) in facts.alerts.iter().enumerate() {
-            let told = told(heard, integration, alert);
-            let mut course = Course { scenario, facts, heard, integration, alert, life, told, verdict };
+            let notified = notified(requests, integration, alert);
+            let mut course = Course { scenario, facts, requests, integration, alert, life, notified, verdict };
             course.losses();
             course.end();
             course.delay();
@@ -30,21 +30,22 @@ pub fn find(scenario: &Scenario, facts: &Facts, heard: &[Heard], verdict: &mut V
 }
 
 /// Every status of an alert that the receiver accepted, with its time.
-fn told(heard: &[Heard], integration: usize, alert: usize) -> Vec<(Ms, &Word)> {
-    let of_alert = |heard: &'_ Heard| heard.words.iter().position(|word| word.alert == alert);
-    let taken = judge::taken(heard).into_iter().map(|id| &heard[id]).filter(|heard| heard.integration == integration);
-    taken.filter_map(|heard| Some((heard.taken?, &heard.words[of_alert(heard)?]))).collect()
+fn notified(requests: &[Request], integration: usize, alert: usize) -> Vec<(Ms, &Status)> {
+    let of_alert = |request: &'_ Request| request.statuses.iter().position(|status| status.alert == alert);
+    let taken =
+        judge::taken(requests).into_iter().map(|id| &requests[id]).filter(|request| request.integration == integration);
+    taken.filter_map(|request| Some((request.taken?, &request.statuses[of_alert(request)?]))).collect()
 }
 
 /// The notifications of one alert at one integration.
 struct Course<'a> {
     scenario: &'a Scenario,
     facts: &'a Facts,
-    heard: &'a [Heard],
+    requests: &'a [Request],
     integration: usize,
     alert: usize,
     life: &'a AlertLife,
-    told: Vec<(Ms, &'a Word)>,
+    notified: Vec<(Ms, &'a Status)>,
     verdict: &'a mut Verdict,
 }
 
@@ -65,8 +66,13 @@ impl Course<'_> {
 
     fn losses(&mut self) {
         for (number, period) in self.life.periods.iter().enumerate() {
-            let newest = self.told.iter().map(|(_, word)| word.period as usize).filter(|told| *told >= number).max();
-            if self.told.iter().any(|(_, word)| word.period as usize == number) || !self.was_due(period) {
+            let newest = self
+                .notified
+                .iter()
+                .map(|(_, status)| status.period as usize)
+                .filter(|notified| *notified >= number)
+                .max();
+            if self.notified.iter().any(|(_, status)| status.period as usize == number) || !self.was_due(period) {
                 continue;
             }
             if newest.is_some() {
@@ -98,30 +104,30 @@ impl Course<'_> {
     /// The longest time within this span in which the receiver did not believe that the alert fires.
     fn unaware(&self, from: Ms, to: Ms) -> Ms {
         let (mut longest, mut since, mut believes) = (0, from, false);
-        for (at, word) in self.told.iter().filter(|(at, _)| *at < to) {
-            if word.firing && !believes {
+        for (at, status) in self.notified.iter().filter(|(at, _)| *at < to) {
+            if status.firing && !believes {
                 longest = longest.max(at.saturating_sub(since));
-            } else if !word.firing && believes {
+            } else if !status.firing && believes {
                 since = from.max(*at);
             }
-            believes = word.firing;
+            believes = status.firing;
         }
         if believes { longest } else { longest.max(to.saturating_sub(since)) }
     }
 
     /// Checks the final status at the receiver.
     fn end(&mut self) {
-        let (Some(last), Some((_, word))) = (self.life.periods.last(), self.told.last()) else { return };
+        let (Some(last), Some((_, status))) = (self.life.periods.last(), self.notified.last()) else { return };
         let Some(accepted) = last.accepted.first() else { return };
         let is_wrong = if last.ends == Ms::MAX {
-            accepted.at < self.deadline() && !word.firing
+            accepted.at < self.deadline() && !status.firing
         } else {
-            last.is_explicit && !last.ended.is_empty() && last.ends < self.deadline() && word.firing
+            last.is_explicit && !last.ended.is_empty() && last.ends < self.deadline() && status.firing
         };
         if is_wrong && self.was_overtaken() {
             self.verdict.unknown += 1;
         } else if is_wrong && !self.was_quiet(self.scenario.calm_from, self.scenario.end) {
-            let text = format!("WRONG END the receiver was left at {word}");
+            let text = format!("WRONG END the receiver was left at {status}");
             self.violation(text);
         }
     }
@@ -129,26 +135,29 @@ impl Course<'_> {
     /// Whether the final status came from an unanswered request that the receiver accepted after a later, conflicting
     /// one.
     fn was_overtaken(&self) -> bool {
-        let word = |heard: &Heard| heard.words.iter().find(|word| word.alert == self.alert).map(|word| word.firing);
-        let taken = judge::taken(self.heard).into_iter().map(|id| &self.heard[id]);
-        let of_alert = |heard: &&Heard| heard.integration == self.integration && word(heard).is_some();
-        let taken: Vec<&Heard> = taken.filter(of_alert).collect();
+        let status = |request: &Request| {
+            request.statuses.iter().find(|status| status.alert == self.alert).map(|status| status.firing)
+        };
+        let taken = judge::taken(self.requests).into_iter().map(|id| &self.requests[id]);
+        let of_alert = |request: &&Request| request.integration == self.integration && status(request).is_some();
+        let taken: Vec<&Request> = taken.filter(of_alert).collect();
         let Some((last, before)) = taken.split_last() else { return false };
-        last.end() != Some(End::Ok) && before.iter().any(|heard| heard.sent > last.sent && word(heard) != word(last))
+        last.end() != Some(End::Ok)
+            && before.iter().any(|request| request.sent > last.sent && status(request) != status(last))
     }
 
     /// How long the first notification took from when it was due.
     fn delay(&mut self) {
         let Some(period) = self.life.periods.first() else { return };
         let Some(due) = period.accepted.first().map(|post| self.due(post.at + QUESTIONS)) else { return };
-        let Some((at, _)) = self.told.first().copied().filter(|(_, word)| word.period == 0) else { return };
+        let Some((at, _)) = self.notified.first().copied().filter(|(_, status)| status.period == 0) else { return };
         if period.ends <= due || self.was_quiet(0, at) {
             return;
         }
         let delay = at.saturating_sub(due);
         self.verdict.delays.push(delay);
         let limit = u64::try_from(PEER_TIMEOUT.as_millis()).unwrap_or(Ms::MAX) + 5 * SECOND;
-        if self.scenario.class.is_told_in_time() && delay > limit {
+        if self.scenario.class.must_notify_in_time() && delay > limit {
             self.verdict.late += 1;
             let text = format!("LATE a{}: its first notification was due at {due}, {delay} ms before", self.alert);
             self.verdict.violation(at, text);
@@ -156,15 +165,18 @@ impl Course<'_> {
     }
 
     /// When the first attempt of this notification was sent.
-    fn first_try(&self, request: &Heard) -> Ms {
-        let group = |heard: &Heard| heard.words.first().map(|word| self.facts.alerts[word.alert].group);
-        let is_alike = |heard: &&Heard| heard.integration == request.integration && group(heard) == group(request);
-        let before = || self.heard.iter().filter(is_alike).filter(|heard| heard.sent <= request.sent);
-        let told =
-            before().filter(|heard| heard.taken.is_some() && heard.sent < request.sent).map(|heard| heard.sent).max();
+    fn first_try(&self, request: &Request) -> Ms {
+        let group = |request: &Request| request.statuses.first().map(|status| self.facts.alerts[status.alert].group);
+        let is_alike =
+            |request: &&Request| request.integration == request.integration && group(request) == group(request);
+        let before = || self.requests.iter().filter(is_alike).filter(|request| request.sent <= request.sent);
+        let notified = before()
+            .filter(|request| request.taken.is_some() && request.sent < request.sent)
+            .map(|request| request.sent)
+            .max();
         before()
-            .map(|heard| heard.sent)
-            .filter(|sent| told.is_none_or(|told| *sent > told))
+            .map(|request| request.sent)
+            .filter(|sent| notified.is_none_or(|notified| *sent > notified))
             .min()
             .unwrap_or(request.sent)
     }
@@ -174,17 +186,20 @@ impl Course<'_> {
     fn due(&self, accepted: Ms) -> Ms {
         let alerts = || self.facts.alerts.iter().enumerate().filter(|(_, alert)| alert.group == self.life.group);
         let believes = |alert: usize| {
-            let told = told(self.heard, self.integration, alert);
-            told.iter().take_while(|(at, _)| *at < accepted).last().is_some_and(|(_, word)| word.firing)
+            let notified = notified(self.requests, self.integration, alert);
+            notified.iter().take_while(|(at, _)| *at < accepted).last().is_some_and(|(_, status)| status.firing)
         };
         let is_open = alerts().any(|(alert, _)| believes(alert));
-        let of_group = |heard: &&Heard| {
-            heard.integration == self.integration
-                && heard.taken.is_some_and(|at| at < accepted)
-                && heard.words.first().is_some_and(|word| self.facts.alerts[word.alert].group == self.life.group)
+        let of_group = |request: &&Request| {
+            request.integration == self.integration
+                && request.taken.is_some_and(|at| at < accepted)
+                && request
+                    .statuses
+                    .first()
+                    .is_some_and(|status| self.facts.alerts[status.alert].group == self.life.group)
         };
         // A request may leave long after its tick, where others failed before it.
-        let last = self.heard.iter().filter(of_group).map(|heard| self.first_try(heard)).max();
+        let last = self.requests.iter().filter(of_group).map(|request| self.first_try(request)).max();
         if let Some(last) = last.filter(|_| is_open) {
             return next_tick(last, accepted, self.scenario.group_interval);
         }

@@ -133,11 +133,11 @@ impl Node {
     pub fn start(&mut self, around: &Arc<Surrounding>, now: Ms) {
         self.lives += 1;
         let idle = Arc::new(Idle::default());
-        let told = Arc::clone(&idle);
+        let notified = Arc::clone(&idle);
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
-            .on_thread_unpark(move || told.look())
+            .on_thread_unpark(move || notified.look())
             .build()
             .expect("it needs nothing");
         let program: Arc<Mutex<Option<Program>>> = Arc::default();

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_node_takes_along_what_nobody_heard_and_no_disk_holds() {
+    fn unsent_and_unwritten_state_dies_with_its_node() {
         let paths = |dies| {
             let dead = network([None, Some(1), Some(1)], &[]);
             course(vec![(0, network(ALL, &[])), (dies, dead), (9000, network([Some(2), Some(1), Some(1)], &[]))])
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stopped_node_neither_hears_nor_tells() {
+    fn a_paused_node_neither_receives_nor_sends() {
         let stopped = Network { stopped: 0b010, ..network(ALL, &[]) };
         let paths = course(vec![(0, network(ALL, &[])), (5000, stopped), (9000, network(ALL, &[]))]);
         for (from, to) in [(0, 1), (1, 0)] {

@@ -22,21 +22,21 @@ use crate::{
 
 /// The status of one alert in a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Word {
+pub struct Status {
     pub alert: usize,
     /// The sender's number of this firing.
     pub period: u32,
     pub firing: bool,
 }
 
-impl Word {
+impl Status {
     /// Orders the statuses of one alert in time.
     pub fn rank(&self) -> u64 {
         2 * u64::from(self.period) + u64::from(!self.firing)
     }
 }
 
-impl fmt::Display for Word {
+impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "a{}.{}{}", self.alert, self.period, if self.firing { "" } else { " resolved" })
     }
@@ -69,18 +69,18 @@ impl End {
 
 /// One request.
 #[derive(Clone, Debug)]
-pub struct Heard {
+pub struct Request {
     pub node: usize,
     pub life: u64,
     pub integration: usize,
     pub reason: &'static str,
-    pub words: Vec<Word>,
+    pub statuses: Vec<Status>,
     pub sent: Ms,
     pub taken: Option<Ms>,
     pub ended: Option<(Ms, End)>,
 }
 
-impl Heard {
+impl Request {
     /// The program that sent it.
     pub fn process(&self) -> Process {
         (self.node, self.life)
@@ -98,7 +98,7 @@ impl Heard {
 
 /// State of the receiver, or of the way to it from one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mood {
+pub enum Condition {
     Slow,
     Refuse,
     Hang,
@@ -120,11 +120,11 @@ enum Event {
 
 type Answer = Result<Receipt, NotifyError>;
 
-pub struct Ear {
+pub struct ReceiverState {
     pub now: Ms,
     rng: Rng,
-    pub moods: BTreeSet<Mood>,
-    pub heard: Vec<Heard>,
+    pub conditions: BTreeSet<Condition>,
+    pub requests: Vec<Request>,
     events: BTreeMap<(Ms, usize), Event>,
     events_made: usize,
     waiting: BTreeMap<usize, oneshot::Sender<Answer>>,
@@ -138,15 +138,15 @@ pub struct Ear {
 
 /// Clones are the same receiver.
 #[derive(Clone)]
-pub struct Receiver(Arc<Mutex<Ear>>);
+pub struct Receiver(Arc<Mutex<ReceiverState>>);
 
 impl Receiver {
     pub fn new(seed: u64) -> Self {
-        Receiver(Arc::new(Mutex::new(Ear {
+        Receiver(Arc::new(Mutex::new(ReceiverState {
             now: 0,
             rng: Rng::new(seed, 2),
-            moods: BTreeSet::new(),
-            heard: Vec::new(),
+            conditions: BTreeSet::new(),
+            requests: Vec::new(),
             events: BTreeMap::new(),
             events_made: 0,
             waiting: BTreeMap::new(),
@@ -156,12 +156,12 @@ impl Receiver {
         })))
     }
 
-    pub fn ear(&self) -> MutexGuard<'_, Ear> {
+    pub fn state(&self) -> MutexGuard<'_, ReceiverState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Ear {
+impl ReceiverState {
     fn schedule(&mut self, at: Ms, event: Event) {
         self.events_made += 1;
         self.events.insert((at, self.events_made), event);
@@ -176,9 +176,9 @@ impl Ear {
             }
             match entry.remove() {
                 Event::Take(id) => {
-                    let is_cut = self.heard[id].ended.is_some();
+                    let is_cut = self.requests[id].ended.is_some();
                     if !is_cut || self.sturdy.contains(&id) {
-                        self.heard[id].taken = Some(at);
+                        self.requests[id].taken = Some(at);
                     }
                 }
                 Event::End(id, end) => self.answer(id, at, end),
@@ -188,10 +188,10 @@ impl Ear {
     }
 
     fn answer(&mut self, id: usize, at: Ms, end: End) {
-        if self.heard[id].ended.is_some() {
+        if self.requests[id].ended.is_some() {
             return;
         }
-        self.heard[id].ended = Some((at, end));
+        self.requests[id].ended = Some((at, end));
         if let Some(waiting) = self.waiting.remove(&id) {
             // The sender may have gone meanwhile.
             let _ = waiting.send(answer_of(end));
@@ -199,10 +199,10 @@ impl Ear {
     }
 
     /// The receiver is well again: what hangs breaks.
-    pub fn recover(&mut self, mood: Mood) {
-        self.moods.remove(&mood);
+    pub fn recover(&mut self, condition: Condition) {
+        self.conditions.remove(&condition);
         let hanging: Vec<usize> = self.waiting.keys().copied().collect();
-        if matches!(mood, Mood::Hang | Mood::NodeHang(_)) {
+        if matches!(condition, Condition::Hang | Condition::NodeHang(_)) {
             for id in hanging {
                 let has_end = self.events.values().any(|event| matches!(event, Event::End(of, _) if *of == id));
                 if !has_end && self.rng.chance(50) {
@@ -213,10 +213,10 @@ impl Ear {
         }
     }
 
-    fn begin(&mut self, heard: Heard) -> (usize, oneshot::Receiver<Answer>) {
-        let id = self.heard.len();
-        let (sent, node) = (heard.sent, heard.node);
-        self.heard.push(heard);
+    fn begin(&mut self, request: Request) -> (usize, oneshot::Receiver<Answer>) {
+        let id = self.requests.len();
+        let (sent, node) = (request.sent, request.node);
+        self.requests.push(request);
         self.begun.push(id);
         let (sender, receiver) = oneshot::channel();
         self.waiting.insert(id, sender);
@@ -228,49 +228,50 @@ impl Ear {
     }
 
     fn decide(&mut self, id: usize, sent: Ms, node: usize) {
-        let has = |mood: Mood| self.moods.contains(&mood);
-        if has(Mood::NoConnection(node)) {
+        let has = |condition: Condition| self.conditions.contains(&condition);
+        if has(Condition::NoConnection(node)) {
             let at = sent + self.rng.between(1, 50);
             return self.schedule(at, Event::End(id, End::NotSent));
         }
-        if has(Mood::Swallowed(node)) {
+        if has(Condition::Swallowed(node)) {
             return self.schedule(sent + CONNECT_LIMIT, Event::End(id, End::NotSent));
         }
-        for (mood, end) in [(Mood::Denied(node), End::Denied), (Mood::BadGateway(node), End::BadGateway)] {
-            if has(mood) {
+        for (condition, end) in [(Condition::Denied(node), End::Denied), (Condition::BadGateway(node), End::BadGateway)]
+        {
+            if has(condition) {
                 let at = sent + self.rng.between(2, 100);
                 return self.schedule(at, Event::End(id, end));
             }
         }
-        if has(Mood::Hang) || has(Mood::NodeHang(node)) {
+        if has(Condition::Hang) || has(Condition::NodeHang(node)) {
             // A path that swallows everything gives the receiver nothing; a receiver that hangs may have taken it.
-            if has(Mood::Hang) && self.rng.chance(50) {
+            if has(Condition::Hang) && self.rng.chance(50) {
                 let at = sent + self.rng.between(5, 2000);
                 self.schedule(at, Event::Take(id));
             }
             return;
         }
-        if has(Mood::Refuse) {
+        if has(Condition::Refuse) {
             let at = sent + self.rng.between(5, 200);
             return self.schedule(at, Event::End(id, End::Refused));
         }
-        let (taking, answering) = if has(Mood::Slow) {
+        let (taking, answering) = if has(Condition::Slow) {
             let whole = self.rng.between(5 * SECOND, 40 * SECOND);
             let taking = self.rng.between(5, whole);
             (taking, whole - taking)
         } else {
             (self.rng.between(2, 40), self.rng.between(2, 60))
         };
-        let is_lost = self.moods.contains(&Mood::Ambiguous) && self.rng.chance(10);
+        let is_lost = self.conditions.contains(&Condition::Ambiguous) && self.rng.chance(10);
         self.schedule(sent + taking, Event::Take(id));
         let end = if is_lost { End::Broken } else { End::Ok };
         self.schedule(sent + taking + answering.max(1), Event::End(id, end));
     }
 
     fn cut(&mut self, id: usize) {
-        if self.heard[id].ended.is_none() {
+        if self.requests[id].ended.is_none() {
             let end = if self.killing { End::Died } else { End::Cut };
-            self.heard[id].ended = Some((self.now, end));
+            self.requests[id].ended = Some((self.now, end));
             self.waiting.remove(&id);
         }
     }
@@ -324,9 +325,9 @@ impl Notifier for Hook {
             let age = self.clock.monotonic().saturating_duration_since(self.base);
             let by_its_clock = self.born + u64::try_from(age.as_millis()).unwrap_or(0);
             // The node's clock may be ahead.
-            let sent = by_its_clock.min(self.receiver.ear().now);
-            let heard = self.heard(n, sent);
-            let (id, answer) = self.receiver.ear().begin(heard);
+            let sent = by_its_clock.min(self.receiver.state().now);
+            let request = self.request(n, sent);
+            let (id, answer) = self.receiver.state().begin(request);
             let _until_then = CutWhenDropped { receiver: &self.receiver, id };
             answer.await.unwrap_or_else(|_| answer_of(End::Broken))
         })
@@ -334,21 +335,21 @@ impl Notifier for Hook {
 }
 
 impl Hook {
-    fn heard(&self, n: &Notification, sent: Ms) -> Heard {
-        let word = |alert: &carillon::alert::Alert| {
+    fn request(&self, n: &Notification, sent: Ms) -> Request {
+        let status = |alert: &carillon::alert::Alert| {
             let number = |labels: &Labels, name| labels.get(name).and_then(|text| text.parse().ok());
-            Word {
+            Status {
                 alert: number(&alert.labels, "number").unwrap_or(0) as usize,
                 period: number(&alert.annotations, "period").unwrap_or(0),
                 firing: !alert.resolved_at(n.now),
             }
         };
-        Heard {
+        Request {
             node: self.node,
             life: self.life,
             integration: self.integration,
             reason: n.reason.as_str(),
-            words: n.alerts.iter().map(word).collect(),
+            statuses: n.alerts.iter().map(status).collect(),
             sent,
             taken: None,
             ended: None,
@@ -363,7 +364,7 @@ struct CutWhenDropped<'a> {
 
 impl Drop for CutWhenDropped<'_> {
     fn drop(&mut self) {
-        self.receiver.ear().cut(self.id);
+        self.receiver.state().cut(self.id);
     }
 }
 

@@ -19,9 +19,9 @@ use crate::{
     judge::{self, Verdict},
     node::{AHEAD_MAX, Node, Surrounding, wall},
     paths::{MARGIN, Network, Nodes},
-    receiver::{Mood, Receiver},
-    scenario::{Ms, SECOND, Scenario, Trouble},
-    senders::{self, Accepted, Facts, Said, Silenced, Truth},
+    receiver::{Condition, Receiver},
+    scenario::{Fault, Ms, SECOND, Scenario},
+    senders::{self, Accepted, Facts, PostedAlert, Silenced, Truth},
 };
 
 /// The time step; shorter than the network's latency.
@@ -53,7 +53,7 @@ pub struct Run {
     is_udp_blocked: bool,
     latency: (Duration, Duration),
     /// Posts that a stopped node has in its socket.
-    held: Vec<(Ms, usize, Vec<Said>)>,
+    held: Vec<(Ms, usize, Vec<PostedAlert>)>,
     /// When each node's sender is free again.
     sender_free: Vec<Ms>,
     sender_kills: usize,
@@ -141,28 +141,28 @@ impl Run {
             let act = entry.remove();
             self.act(act);
         }
-        self.receiver.ear().advance(self.now);
+        self.receiver.state().advance(self.now);
         for node in &self.nodes {
             if let Some(life) = node.life.as_ref().filter(|life| !life.stopped) {
                 let _span = tracing::error_span!("node", name = %node.name, at = self.now).entered();
                 life.run_until(self.now);
             }
         }
-        let begun = std::mem::take(&mut self.receiver.ear().begun);
+        let begun = std::mem::take(&mut self.receiver.state().begun);
         for id in begun {
             self.aim_at_sender(id);
         }
     }
 
     fn aim_at_sender(&mut self, id: usize) {
-        let aims = self.scenario().class.troubles.contains(&Trouble::KillSender) && !self.calm;
+        let aims = self.scenario().class.faults.contains(&Fault::KillSender) && !self.calm;
         if !aims || self.now < 10 * SECOND || self.sender_kills >= SENDER_KILLS_MAX || !self.rng.chance(20) {
             return;
         }
         self.sender_kills += 1;
         let (node, sent) = {
-            let ear = self.receiver.ear();
-            (ear.heard[id].node, ear.heard[id].sent)
+            let state = self.receiver.state();
+            (state.requests[id].node, state.requests[id].sent)
         };
         let (kill, back) = (self.rng.between(0, 90), self.rng.between(SECOND, 40 * SECOND));
         self.at(sent + kill, Act::Kill(node));
@@ -213,11 +213,11 @@ impl Run {
             }
             Act::Silence { alert, node, lasts } => self.silence(alert, node, lasts),
             Act::Unsilence(node) => self.unsilence(node),
-            Act::Fall(mood) => drop(self.receiver.ear().moods.insert(mood)),
-            Act::Recover(mood) => self.receiver.ear().recover(mood),
+            Act::Fall(condition) => drop(self.receiver.state().conditions.insert(condition)),
+            Act::Recover(condition) => self.receiver.state().recover(condition),
             Act::Calm => self.calm_down(),
             Act::Post => self.post(),
-            Act::Deliver { node, said, again } => self.deliver(node, said, again),
+            Act::Deliver { node, posted, again } => self.deliver(node, posted, again),
         }
     }
 
@@ -235,9 +235,9 @@ impl Run {
             return;
         }
         self.net.kill(self.nodes[node].ip);
-        self.receiver.ear().killing = true;
+        self.receiver.state().killing = true;
         self.nodes[node].kill(&mut self.rng);
-        self.receiver.ear().killing = false;
+        self.receiver.state().killing = false;
         self.held.retain(|(_, held, _)| *held != node);
         self.network_changed();
     }
@@ -258,11 +258,11 @@ impl Run {
         self.network_changed();
         let (due, held) = std::mem::take(&mut self.held).into_iter().partition(|(_, of, _)| *of == node);
         self.held = held;
-        let mut due: Vec<(Ms, usize, Vec<Said>)> = due;
+        let mut due: Vec<(Ms, usize, Vec<PostedAlert>)> = due;
         // Each came over a connection of its own, and they are taken up in any order.
         while !due.is_empty() {
-            let (_, node, said) = due.swap_remove(self.rng.below(due.len()));
-            self.ingest(node, &said);
+            let (_, node, posted) = due.swap_remove(self.rng.below(due.len()));
+            self.ingest(node, &posted);
         }
     }
 
@@ -321,9 +321,9 @@ impl Run {
         self.calm = true;
         self.cuts.clear();
         (self.is_lossy, self.is_udp_blocked, self.latency) = (false, false, LATENCY);
-        let moods: Vec<Mood> = self.receiver.ear().moods.iter().copied().collect();
-        for mood in moods {
-            self.receiver.ear().recover(mood);
+        let conditions: Vec<Condition> = self.receiver.state().conditions.iter().copied().collect();
+        for condition in conditions {
+            self.receiver.state().recover(condition);
         }
         for node in 0..self.nodes.len() {
             self.go_on(node);
@@ -338,8 +338,8 @@ impl Run {
     // Senders.
 
     fn post(&mut self) {
-        let said = senders::post(&self.truth.facts(), &self.around.scenario, self.now);
-        if said.is_empty() {
+        let posted = senders::post(&self.truth.facts(), &self.around.scenario, self.now);
+        if posted.is_empty() {
             return;
         }
         let nodes = self.nodes.len();
@@ -349,23 +349,23 @@ impl Run {
             let at = free.max(self.now + jitter[0]);
             self.sender_free[0] = at;
             let node = self.rng.below(nodes);
-            self.at(at, Act::Deliver { node, said, again: true });
+            self.at(at, Act::Deliver { node, posted, again: true });
         } else {
             for (node, jitter) in jitter.into_iter().enumerate() {
                 let at = self.sender_free[node].max(self.now + jitter);
                 self.sender_free[node] = at;
-                self.at(at, Act::Deliver { node, said: said.clone(), again: false });
+                self.at(at, Act::Deliver { node, posted: posted.clone(), again: false });
             }
         }
     }
 
-    fn deliver(&mut self, node: usize, said: Vec<Said>, again: bool) {
+    fn deliver(&mut self, node: usize, posted: Vec<PostedAlert>, again: bool) {
         if self.nodes[node].program().is_some() {
-            return self.ingest(node, &said);
+            return self.ingest(node, &posted);
         }
         let is_stopped = self.nodes[node].life.as_ref().is_some_and(|life| life.stopped);
         if is_stopped {
-            self.held.push((self.now, node, said));
+            self.held.push((self.now, node, posted));
             if again {
                 // The sender waits, and then gives its next post to another.
                 self.sender_free[0] = self.now + SENDER_TIMEOUT;
@@ -379,29 +379,29 @@ impl Run {
             };
             let alive: Vec<usize> = (0..self.nodes.len()).filter(|node| listens(&self.nodes[*node])).collect();
             match alive.len() {
-                0 => self.at(self.now + 200, Act::Deliver { node, said, again }),
+                0 => self.at(self.now + 200, Act::Deliver { node, posted, again }),
                 count => {
                     let other = alive[self.rng.below(count)];
-                    self.deliver(other, said, again);
+                    self.deliver(other, posted, again);
                 }
             }
         }
     }
 
-    fn ingest(&mut self, node: usize, said: &[Said]) {
+    fn ingest(&mut self, node: usize, posted: &[PostedAlert]) {
         let Some((life, program)) = self.nodes[node].life.as_ref().zip(self.nodes[node].program()) else { return };
-        let posts: Vec<Posted<'static>> = said.iter().map(|said| posted(said, &self.truth.facts())).collect();
+        let posts: Vec<Posted<'static>> = posted.iter().map(|posted| to_post(posted, &self.truth.facts())).collect();
         life.inside(|| program.api.ingest(&posts, program.clock.now()));
         let (at, lives) = (self.now, self.nodes[node].lives);
         let mut facts = self.truth.facts();
         let mut news = Vec::new();
-        for said in said {
-            let accepted = Accepted { at, node, life: lives, ends_at: said.ends_at };
-            let period = &mut facts.alerts[said.alert].periods[said.period];
-            let list = if said.is_end { &mut period.ended } else { &mut period.accepted };
+        for posted in posted {
+            let accepted = Accepted { at, node, life: lives, ends_at: posted.ends_at };
+            let period = &mut facts.alerts[posted.alert].periods[posted.period];
+            let list = if posted.is_end { &mut period.ended } else { &mut period.accepted };
             if list.is_empty() {
-                let what = if said.is_end { "is over" } else { "fires" };
-                news.push(format!("a{}.{} {what} (posted to n{node})", said.alert, said.period));
+                let what = if posted.is_end { "is over" } else { "fires" };
+                news.push(format!("a{}.{} {what} (posted to n{node})", posted.alert, posted.period));
             }
             list.push(accepted);
         }
@@ -427,7 +427,7 @@ impl Run {
         truth.facts().quiet.push((alert, now, until));
         life.spawn(async move {
             if let Ok(id) = program.silences.set(draft).await {
-                let acknowledged = receiver.ear().now.max(now);
+                let acknowledged = receiver.state().now.max(now);
                 let id = id.to_string();
                 truth.facts().silences.push(Silenced { id, alert, process, acknowledged, until });
             }
@@ -450,8 +450,8 @@ impl Run {
 
     fn finish(self) -> Outcome {
         let facts = self.truth.facts();
-        let ear = self.receiver.ear();
-        let mut verdict = judge::judge(&self.around.scenario, &facts, &ear.heard);
+        let state = self.receiver.state();
+        let mut verdict = judge::judge(&self.around.scenario, &facts, &state.requests);
         for silence in facts.silences.iter() {
             for node in &self.nodes {
                 if let Some(program) = node.program()
@@ -466,8 +466,8 @@ impl Run {
             }
         }
         let mut trace = self.trace.clone();
-        for (id, heard) in ear.heard.iter().enumerate() {
-            trace.extend(judge::lines(id, heard));
+        for (id, request) in state.requests.iter().enumerate() {
+            trace.extend(judge::lines(id, request));
         }
         trace.sort_by_key(|(at, _)| *at);
         let mark = trace.iter().fold(0u64, |mark, (at, line)| {
@@ -477,22 +477,22 @@ impl Run {
     }
 }
 
-fn posted(said: &Said, facts: &Facts) -> Posted<'static> {
-    let life = &facts.alerts[said.alert];
+fn to_post(posted: &PostedAlert, facts: &Facts) -> Posted<'static> {
+    let life = &facts.alerts[posted.alert];
     let text = |n: usize| Cow::<'static, str>::Owned(n.to_string());
     let mut labels: Vec<(Cow<'static, str>, Cow<'static, str>)> = vec![
-        ("alertname".into(), format!("a{}", said.alert).into()),
+        ("alertname".into(), format!("a{}", posted.alert).into()),
         ("group".into(), text(life.group)),
-        ("number".into(), text(said.alert)),
+        ("number".into(), text(posted.alert)),
     ];
     sort_pairs(&mut labels);
     Posted {
         fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
         labels,
-        annotations: vec![("period".into(), text(said.period))],
+        annotations: vec![("period".into(), text(posted.period))],
         generator_url: "".into(),
-        starts_at: wall(said.starts_at),
-        ends_at: wall(said.ends_at),
+        starts_at: wall(posted.starts_at),
+        ends_at: wall(posted.ends_at),
         timeout: false,
         start_given: true,
     }

@@ -9,7 +9,7 @@ pub const SECOND: Ms = 1000;
 
 /// What can go wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum Fault {
     /// `kill -9`, and a start a while later.
     Kill,
     /// The same, within 90 ms of the beginning of a send.
@@ -54,7 +54,7 @@ pub enum Trouble {
     Lag,
 }
 
-impl Trouble {
+impl Fault {
     fn is_one_bad_way(self) -> bool {
         matches!(self, T::Denied | T::BadGateway | T::Swallowed)
     }
@@ -64,7 +64,7 @@ impl Trouble {
 #[derive(Clone, Copy, Debug)]
 pub struct Class {
     pub name: &'static str,
-    pub troubles: &'static [Trouble],
+    pub faults: &'static [Fault],
     /// A load balancer gives each post to one node; otherwise every node gets all.
     pub load_balanced: bool,
     /// A group interval below the peer timeout.
@@ -77,19 +77,19 @@ impl Class {
     /// Requests never fail, nor take long, for the receiver's sake.
     pub fn is_receiver_well(&self) -> bool {
         let ill = [T::Slow, T::Refuse, T::Hang, T::Ambiguous, T::NoConnection, T::NodeHang];
-        !self.troubles.iter().any(|trouble| ill.contains(trouble) || trouble.is_one_bad_way())
+        !self.faults.iter().any(|fault| ill.contains(fault) || fault.is_one_bad_way())
     }
 
     /// Only one node's path to the receiver is broken, so another node has to notify in time.
-    pub fn is_told_in_time(&self) -> bool {
-        matches!(self.troubles, [trouble] if trouble.is_one_bad_way())
+    pub fn must_notify_in_time(&self) -> bool {
+        matches!(self.faults, [fault] if fault.is_one_bad_way())
     }
 }
 
-use Trouble as T;
+use Fault as T;
 
-const fn class(name: &'static str, troubles: &'static [Trouble]) -> Class {
-    Class { name, troubles, load_balanced: false, quick: false, skew: false }
+const fn class(name: &'static str, faults: &'static [Fault]) -> Class {
+    Class { name, faults, load_balanced: false, quick: false, skew: false }
 }
 
 const fn balanced(class: Class) -> Class {
@@ -229,7 +229,7 @@ impl Scenario {
     pub fn drawn(seed: u64, class: Class, together: Together, minutes: u64) -> Self {
         let rng = &mut Rng::new(seed, 1);
         let nodes = rng.pick(&[3, 3, 3, 3, 2, 4, 5]);
-        let nodes = if class.troubles.contains(&T::Bridge) { nodes.max(3) } else { nodes };
+        let nodes = if class.faults.contains(&T::Bridge) { nodes.max(3) } else { nodes };
         let end = minutes * 60 * SECOND;
         let (group_wait, group_interval) = if class.quick {
             (2 * SECOND, 5 * SECOND)

@@ -101,14 +101,14 @@ fn periods(scenario: &Scenario, rng: &mut Rng) -> Vec<Period> {
 
 impl Facts {
     /// The period that is firing at `at`.
-    pub fn burning(&self, alert: usize, at: Ms) -> Option<(usize, &Period)> {
+    pub fn firing_at(&self, alert: usize, at: Ms) -> Option<(usize, &Period)> {
         self.alerts[alert].periods.iter().enumerate().find(|(_, p)| p.starts <= at && at < p.ends)
     }
 }
 
 /// What a sender says of one alert in one post.
 #[derive(Clone, Copy, Debug)]
-pub struct Said {
+pub struct PostedAlert {
     pub alert: usize,
     pub period: usize,
     pub starts_at: Ms,
@@ -120,16 +120,16 @@ pub struct Said {
 const REPEATED: Ms = 90 * SECOND;
 
 /// The alerts to post at `now`.
-pub fn post(facts: &Facts, scenario: &Scenario, now: Ms) -> Vec<Said> {
+pub fn post(facts: &Facts, scenario: &Scenario, now: Ms) -> Vec<PostedAlert> {
     let mut all = Vec::new();
     for (alert, life) in facts.alerts.iter().enumerate() {
         let newest = life.periods.iter().enumerate().rev().find(|(_, period)| period.starts <= now);
         let Some((number, period)) = newest else { continue };
-        let said = |ends_at, is_end| Said { alert, period: number, starts_at: period.starts, ends_at, is_end };
+        let posted = |ends_at, is_end| PostedAlert { alert, period: number, starts_at: period.starts, ends_at, is_end };
         if now < period.ends {
-            all.push(said(now + scenario.life(), false));
+            all.push(posted(now + scenario.life(), false));
         } else if period.is_explicit && now < period.ends + REPEATED {
-            all.push(said(period.ends, true));
+            all.push(posted(period.ends, true));
         }
     }
     all

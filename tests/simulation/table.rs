@@ -81,12 +81,12 @@ impl Line {
 
     pub fn read(text: &str) -> Option<Self> {
         let (head, delays) = text.split_once('/')?;
-        let mut words = head.split_whitespace();
-        let mut line = Line { class: words.next()?.to_owned(), ..Line::default() };
+        let mut statuses = head.split_whitespace();
+        let mut line = Line { class: statuses.next()?.to_owned(), ..Line::default() };
         for number in line.numbers() {
-            *number = words.next()?.parse().ok()?;
+            *number = statuses.next()?.parse().ok()?;
         }
-        line.delays = delays.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+        line.delays = delays.split_whitespace().filter_map(|status| status.parse().ok()).collect();
         Some(line)
     }
 

@@ -82,8 +82,8 @@ impl Neighbours for Lacking {
         self.whole.is_settled()
     }
 
-    fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others {
-        let others = self.whole.others(key, tells, base);
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
+        let others = self.whole.others(key, log_count, base);
         match self.without {
             Without::Questions => Others { claim_until: None, turn: base + self.peer_timeout * self.position() },
             Without::Claims => Others { claim_until: None, ..others },
@@ -102,8 +102,8 @@ impl Neighbours for Lacking {
         })
     }
 
-    fn begin(&self, key: &LogKey, tells: u64) -> bool {
-        !self.without.asks() || self.whole.begin(key, tells) || self.without == Without::Claims
+    fn begin(&self, key: &LogKey, log_count: u64) -> bool {
+        !self.without.asks() || self.whole.begin(key, log_count) || self.without == Without::Claims
     }
 
     fn limit(&self, key: &LogKey) -> Option<Duration> {
@@ -118,16 +118,16 @@ impl Neighbours for Lacking {
         }
     }
 
-    fn holder(&self, key: &LogKey, tells: u64) -> Option<(Name, Phase)> {
-        self.whole.holder(key, tells)
+    fn holder(&self, key: &LogKey, log_count: u64) -> Option<(Name, Phase)> {
+        self.whole.holder(key, log_count)
     }
 
-    fn order(&self, key: &LogKey, tells: u64) -> Vec<Name> {
-        self.whole.order(key, tells)
+    fn order(&self, key: &LogKey, log_count: u64) -> Vec<Name> {
+        self.whole.order(key, log_count)
     }
 
-    fn failures(&self, key: &LogKey, tells: u64) -> u32 {
-        self.whole.failures(key, tells)
+    fn failures(&self, key: &LogKey, log_count: u64) -> u32 {
+        self.whole.failures(key, log_count)
     }
 
     fn unreachable_peers(&self) -> Vec<Name> {

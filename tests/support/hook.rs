@@ -15,14 +15,14 @@ use serde_json::Value;
 
 /// One request.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct Notification {
     pub path: String,
     pub json: Value,
     /// When it had been read whole.
     pub arrived: Instant,
 }
 
-impl Told {
+impl Notification {
     /// Label values of the alerts, sorted.
     pub fn alerts(&self, label: &str) -> Vec<String> {
         let mut names: Vec<String> = self.json["alerts"]
@@ -40,7 +40,7 @@ impl Told {
 
 pub struct Hook {
     pub address: String,
-    told: Arc<Mutex<Vec<Told>>>,
+    notifications: Arc<Mutex<Vec<Notification>>>,
     /// What requests are answered with.
     status: Arc<AtomicU16>,
 }
@@ -49,16 +49,16 @@ impl Hook {
     pub fn start() -> Hook {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let told: Arc<Mutex<Vec<Told>>> = Arc::default();
+        let notifications: Arc<Mutex<Vec<Notification>>> = Arc::default();
         let status = Arc::new(AtomicU16::new(200));
-        let (record, answers) = (Arc::clone(&told), Arc::clone(&status));
+        let (record, answers) = (Arc::clone(&notifications), Arc::clone(&status));
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let (record, status) = (Arc::clone(&record), Arc::clone(&answers));
                 thread::spawn(move || serve(&stream, &record, &status));
             }
         });
-        Hook { address, told, status }
+        Hook { address, notifications, status }
     }
 
     pub fn url(&self) -> String {
@@ -70,17 +70,17 @@ impl Hook {
         self.status.store(status, Ordering::SeqCst);
     }
 
-    pub fn told(&self) -> Vec<Told> {
-        self.told.lock().unwrap().clone()
+    pub fn notifications(&self) -> Vec<Notification> {
+        self.notifications.lock().unwrap().clone()
     }
 
     /// Waits until `accept` returns a value for the recorded notifications.
-    pub fn wait<T>(&self, text: &str, mut accept: impl FnMut(&[Told]) -> Option<T>) -> T {
-        super::wait_for(text, Duration::from_secs(40), || accept(&self.told.lock().unwrap()))
+    pub fn wait<T>(&self, text: &str, mut accept: impl FnMut(&[Notification]) -> Option<T>) -> T {
+        super::wait_for(text, Duration::from_secs(40), || accept(&self.notifications.lock().unwrap()))
     }
 }
 
-fn serve(stream: &TcpStream, record: &Mutex<Vec<Told>>, status: &AtomicU16) -> Option<()> {
+fn serve(stream: &TcpStream, record: &Mutex<Vec<Notification>>, status: &AtomicU16) -> Option<()> {
     let mut reader = BufReader::new(stream);
     loop {
         let (path, body) = read_request(&mut reader).ok()??;
@@ -88,7 +88,7 @@ fn serve(stream: &TcpStream, record: &Mutex<Vec<Told>>, status: &AtomicU16) -> O
         if status == 200 {
             // Recorded before responding, so that everything the sender counts as delivered is visible to the test.
             let json = serde_json::from_slice(&body).unwrap_or(Value::Null);
-            record.lock().unwrap().push(Told { path, json, arrived: Instant::now() });
+            record.lock().unwrap().push(Notification { path, json, arrived: Instant::now() });
         }
         let mut writer = stream;
         // One write, because the kernel would delay a second one by 40 ms.

@@ -158,7 +158,12 @@ impl Deliveries {
     /// Adds content that was not delivered to the backlog, so that its alerts are notified even if they resolve meanwhile.
     pub fn postpone(&self, key: &LogKey, content: &Content) {
         if let Some(delivery) = self.table.lock().by_key.get_mut(key) {
-            delivery.backlog.add(content.notification.now, content.tells(), content.firing(), content.explicit_ends());
+            delivery.backlog.add(
+                content.notification.now,
+                content.log_count(),
+                content.firing(),
+                content.explicit_ends(),
+            );
         }
     }
 
@@ -352,7 +357,7 @@ impl Deliveries {
     /// Schedules the retry, if there is one. Returns what the peers need to know.
     fn fail(&self, table: &mut Table, target: &Target, failure: &Failure) -> Option<Failing> {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
-        let (now, tells) = (self.clock.monotonic(), self.notifications_logged(key));
+        let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
         let failures = &mut table.by_key.get_mut(key)?.failures;
         if failure.cut_off == Some(CutOff::AtLimit) {
             failures.double_limit();
@@ -362,9 +367,9 @@ impl Deliveries {
             table.remove(lane, key);
             // Each peer tries once; this node waits for the next flush.
             let retry_at = now + interval / 2;
-            return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, tells });
+            return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });
         }
-        let (elsewhere, longest) = (self.peer.failures(key, tells), retry::longest_wait(interval));
+        let (elsewhere, longest) = (self.peer.failures(key, log_count), retry::longest_wait(interval));
         failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
         let given_up = failure.cut_off == Some(CutOff::ForNewAlerts);
         if given_up {
@@ -374,17 +379,24 @@ impl Deliveries {
         table.lanes.failed(lane, key, now, longest);
         self.sleep(table, key, retry_at);
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
-        Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, tells })
+        Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, log_count })
     }
 
     /// Lets the peers take over at once.
     fn abandoned(&self, key: &LogKey) -> Failing {
-        let (tells, limit) = (self.notifications_logged(key), Failures::default().attempt_limit);
-        Failing { retry_at: self.clock.monotonic(), hand_over: true, permanent: false, given_up: true, limit, tells }
+        let (log_count, limit) = (self.notifications_logged(key), Failures::default().attempt_limit);
+        Failing {
+            retry_at: self.clock.monotonic(),
+            hand_over: true,
+            permanent: false,
+            given_up: true,
+            limit,
+            log_count,
+        }
     }
 
     fn notifications_logged(&self, key: &LogKey) -> u64 {
-        self.nflog.peek(key).map_or(0, |entry| entry.tells)
+        self.nflog.peek(key).map_or(0, |entry| entry.log_count)
     }
 }
 

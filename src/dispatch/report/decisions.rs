@@ -131,7 +131,7 @@ impl DecisionWriter {
         let (mut until, mut claim, mut log, mut order) = (None, None, None, Vec::new());
         let (outcome, why) = match &record.outcome {
             attempt::Outcome::Notified { entry, .. } => {
-                log = Some(Logged { notifications: entry.tells, at: entry.told_at });
+                log = Some(Logged { notifications: entry.log_count, at: entry.notified_at });
                 let log_only = request.is_some_and(|request| request.log_only);
                 (if log_only { Outcome::LoggedOnly } else { Outcome::Notified }, why_due)
             }
@@ -149,7 +149,7 @@ impl DecisionWriter {
                         (Outcome::Deferred, Why::Claimed)
                     }
                     WaitReason::Position => {
-                        order = self.peer.order(key, self.nflog.peek(key).map_or(0, |entry| entry.tells));
+                        order = self.peer.order(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count));
                         (Outcome::Deferred, Why::EarlierPosition)
                     }
                 }
@@ -214,8 +214,8 @@ impl DecisionWriter {
 
     /// The peer that holds a valid claim.
     fn holder(&self, key: &LogKey) -> Option<Claim> {
-        let tells = self.nflog.peek(key).map_or(0, |entry| entry.tells);
-        let (holder, phase) = self.peer.holder(key, tells)?;
+        let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
+        let (holder, phase) = self.peer.holder(key, log_count)?;
         let phase = match phase {
             claims::Phase::Sending => Phase::Sending,
             claims::Phase::Failing => Phase::Failing,
@@ -226,7 +226,7 @@ impl DecisionWriter {
 
     /// The peer that has notified since `tick`, if any.
     fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
-        let entry = entry.filter(|entry| entry.told_at >= tick - CLOCK_NOISE)?;
+        let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_NOISE)?;
         let writer = last_writer(entry);
         let own = self.decisions.node().map(Writer::named);
         (own != Some(writer)).then(|| self.peer.name_of(writer).unwrap_or_else(|| "another node".into()))

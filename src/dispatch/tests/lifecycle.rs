@@ -6,7 +6,7 @@ use super::{
     fixtures,
     world::{Answer, Setup, World},
 };
-use crate::nflog::Tell;
+use crate::nflog::Delivered;
 
 #[tokio::test(start_paused = true)]
 async fn a_restart_does_not_notify_again_and_resumes_the_schedule() {
@@ -117,8 +117,8 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
     w.fire(&["a"]);
     w.at(24.2).await;
     let (key, seen) = w.nflog.all().remove(0);
-    let tell = Tell {
-        firing: seen.all_told().map(|(alert, _)| (alert, 1)).collect(),
+    let delivered = Delivered {
+        firing: seen.histories().map(|(alert, _)| (alert, 1)).collect(),
         seen: Some(seen),
         due: w.time(24.0),
         sent: w.time(24.0),
@@ -128,7 +128,7 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
         memory: None,
         repeat_interval: Duration::from_secs(100),
     };
-    let _ = w.nflog.record(&key, &tell);
+    let _ = w.nflog.record(&key, &delivered);
     w.at(26.0).await;
     w.fire(&["b"]);
     w.at(140.0).await;

@@ -44,7 +44,7 @@ pub struct Claim {
     pub seq: u64,
     pub phase: Phase,
     /// The log entry's count of notifications when sending began.
-    pub tells: u64,
+    pub log_count: u64,
     /// Since the attempt began; 0 if it failed.
     pub age: u64,
     /// How long the attempt may take.

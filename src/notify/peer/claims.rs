@@ -42,7 +42,7 @@ impl Claims {
     }
 
     /// What delays a notification that has been due since `base`.
-    pub fn others(&mut self, key: &LogKey, tells: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
+    pub fn others(&mut self, key: &LogKey, log_count: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
         let id = KeyId::of(key);
         if !self.keys.contains_key(&id) {
             let turn = base + turn_of(roster, |name| (true, 0, name));
@@ -52,8 +52,8 @@ impl Claims {
             return Others { claim_until: None, turn };
         }
         let state = self.keys.entry(id).or_default();
-        let (claim_until, base) = (state.valid_until(tells, roster, now), state.base(tells, base, roster));
-        let rank = |name| state.rank_of(name, tells, roster);
+        let (claim_until, base) = (state.valid_until(log_count, roster, now), state.base(log_count, base, roster));
+        let rank = |name| state.rank_of(name, log_count, roster);
         let turn = base + turn_of(roster, rank);
         if claim_until.is_some() || turn > now {
             state.waiting = Some(key.clone());
@@ -62,11 +62,11 @@ impl Claims {
     }
 
     /// This node begins to ask. Returns the claim that goes with the question.
-    pub fn ask(&mut self, key: KeyId, tells: u64, limit: Duration, now: Instant) -> Claim {
+    pub fn ask(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) -> Claim {
         let state = self.keys.entry(key).or_default();
         // An earlier cancelled request is not part of this attempt.
         let failing = state.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
-        let own = OwnClaim { phase: Phase::Asking, started: now, tells, limit, yielded: false, failing };
+        let own = OwnClaim { phase: Phase::Asking, started: now, log_count, limit, yielded: false, failing };
         state.waiting = None;
         state.own = Some(own.clone());
         self.next_claim(key, &own, now)
@@ -76,21 +76,21 @@ impl Claims {
     ///
     /// It may not if the log has advanced since it asked. Peers with the newer entry consider the question closed, and
     /// may have agreed to another node since.
-    pub fn begin(&mut self, key: KeyId, tells: u64, roster: &Roster, now: Instant) -> bool {
+    pub fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
         let Some(state) = self.keys.get_mut(&key) else { return false };
-        let is_claimed = state.valid_until(tells, roster, now).is_some();
+        let is_claimed = state.valid_until(log_count, roster, now).is_some();
         let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Asking) else { return false };
-        if own.yielded || is_claimed || tells > own.tells {
+        if own.yielded || is_claimed || log_count > own.log_count {
             return false;
         }
-        (own.phase, own.tells, own.started) = (Phase::Sending, tells, now);
+        (own.phase, own.log_count, own.started) = (Phase::Sending, log_count, now);
         self.sending += 1;
         true
     }
 
     /// A lower bound of how often reachable peers have failed with this key.
-    pub fn failures(&self, key: KeyId, tells: u64, roster: &Roster) -> u32 {
-        self.keys.get(&key).map_or(0, |state| state.hand_overs(tells, roster))
+    pub fn failures(&self, key: KeyId, log_count: u64, roster: &Roster) -> u32 {
+        self.keys.get(&key).map_or(0, |state| state.hand_overs(log_count, roster))
     }
 
     /// The longest time limit that a failing peer has announced.
@@ -143,7 +143,7 @@ impl Claims {
         let state = self.keys.entry(key).or_default();
         let (refusals, since) = before.map_or((1, now), |failed| (failed.refusals.saturating_add(1), failed.since));
         let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
-        let hands_over = failing.hand_over || has_tried_enough || state.hand_overs(failing.tells, roster) > 0;
+        let hands_over = failing.hand_over || has_tried_enough || state.hand_overs(failing.log_count, roster) > 0;
         let is_next_free = hands_over && state.has_untried(&failing, roster, now);
         let hand_overs = before.map_or(0, |failed| failed.hand_overs);
         let failed = Failed {
@@ -158,7 +158,7 @@ impl Claims {
         let own = OwnClaim {
             phase: Phase::Failing,
             started,
-            tells: failing.tells,
+            log_count: failing.log_count,
             limit: failing.limit,
             yielded: false,
             failing: Some(failed),
@@ -185,7 +185,7 @@ impl Claims {
             key,
             seq: self.seq,
             phase: own.phase,
-            tells: own.tells,
+            log_count: own.log_count,
             age: millis(now.saturating_duration_since(began)),
             limit: millis(own.limit),
             retry_in: failed
@@ -197,8 +197,8 @@ impl Claims {
     }
 
     /// Answers the question of `asker`, given the local log entry's count of notifications.
-    pub fn answer(&mut self, asker: &Name, claim: &Claim, tells: u64, roster: &Roster, now: Instant) -> Reply {
-        let has_rivals = !self.rivals(asker, claim, tells, roster, now).is_empty();
+    pub fn answer(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Reply {
+        let has_rivals = !self.rivals(asker, claim, log_count, roster, now).is_empty();
         let Some(state) = self.keys.get_mut(&claim.key) else {
             return Reply { yes: true, own: None, others: Vec::new() };
         };
@@ -218,7 +218,7 @@ impl Claims {
         for remote in &mut state.others {
             if remote.holder == *asker {
                 remote.agreed = yes;
-                remote.outdated = tells > remote.tells;
+                remote.outdated = log_count > remote.log_count;
                 continue;
             }
             let age = now.saturating_duration_since(remote.at);
@@ -233,7 +233,7 @@ impl Claims {
 
     /// The nodes that the question of `asker` has to be forwarded to first: those with a later position that got a
     /// "yes" from here. The asker may not reach them, and they are either sending by now or have to yield.
-    pub fn rivals(&mut self, asker: &Name, claim: &Claim, tells: u64, roster: &Roster, now: Instant) -> Vec<Name> {
+    pub fn rivals(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         self.receive(asker, claim, Duration::ZERO, now);
         let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
         let Some(state) = self.keys.get(&claim.key) else { return Vec::new() };
@@ -242,7 +242,7 @@ impl Claims {
                 && remote.agreed
                 && remote.holder != *asker
                 && remote.rank() > theirs
-                && remote.valid_until(tells, now).is_some()
+                && remote.valid_until(log_count, now).is_some()
                 && roster.live.contains(&remote.holder)
         };
         state.others.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
@@ -292,7 +292,7 @@ impl Claims {
             holder: holder.clone(),
             seq: claim.seq,
             phase: claim.phase,
-            tells: claim.tells,
+            log_count: claim.log_count,
             at,
             started: now.checked_sub(began).unwrap_or(at),
             limit: span(claim.limit),
@@ -360,17 +360,17 @@ impl Claims {
 
     /// Handles a new log entry. `wrote` says whether it has a notification from a node's attempt that began at the
     /// given instant. Other senders keep their claims: two nodes may both have begun during a partition.
-    pub fn note_logged(&mut self, key: KeyId, tells: u64, wrote: impl Fn(&str, Instant) -> bool) {
+    pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(state) = self.keys.get_mut(&key) else { return };
         for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
             remote.is_logged |= wrote(&remote.holder, remote.started);
-            remote.outdated = tells > remote.tells;
+            remote.outdated = log_count > remote.log_count;
             if remote.phase == Phase::Sending && !remote.is_logged {
-                remote.concurrent_count = tells;
+                remote.concurrent_count = log_count;
             }
         }
         if let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Sending) {
-            own.tells = own.tells.max(tells);
+            own.log_count = own.log_count.max(log_count);
         }
         state.orphans.release(wrote);
     }
@@ -387,11 +387,11 @@ impl Claims {
     }
 
     /// Unreachable peers that may still be sending.
-    pub fn unreachable_holders(&self, key: KeyId, tells: u64, roster: &Roster, now: Instant) -> Vec<Name> {
+    pub fn unreachable_holders(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         let Some(state) = self.keys.get(&key) else { return Vec::new() };
         let may_send = |remote: &&PeerClaim| {
             remote.is_active()
-                && !remote.is_released(tells)
+                && !remote.is_released(log_count)
                 && now < remote.at + ASK_UNREACHABLE_FOR
                 && !roster.live.contains(&remote.holder)
         };
@@ -400,9 +400,9 @@ impl Claims {
 
     /// For display: the peer whose claim is valid the longest, and its phase.
     #[must_use]
-    pub fn holder(&self, key: KeyId, tells: u64, now: Instant) -> Option<(Name, Phase)> {
+    pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, Phase)> {
         let valid = |remote: &PeerClaim| {
-            remote.valid_until(tells, now).map(|until| (until, remote.holder.clone(), remote.phase))
+            remote.valid_until(log_count, now).map(|until| (until, remote.holder.clone(), remote.phase))
         };
         let (_, holder, phase) =
             self.keys.get(&key)?.others.iter().filter_map(valid).max_by_key(|(until, ..)| *until)?;
@@ -411,10 +411,10 @@ impl Claims {
 
     /// For display: the ready nodes by position.
     #[must_use]
-    pub fn order(&self, key: KeyId, tells: u64, roster: &Roster) -> Vec<Name> {
+    pub fn order(&self, key: KeyId, log_count: u64, roster: &Roster) -> Vec<Name> {
         let mut names = roster.ready.clone();
         if let Some(state) = self.keys.get(&key) {
-            names.sort_by(|a, b| state.rank_of(a, tells, roster).cmp(&state.rank_of(b, tells, roster)));
+            names.sort_by(|a, b| state.rank_of(a, log_count, roster).cmp(&state.rank_of(b, log_count, roster)));
         }
         names
     }

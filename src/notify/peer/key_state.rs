@@ -25,7 +25,7 @@ const FAILURE_KEPT: Duration = Duration::from_secs(120);
 pub struct OwnClaim {
     pub phase: Phase,
     pub started: Instant,
-    pub tells: u64,
+    pub log_count: u64,
     pub limit: Duration,
     /// The question is void: a peer with an earlier position asked meanwhile, or this process was paused.
     pub yielded: bool,
@@ -52,7 +52,7 @@ pub struct PeerClaim {
     pub holder: Name,
     pub seq: u64,
     pub phase: Phase,
-    pub tells: u64,
+    pub log_count: u64,
     pub at: Instant,
     pub started: Instant,
     pub limit: Duration,
@@ -92,8 +92,8 @@ impl PeerClaim {
     }
 
     /// Whether the log has advanced past the claim.
-    pub fn is_released(&self, tells: u64) -> bool {
-        tells > self.tells.max(self.concurrent_count)
+    pub fn is_released(&self, log_count: u64) -> bool {
+        log_count > self.log_count.max(self.concurrent_count)
     }
 
     /// It may have sent something that is not in the log.
@@ -112,9 +112,9 @@ impl PeerClaim {
     }
 
     /// When it expires unless it is renewed; `None` if it is not valid.
-    pub fn valid_until(&self, tells: u64, now: Instant) -> Option<Instant> {
+    pub fn valid_until(&self, log_count: u64, now: Instant) -> Option<Instant> {
         let expires = (self.at + CLAIM_AGE_MAX).min(self.overdue_at());
-        (self.is_active() && !self.is_released(tells) && now < expires).then_some(expires)
+        (self.is_active() && !self.is_released(log_count) && now < expires).then_some(expires)
     }
 
     /// The claim for relaying. Its count includes concurrent notifications, or a node that has those would consider it
@@ -124,7 +124,7 @@ impl PeerClaim {
             key,
             seq: self.seq,
             phase: self.phase,
-            tells: self.tells.max(self.concurrent_count),
+            log_count: self.log_count.max(self.concurrent_count),
             age: millis(self.at.saturating_duration_since(self.started)),
             limit: millis(self.limit),
             retry_in: millis(self.retry_at.saturating_duration_since(self.at)),
@@ -158,31 +158,31 @@ impl PeerClaim {
 }
 
 impl KeyState {
-    pub fn valid_until(&self, tells: u64, roster: &Roster, now: Instant) -> Option<Instant> {
+    pub fn valid_until(&self, log_count: u64, roster: &Roster, now: Instant) -> Option<Instant> {
         let asking = self.own.as_ref().filter(|own| own.phase == Phase::Asking && !own.yielded);
         let mine = asking.map(|own| own.rank(&roster.me));
         let comes_later =
             |remote: &PeerClaim| remote.phase == Phase::Asking && mine.is_some_and(|mine| remote.rank() > mine);
         let valid = self.others.iter().filter(|remote| !comes_later(remote));
-        let claim = valid.filter_map(|remote| remote.valid_until(tells, now)).max();
+        let claim = valid.filter_map(|remote| remote.valid_until(log_count, now)).max();
         claim.max(self.refused_until.filter(|until| *until > now))
     }
 
     /// Reachable peers that have failed to deliver the notification that is still due.
-    pub fn failing(&self, tells: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
+    pub fn failing(&self, log_count: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
         self.others.iter().filter(move |remote| {
-            remote.phase == Phase::Failing && !remote.is_released(tells) && roster.live.contains(&remote.holder)
+            remote.phase == Phase::Failing && !remote.is_released(log_count) && roster.live.contains(&remote.holder)
         })
     }
 
-    pub fn hand_overs(&self, tells: u64, roster: &Roster) -> u32 {
-        self.failing(tells, roster).map(|remote| remote.hand_overs).sum()
+    pub fn hand_overs(&self, log_count: u64, roster: &Roster) -> u32 {
+        self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
     }
 
     /// Whether some ready peer has not tried yet. A permanent refusal counts only until the next flush.
     pub fn has_untried(&self, failing: &Failing, roster: &Roster, now: Instant) -> bool {
         let has_tried = |name: &Name| {
-            let mut remote = self.failing(failing.tells, roster).filter(|remote| remote.holder == *name);
+            let mut remote = self.failing(failing.log_count, roster).filter(|remote| remote.holder == *name);
             remote.any(|remote| remote.hand_overs > 0 && !(failing.permanent && remote.retry_at <= now))
         };
         roster.ready.iter().any(|name| *name != roster.me && !has_tried(name))
@@ -190,16 +190,16 @@ impl KeyState {
 
     /// The instant from which the delays of positions count: after failures, the latest retry time of any reachable
     /// node.
-    pub fn base(&self, tells: u64, base: Instant, roster: &Roster) -> Instant {
+    pub fn base(&self, log_count: u64, base: Instant, roster: &Roster) -> Instant {
         let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
-        self.failing(tells, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)
+        self.failing(log_count, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)
     }
 
-    pub fn rank_of<'a>(&self, name: &'a str, tells: u64, roster: &Roster) -> Rank<'a> {
+    pub fn rank_of<'a>(&self, name: &'a str, log_count: u64, roster: &Roster) -> Rank<'a> {
         if name == &*roster.me {
             return rank_of(self.own.as_ref().and_then(|own| own.failing), name);
         }
-        let remote = self.others.iter().find(|remote| &*remote.holder == name && !remote.is_released(tells));
+        let remote = self.others.iter().find(|remote| &*remote.holder == name && !remote.is_released(log_count));
         remote.map_or((true, 0, name), |remote| (!remote.incumbent, remote.hand_overs, name))
     }
 }

@@ -33,17 +33,17 @@ pub struct Peer(Option<Arc<dyn Neighbours>>);
 pub trait Neighbours: fmt::Debug + Send + Sync {
     fn settle(&self) -> BoxFuture<'_, bool>;
     fn is_settled(&self) -> bool;
-    fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others;
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others;
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
-    fn begin(&self, key: &LogKey, tells: u64) -> bool;
+    fn begin(&self, key: &LogKey, log_count: u64) -> bool;
     fn limit(&self, key: &LogKey) -> Option<Duration>;
     fn extend(&self, _key: &LogKey, _limit: Duration) {}
-    fn failures(&self, _key: &LogKey, _tells: u64) -> u32 {
+    fn failures(&self, _key: &LogKey, _log_count: u64) -> u32 {
         0
     }
     fn end(&self, key: &LogKey, end: End);
-    fn holder(&self, key: &LogKey, tells: u64) -> Option<(claims::Name, claims::Phase)>;
-    fn order(&self, key: &LogKey, tells: u64) -> Vec<claims::Name>;
+    fn holder(&self, key: &LogKey, log_count: u64) -> Option<(claims::Name, claims::Phase)>;
+    fn order(&self, key: &LogKey, log_count: u64) -> Vec<claims::Name>;
     fn name_of(&self, writer: Writer) -> Option<claims::Name>;
 
     fn unreachable_peers(&self) -> Vec<claims::Name> {
@@ -138,7 +138,7 @@ pub struct Failing {
     pub given_up: bool,
     /// How long the next attempt may take.
     pub limit: Duration,
-    pub tells: u64,
+    pub log_count: u64,
 }
 
 impl Peer {
@@ -168,9 +168,9 @@ impl Peer {
 
     /// What delays a notification that has been due since `base`, given the log entry's count of notifications.
     #[must_use]
-    pub fn others(&self, key: &LogKey, tells: u64, base: Instant) -> Others {
+    pub fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
         match &self.0 {
-            Some(neighbours) => neighbours.others(key, tells, base),
+            Some(neighbours) => neighbours.others(key, log_count, base),
             None => Others { claim_until: None, turn: base },
         }
     }
@@ -185,8 +185,8 @@ impl Peer {
 
     /// Turns the asking claim into a sending one. Returns `false` if a peer goes first.
     #[must_use]
-    pub fn begin(&self, key: &LogKey, tells: u64) -> bool {
-        self.0.as_ref().is_none_or(|neighbours| neighbours.begin(key, tells))
+    pub fn begin(&self, key: &LogKey, log_count: u64) -> bool {
+        self.0.as_ref().is_none_or(|neighbours| neighbours.begin(key, log_count))
     }
 
     /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request
@@ -211,20 +211,20 @@ impl Peer {
 
     /// A lower bound of how often peers have failed to deliver this notification.
     #[must_use]
-    pub fn failures(&self, key: &LogKey, tells: u64) -> u32 {
-        self.0.as_ref().map_or(0, |neighbours| neighbours.failures(key, tells))
+    pub fn failures(&self, key: &LogKey, log_count: u64) -> u32 {
+        self.0.as_ref().map_or(0, |neighbours| neighbours.failures(key, log_count))
     }
 
     /// For display: the peer with a valid claim, and its phase.
     #[must_use]
-    pub fn holder(&self, key: &LogKey, tells: u64) -> Option<(claims::Name, claims::Phase)> {
-        self.0.as_ref().and_then(|neighbours| neighbours.holder(key, tells))
+    pub fn holder(&self, key: &LogKey, log_count: u64) -> Option<(claims::Name, claims::Phase)> {
+        self.0.as_ref().and_then(|neighbours| neighbours.holder(key, log_count))
     }
 
     /// For display: the nodes by position; empty without a cluster.
     #[must_use]
-    pub fn order(&self, key: &LogKey, tells: u64) -> Vec<claims::Name> {
-        self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.order(key, tells))
+    pub fn order(&self, key: &LogKey, log_count: u64) -> Vec<claims::Name> {
+        self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.order(key, log_count))
     }
 
     /// Known peers that cannot be asked. They may still receive alerts that have expired here.

@@ -57,7 +57,7 @@ impl Orphans {
                 key,
                 seq: ORPHANED,
                 phase: Phase::Sending,
-                tells: 0,
+                log_count: 0,
                 age: millis(now.saturating_duration_since(orphan.started)),
                 limit: millis(orphan.until.saturating_duration_since(orphan.started)),
                 retry_in: 0,

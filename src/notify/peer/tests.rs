@@ -85,8 +85,14 @@ fn a_question_from_before_the_log_moved_on_has_to_be_asked_again() {
 #[test]
 fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
     let (now, mut three) = (now(), Three::new());
-    let failing =
-        |retry_at| Failing { retry_at, hand_over: true, permanent: false, given_up: false, limit: MINUTE, tells: 0 };
+    let failing = |retry_at| Failing {
+        retry_at,
+        hand_over: true,
+        permanent: false,
+        given_up: false,
+        limit: MINUTE,
+        log_count: 0,
+    };
     three.ask(1, now);
     let failed = three.0[1].1.fail(id(), failing(now), &roster("b"), now);
     three.0[2].1.receive(&"b".into(), &failed, Duration::ZERO, now);
@@ -117,9 +123,9 @@ fn a_relayed_question_of_a_later_node_does_not_block() {
 #[test]
 fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_it_says_yes_again() {
     let (now, mut three) = (now(), Three::new());
-    let rivals = |three: &mut Three, claim: &Claim, tells| {
+    let rivals = |three: &mut Three, claim: &Claim, log_count| {
         let (roster, claims) = &mut three.0[2];
-        claims.rivals(&"a".into(), claim, tells, roster, now)
+        claims.rivals(&"a".into(), claim, log_count, roster, now)
     };
     let b = three.ask(1, now);
     assert!(three.answer(2, "b", &b, now).yes);
@@ -197,7 +203,7 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
         permanent: false,
         given_up: false,
         limit: MINUTE,
-        tells: 0,
+        log_count: 0,
     };
     let claim = three.0[1].1.fail(id(), failing, &roster("b"), now);
     three.0[0].1.receive(&"b".into(), &claim, Duration::ZERO, now);
@@ -230,7 +236,7 @@ fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along
         permanent: false,
         given_up: false,
         limit: 2 * MINUTE,
-        tells: 0,
+        log_count: 0,
     };
     let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &claim, Duration::ZERO, now), Some(key()), "it waited and is woken");
@@ -339,7 +345,10 @@ fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
     // The relayed claim has a count that the same entry does not release.
     let asks = three.0[0].1.ask(id(), 1, MINUTE, at);
     let relayed = three.0[2].1.answer(&"a".into(), &asks, 1, &self::roster("c"), at).others;
-    assert_eq!(relayed.iter().map(|(holder, claim, _)| (holder.as_str(), claim.tells)).collect::<Vec<_>>(), [("b", 1)]);
+    assert_eq!(
+        relayed.iter().map(|(holder, claim, _)| (holder.as_str(), claim.log_count)).collect::<Vec<_>>(),
+        [("b", 1)]
+    );
 }
 
 #[test]
@@ -349,7 +358,8 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         three.ask(0, now);
         assert!(three.begin(0, now));
         let at = now + secs(20.0);
-        let failing = Failing { retry_at: at, hand_over: true, permanent: false, given_up, limit: MINUTE, tells: 0 };
+        let failing =
+            Failing { retry_at: at, hand_over: true, permanent: false, given_up, limit: MINUTE, log_count: 0 };
         three.0[0].1.fail(id(), failing, &roster("a"), at);
         // Announced again a while later, in an answer.
         let later = at + secs(5.0);
@@ -408,7 +418,7 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
         permanent: false,
         given_up: false,
         limit: MINUTE,
-        tells: 0,
+        log_count: 0,
     };
     three.ask(0, now);
     let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
@@ -418,7 +428,7 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
 /// A refusal of node `place` at `now`, which it would follow up 5 s later; the others receive its claim.
 fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Claim {
     let retry_at = now + secs(5.0);
-    let failing = Failing { retry_at, hand_over: permanent, permanent, given_up: false, limit: MINUTE, tells: 0 };
+    let failing = Failing { retry_at, hand_over: permanent, permanent, given_up: false, limit: MINUTE, log_count: 0 };
     three.ask(place, now);
     let (roster, claims) = &mut three.0[place];
     let (name, claim) = (roster.me.clone(), claims.fail(id(), failing, roster, now));
@@ -470,11 +480,12 @@ fn what_is_refused_permanently_is_tried_by_each_node_once_a_flush() {
 
 #[test]
 fn the_answer_of_a_failed_node_includes_its_failure() {
-    let (now, mut three, tells) = (now(), Three::new(), 7);
-    let failing = Failing { retry_at: now, hand_over: true, permanent: false, given_up: false, limit: MINUTE, tells };
+    let (now, mut three, log_count) = (now(), Three::new(), 7);
+    let failing =
+        Failing { retry_at: now, hand_over: true, permanent: false, given_up: false, limit: MINUTE, log_count };
     three.0[0].1.fail(id(), failing, &roster("a"), now);
-    let question = three.0[1].1.ask(id(), tells, MINUTE, now);
-    let own = three.0[0].1.answer(&"b".into(), &question, tells, &roster("a"), now).own.unwrap();
+    let question = three.0[1].1.ask(id(), log_count, MINUTE, now);
+    let own = three.0[0].1.answer(&"b".into(), &question, log_count, &roster("a"), now).own.unwrap();
     three.0[1].1.receive(&"a".into(), &own, Duration::ZERO, now);
-    assert_eq!(three.0[1].1.failures(id(), tells, &roster("b")), 1);
+    assert_eq!(three.0[1].1.failures(id(), log_count, &roster("b")), 1);
 }
