@@ -105,6 +105,20 @@ fn the_life_of_an_alert_is_recorded_and_a_reload_changes_the_outputs() {
 }
 
 #[test]
+fn only_outputs_with_a_name_get_an_event_for_each_post() {
+    let hook = Hook::start();
+    let dir = dir_with(&configuration(&hook, "{file_outputs: [{path: old.jsonl}, {name: new, path: new.jsonl}]}"));
+    let server = Server::start(dir.path(), &["--enable-feature=event-recorder"]);
+    for _ in 0..3 {
+        server.post_alerts(&json!([alert(&json!({"alertname": "A"}), false)]));
+    }
+    assert_eq!(server.stop(), Some(0));
+    let is_grouped = |event: &&Value| event["data"]["alertGrouped"]["alert"]["details"]["name"] == "A";
+    let count = |file| events(&dir.path().join(file)).iter().filter(is_grouped).count();
+    assert_eq!(["old.jsonl", "new.jsonl"].map(count), [1, 3]);
+}
+
+#[test]
 fn without_its_feature_the_section_is_checked_and_does_nothing() {
     let hook = Hook::start();
     let dir = dir_with(&configuration(&hook, "{file_outputs: [{path: events.jsonl}]}"));

@@ -174,13 +174,18 @@ impl Ingest {
         log_received(batch, now);
         let outcome = self.alerts.put(batch, now);
         self.report_limited(&outcome.limited);
+        for (entry, _) in outcome.changes.iter().filter(|(_, change)| *change == Change::New) {
+            self.events.record(|| Event::AlertCreated(entry.alert()));
+        }
+        if self.events.takes_reposts() {
+            for entry in batch.iter().filter_map(|posted| self.alerts.get(posted.fingerprint)) {
+                self.dispatcher.report_repost(&entry);
+            }
+        }
         if outcome.changes.is_empty() {
             return;
         }
         self.records.persist_changes(&outcome.changes);
-        for (entry, _) in outcome.changes.iter().filter(|(_, change)| *change == Change::New) {
-            self.events.record(|| Event::AlertCreated(entry.alert()));
-        }
         self.dispatcher.observe(&outcome.changes);
         self.counters.to_inhibitor.inc_by(outcome.changes.len() as u64);
     }

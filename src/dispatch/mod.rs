@@ -204,13 +204,12 @@ impl Dispatcher {
     /// Whether a group still holds the alert. A group holds a resolved alert until it has been notified.
     #[must_use]
     pub fn holds(&self, entry: &Entry) -> bool {
-        let epoch = blocking::read(&self.0.epoch);
-        let paths = epoch.router.paths_of(entry.fingerprint(), entry.labels());
-        paths.routes.iter().filter_map(|index| epoch.route(*index)).any(|route| {
-            let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
-            let group = self.0.groups.get(id);
-            group.is_some_and(|group| group.lock().members.contains(entry.fingerprint()))
-        })
+        !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
+    }
+
+    /// Records an event for each group that has this posted alert already. To be called before [`Self::observe`].
+    pub fn report_repost(&self, entry: &Entry) {
+        self.0.placer.report_repost(&blocking::read(&self.0.epoch), entry);
     }
 
     /// The alerts of the group that a peer asks about. `None` if there is no such group, or it has another key here.

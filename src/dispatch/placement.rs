@@ -62,6 +62,23 @@ impl Placer {
         self.join_all(epoch, entry, Trigger::Event(change));
     }
 
+    /// The groups that have the alert, each with its route.
+    pub fn groups_of<'e>(&self, epoch: &'e Epoch, entry: &Entry) -> Vec<(Arc<Group>, &'e RouteInfo)> {
+        let holding = |index: &RouteIndex| {
+            let route: &RouteInfo = epoch.route(*index)?;
+            let group = self.groups.get((route.index, tree::group_fingerprint(&route.route, entry.labels())))?;
+            let is_member = group.lock().members.contains(entry.fingerprint());
+            is_member.then_some((group, route))
+        };
+        epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes.iter().filter_map(holding).collect()
+    }
+
+    pub fn report_repost(&self, epoch: &Epoch, entry: &Entry) {
+        for (group, route) in self.groups_of(epoch, entry) {
+            self.reporter.alert_reposted(&group, route, entry);
+        }
+    }
+
     fn join_all(&self, epoch: &Epoch, entry: &Arc<Entry>, trigger: Trigger<'_>) {
         for index in &epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes {
             self.join(epoch, *index, entry, trigger);

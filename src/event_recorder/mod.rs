@@ -59,6 +59,7 @@ struct Inner {
     metrics: EventMetrics,
     queue: mpsc::Sender<Item>,
     has_outputs: AtomicBool,
+    takes_reposts: AtomicBool,
     position: OnceLock<Position>,
     writer: Mutex<Option<JoinHandle<()>>>,
 }
@@ -142,6 +143,7 @@ impl Events {
             metrics: metrics.clone(),
             queue,
             has_outputs: AtomicBool::new(false),
+            takes_reposts: AtomicBool::new(false),
             position: OnceLock::new(),
             writer: Mutex::default(),
         });
@@ -166,11 +168,22 @@ impl Events {
         self.0.as_ref().is_some_and(|inner| inner.has_outputs.load(Ordering::Relaxed))
     }
 
+    /// Whether some output takes [`Event::AlertReposted`].
+    #[must_use]
+    pub fn takes_reposts(&self) -> bool {
+        self.0.as_ref().is_some_and(|inner| inner.takes_reposts.load(Ordering::Relaxed))
+    }
+
+    /// Queues an event, or drops and counts it if the queue is full.
     pub fn record(&self, make: impl FnOnce() -> Event) {
         let Some(inner) = self.0.as_ref().filter(|_| self.is_recording()) else { return };
         let event = make();
         let (kind, position) = (event.kind(), inner.position.get().map_or(0, |position| position()));
-        if inner.queue.try_send(Item::Event(Box::new(Record { event, at: inner.clock.now(), position }))).is_err() {
+        // Reposts come in thousands, and must not displace the events that report a change.
+        let is_excess = matches!(event, Event::AlertReposted { .. }) && inner.queue.capacity() < QUEUE_MAX / 2;
+        if is_excess
+            || inner.queue.try_send(Item::Event(Box::new(Record { event, at: inner.clock.now(), position }))).is_err()
+        {
             inner.metrics.dropped.with_label_values(&[kind]).inc();
         }
         inner.show_length();
@@ -230,13 +243,14 @@ impl Events {
 
 impl Inner {
     async fn replace(&self, outputs: Outputs) {
-        let has_outputs = !outputs.is_empty();
+        let (has_outputs, takes_reposts) = (!outputs.is_empty(), outputs.take_reposts());
         let (done, replaced) = oneshot::channel();
         // An error means that the writer has ended, which it does only when the program stops.
         if self.queue.send(Item::Outputs(outputs, done)).await.is_ok()
             && let Ok(old) = replaced.await
         {
             self.has_outputs.store(has_outputs, Ordering::Relaxed);
+            self.takes_reposts.store(takes_reposts, Ordering::Relaxed);
             tokio::spawn(old.close(REPLACED_GRACE));
         }
     }

@@ -24,6 +24,11 @@ pub enum Event {
         alert: Alert,
         group: Arc<Group>,
     },
+    /// An alert that is in a group was posted again. Written as `alertGrouped`, to outputs with a name only.
+    AlertReposted {
+        alert: Alert,
+        group: Arc<Group>,
+    },
     /// A resolved alert was removed from its group after the notification.
     AlertResolved {
         alert: Alert,
@@ -55,7 +60,7 @@ impl Event {
             Event::Startup { .. } => "alertmanager_startup_event",
             Event::Shutdown => "alertmanager_shutdown_event",
             Event::AlertCreated(_) => "alert_created",
-            Event::AlertGrouped { .. } => "alert_grouped",
+            Event::AlertGrouped { .. } | Event::AlertReposted { .. } => "alert_grouped",
             Event::AlertResolved { .. } => "alert_resolved",
             Event::Notification(_) => "notification",
             Event::SilenceCreated(_) => "silence_created",

@@ -8,7 +8,7 @@ use prometheus::IntCounter;
 use tokio::{sync::mpsc, task::JoinSet, time::timeout};
 
 use super::{
-    EventMetrics, kafka,
+    Event, EventMetrics, kafka,
     lines::{FileOutput, LineOutput},
     schema::{Encoding, Record, Schema},
     webhook,
@@ -128,6 +128,12 @@ impl Outputs {
         self.local.is_empty() && self.remote.is_empty()
     }
 
+    /// Whether some output takes [`Event::AlertReposted`].
+    pub fn take_reposts(&self) -> bool {
+        let local = self.local.iter().map(|(identity, _)| identity);
+        local.chain(self.remote.iter().map(|remote| &remote.identity)).any(|identity| identity.schema == Schema::V2)
+    }
+
     /// Writes or queues the events. They are encoded once for each form in use.
     pub async fn write(&mut self, records: Vec<Record>, instance: &str, metrics: &EventMetrics) {
         if records.is_empty() {
@@ -169,7 +175,10 @@ struct Batch {
 impl Batch {
     fn encoded(&mut self, schema: Schema, encoding: Encoding) -> &[Encoded] {
         let encode = |record: &Record| (record.event.kind(), record.encode(&self.instance, schema, encoding).into());
-        self.encoded.entry((schema, encoding)).or_insert_with(|| self.records.iter().map(encode).collect())
+        let is_taken = |record: &&Record| schema == Schema::V2 || !matches!(record.event, Event::AlertReposted { .. });
+        self.encoded
+            .entry((schema, encoding))
+            .or_insert_with(|| self.records.iter().filter(is_taken).map(encode).collect())
     }
 }
 

@@ -77,7 +77,9 @@ impl Messages {
             }
             Event::Shutdown => {}
             Event::AlertCreated(alert) => out.message((1, "alert"), |out| self.alert(out, alert)),
-            Event::AlertResolved { alert, group } | Event::AlertGrouped { alert, group } => {
+            Event::AlertResolved { alert, group }
+            | Event::AlertGrouped { alert, group }
+            | Event::AlertReposted { alert, group } => {
                 out.message((1, "alert"), |out| self.grouped_alert(out, alert));
                 out.message((2, "groupInfo"), |out| self.group(out, group));
             }
@@ -208,7 +210,7 @@ fn event_field(event: &Event) -> Field {
         Event::Shutdown => (2, "alertmanagerShutdownEvent"),
         Event::AlertCreated(_) => (3, "alertCreated"),
         Event::AlertResolved { .. } => (4, "alertResolved"),
-        Event::AlertGrouped { .. } => (5, "alertGrouped"),
+        Event::AlertGrouped { .. } | Event::AlertReposted { .. } => (5, "alertGrouped"),
         Event::Notification(_) => (6, "notification"),
         Event::SilenceCreated(_) => (7, "silenceCreated"),
         Event::SilenceUpdated(_) => (8, "silenceUpdated"),

@@ -40,6 +40,10 @@ impl EventWriter {
         self.events.record(|| Event::AlertGrouped { alert: entry.alert(), group: named(group, route) });
     }
 
+    pub fn record_reposted(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record(|| Event::AlertReposted { alert: entry.alert(), group: named(group, route) });
+    }
+
     pub fn record_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
         self.events.record(|| Event::AlertResolved { alert: entry.alert(), group: named(group, route) });
     }

@@ -56,6 +56,10 @@ impl Reporter {
         self.events.record_grouped(group, route, entry);
     }
 
+    pub fn alert_reposted(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_reposted(group, route, entry);
+    }
+
     /// A resolved alert has left its group.
     pub fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
         self.events.record_resolved(group, route, entry);
