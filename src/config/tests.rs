@@ -190,6 +190,13 @@ fn an_own_mail_secret_excludes_the_global_file() {
 }
 
 #[test]
+fn an_own_slack_url_file_excludes_the_global_app_token() {
+    let text = "global: {slack_app_token: t}\nroute: {receiver: r}\n";
+    let dump = loaded(&format!("{text}receivers: [{{name: r, slack_configs: [{{api_url_file: f}}]}}]")).original;
+    assert!(dump.contains(" api_url_file:") && !dump.contains(" app_token:") && !dump.contains("Bearer"), "{dump}");
+}
+
+#[test]
 fn integrations_are_numbered_within_their_lists() {
     let text = "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://x'}, {url: 'http://y'}], email_configs: [{to: a, from: b, smarthost: 'c:1'}]}]\n";
     let loaded = loaded(text);

@@ -211,7 +211,7 @@ impl Settings for SlackConfig {
     fn inherit(&mut self, global: &mut SlackGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         inherit_url(&mut self.app_url, &global.slack_app_url, "no global Slack App URL set")?;
         let authorized = self.http_config.as_ref().is_some_and(|http| http.authorization.is_some());
-        if !self.has_token() && !authorized && self.api_url.is_none() {
+        if !self.has_token() && !authorized && self.api_url.is_none() && self.api_url_file.is_empty() {
             self.app_token.clone_from(&global.slack_app_token);
             self.app_token_file.clone_from(&global.slack_app_token_file);
         }
