@@ -132,10 +132,6 @@ async fn take(
     Ok(Response::new(answer))
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn post(server: &Server, name: &str) {
     let body = json!([{"labels": {"alertname": name}}]).to_string();
     let mut stream = TcpStream::connect(&server.address).unwrap();
@@ -165,7 +161,7 @@ fn a_post_and_a_notification_are_traces_and_a_reload_changes_the_collector() {
     let server = Server::start(dir.path(), &[]);
     post(&server, "A");
     let request = outside.wait("POST /api/v2/alerts");
-    assert_eq!((hex(&request.trace), hex(&request.parent)), (TRACE.to_owned(), PARENT.to_owned()));
+    assert_eq!((hex::encode(&request.trace), hex::encode(&request.parent)), (TRACE.to_owned(), PARENT.to_owned()));
     let flush = outside.wait("dispatch.AggregationGroup.flush");
     let (attempt, call) = (outside.wait("notify.RetryStage.Exec"), outside.wait("notify.Integration.Notify"));
     let sent = outside.wait("HTTP POST");
@@ -173,7 +169,7 @@ fn a_post_and_a_notification_are_traces_and_a_reload_changes_the_collector() {
         assert_eq!((&part.trace, &part.parent), (&whole.trace, &whole.span));
     }
     let shown = outside.hooked.lock().unwrap()[0]["traceparent"].to_str().unwrap().to_owned();
-    assert_eq!(shown, format!("00-{}-{}-01", hex(&sent.trace), hex(&sent.span)));
+    assert_eq!(shown, format!("00-{}-{}-01", hex::encode(&sent.trace), hex::encode(&sent.span)));
     // The server counts them when it has read the answer that this collector gave just now.
     wait_for("the count of spans", LIMIT, || {
         server.metric("alertmanager_tracing_spans_exported_total").filter(|exported| *exported >= 5.0)

@@ -169,7 +169,5 @@ fn push_status(out: &mut Vec<u8>, muted: &Muted, muted_by: &[Arc<str>]) {
 
 /// Writes 16 hexadecimal digits.
 fn push_fingerprint(out: &mut Vec<u8>, fingerprint: Fingerprint) {
-    const HEX: &[u8; 16] = b"0123456789abcdef";
-    let digits = fingerprint.0.to_be_bytes().map(|byte| [HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
-    out.extend_from_slice(digits.as_flattened());
+    out.extend_from_slice(&fingerprint.digits());
 }

@@ -17,7 +17,7 @@ mod signals;
 mod state;
 mod supervisor;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use tokio::{
     sync::{mpsc, watch},
@@ -365,7 +365,5 @@ fn metrics_options(options: &Options) -> MetricsOptions {
 
 /// The machine's name; `localhost` where the system does not tell.
 fn hostname() -> String {
-    let name = std::fs::read_to_string(Path::new("/proc/sys/kernel/hostname")).unwrap_or_default();
-    let name = name.trim();
-    if name.is_empty() { "localhost".to_owned() } else { name.to_owned() }
+    crate::host_port::hostname().unwrap_or_else(|| "localhost".to_owned())
 }

@@ -13,7 +13,7 @@ use crate::{
     api::{TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest},
     clock::Clock,
     config::Loaded,
-    http_client::Rehearsal,
+    http_client::DryRun,
     integrations::{
         IntegrationConfig, Notification, Notifier,
         trial::{self, Trial},
@@ -83,14 +83,14 @@ impl Tester {
                 "send_resolved is false: resolved alerts are not sent".to_owned(),
             )];
         }
-        let rehearsal = request.dry_run.then(Rehearsal::default);
-        let notifier = match self.build(config, templates, rehearsal.clone()) {
+        let dry_run = request.dry_run.then(DryRun::default);
+        let notifier = match self.build(config, templates, dry_run.clone()) {
             Ok(notifier) => notifier,
             Err(error) => return vec![report(1, TestOutcome::Failed, error)],
         };
         let mut attempts = Vec::new();
         for attempt in 1..=ATTEMPTS_MAX {
-            let (outcome, message, again) = self.attempt(&*notifier, notification, rehearsal.as_ref(), started).await;
+            let (outcome, message, again) = self.attempt(&*notifier, notification, dry_run.as_ref(), started).await;
             attempts.push(report(attempt, outcome, message));
             if !again || attempt == ATTEMPTS_MAX {
                 break;
@@ -105,16 +105,14 @@ impl Tester {
         &self,
         notifier: &dyn Notifier,
         notification: &Notification,
-        rehearsal: Option<&Rehearsal>,
+        dry_run: Option<&DryRun>,
         started: Instant,
     ) -> (TestOutcome, String, bool) {
         let left = TEST_TIME_MAX.saturating_sub(self.clock.monotonic() - started);
         match timeout(left.min(ATTEMPT_TIME_MAX), notifier.notify(notification)).await {
             Ok(Ok(_)) => (TestOutcome::Sent, String::new(), false),
-            Ok(Err(error)) if rehearsal.is_some_and(Rehearsal::happened) => {
-                (TestOutcome::Rehearsed, error.message, false)
-            }
-            Ok(Err(error)) => (TestOutcome::Failed, error.message, error.retry && rehearsal.is_none()),
+            Ok(Err(error)) if dry_run.is_some_and(DryRun::happened) => (TestOutcome::Rehearsed, error.message, false),
+            Ok(Err(error)) => (TestOutcome::Failed, error.message, error.retry && dry_run.is_none()),
             Err(_) => (TestOutcome::Failed, "no answer in time".to_owned(), false),
         }
     }
@@ -123,10 +121,10 @@ impl Tester {
         &self,
         config: &IntegrationConfig,
         templates: &Arc<Templates>,
-        rehearsal: Option<Rehearsal>,
+        dry_run: Option<DryRun>,
     ) -> Result<Box<dyn Notifier>, String> {
         let user_agent = format!("Alertmanager/{}", BUILD.version);
-        trial::integration(config, templates, (&self.clock, &self.random), user_agent, rehearsal)
+        trial::integration(config, templates, (&self.clock, &self.random), user_agent, dry_run)
     }
 
     /// Always uses the same group, so that a resolved test closes the incident of a firing one.

@@ -371,7 +371,7 @@ fn client(file: Option<&Path>, clock: &Clock) -> Result<Client, CtlError> {
         random: Random::system(),
         dials: DialMetrics::unregistered().map_err(|error| cannot(&error))?,
         proxy_environment: ProxyEnvironment::from_process(),
-        rehearsal: None,
+        dry_run: None,
     };
     Client::new(&http, "carillonctl", &options).map_err(|error| match file {
         Some(file) => cannot(&format!("{}: {error}", file.display())),

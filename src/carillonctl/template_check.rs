@@ -8,7 +8,7 @@ use crate::{
     alert::Labels,
     clock::Clock,
     config::{Config, places::Place},
-    http_client::Rehearsal,
+    http_client::DryRun,
     integrations::{
         IntegrationConfig,
         trial::{self, Trial},
@@ -44,9 +44,9 @@ async fn fault(
     templates: &Arc<Templates>,
     clock: &Clock,
 ) -> Option<String> {
-    let (random, rehearsal) = (Random::seeded(0), Some(Rehearsal::default()));
+    let (random, dry_run) = (Random::seeded(0), Some(DryRun::default()));
     // An error here is no template's: files with secrets and certificates may exist only on the server.
-    let notifier = trial::integration(config, templates, (clock, &random), String::new(), rehearsal).ok()?;
+    let notifier = trial::integration(config, templates, (clock, &random), String::new(), dry_run).ok()?;
     let labels = [("alertname", "Sample"), ("instance", "host:9100"), ("job", "node"), ("severity", "warning")];
     let trial = Trial {
         receiver,

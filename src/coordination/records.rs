@@ -121,7 +121,7 @@ impl Records {
     /// Tracks the grace periods of alerts that expire while the process is paused.
     pub fn extend_alerts_after(self: &Arc<Self>, pauses: &Pauses) {
         let records = Arc::downgrade(self);
-        pauses.delivered(move |alerts, now| {
+        pauses.on_grace(move |alerts, now| {
             if let Some(records) = records.upgrade() {
                 records.grace_periods.lock().add(alerts, now);
             }
@@ -155,8 +155,8 @@ impl Records {
         }
         match self.replica.merge(kind, record, self.clock.now()).ok()? {
             Merged::Known => Some(false),
-            Merged::News => Some(true),
-            Merged::LogEntry(key) => {
+            Merged::Silence => Some(true),
+            Merged::Log(key) => {
                 self.on_log_entry(&key);
                 Some(true)
             }

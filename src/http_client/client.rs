@@ -31,7 +31,7 @@ use super::{
     auth::{Auth, CustomHeaders, is_sensitive},
     connect::{Connector, Dials},
     dial::{CONNECT_MAX, Dialer},
-    dry_run::{self, Rehearsal},
+    dry_run::{self, DryRun},
     error::{ErrorKind, Failure, HttpConfigError, HttpError, io_text},
     pool::{InFlight, Key, Lease, Pool, Sender},
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
@@ -69,7 +69,7 @@ struct Inner {
     pool: Arc<Pool>,
     slots: Arc<Semaphore>,
     follow_redirects: bool,
-    rehearsal: Option<Rehearsal>,
+    dry_run: Option<DryRun>,
 }
 
 impl fmt::Debug for Client {
@@ -142,7 +142,7 @@ impl Client {
             pool: Pool::new(options.clock.clone()),
             slots: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             follow_redirects: config.follow_redirects,
-            rehearsal: options.rehearsal.clone(),
+            dry_run: options.dry_run.clone(),
         })))
     }
 
@@ -172,8 +172,8 @@ impl Client {
         body_bytes_max: usize,
         body_time_max: Duration,
     ) -> Result<Response, HttpError> {
-        if let Some(rehearsal) = &self.0.rehearsal {
-            return Err(self.0.describe(&request, rehearsal));
+        if let Some(dry_run) = &self.0.dry_run {
+            return Err(self.0.describe(&request, dry_run));
         }
         let Request { method, url, mut headers, body, timeout: limit, body_wanted } = request;
         let span = trace::outgoing(&method, &url, &mut headers);
@@ -219,13 +219,13 @@ fn tunnel_headers(
 
 impl Inner {
     /// Describes the request in an error instead of sending it.
-    fn describe(&self, request: &Request, rehearsal: &Rehearsal) -> HttpError {
-        rehearsal.note();
+    fn describe(&self, request: &Request, dry_run: &DryRun) -> HttpError {
+        dry_run.note();
         let authorization = Some(AUTHORIZATION).filter(|name| {
             !self.auth.is_none() && (self.auth.replaces_existing() || !request.headers.contains_key(name))
         });
         let added: Vec<HeaderName> = authorization.into_iter().chain(self.headers.names()).collect();
-        HttpError { kind: ErrorKind::Rehearsed, message: dry_run::describe(request, &added), sent: false }
+        HttpError { kind: ErrorKind::DryRun, message: dry_run::describe(request, &added), sent: false }
     }
 
     /// Follows redirects until the head of the final response. Sets `sent` as soon as anything may have been written.

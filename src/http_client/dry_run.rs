@@ -18,9 +18,9 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// Puts clients into dry-run mode. Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub struct Rehearsal(Arc<AtomicBool>);
+pub struct DryRun(Arc<AtomicBool>);
 
-impl Rehearsal {
+impl DryRun {
     /// Whether anything would have been sent.
     #[must_use]
     pub fn happened(&self) -> bool {
@@ -61,8 +61,8 @@ mod tests {
 
     #[tokio::test]
     async fn nothing_is_sent_and_no_credential_shown() {
-        let rehearsal = Rehearsal::default();
-        let options = ClientOptions { rehearsal: Some(rehearsal.clone()), ..support::options() };
+        let dry_run = DryRun::default();
+        let options = ClientOptions { dry_run: Some(dry_run.clone()), ..support::options() };
         let password = Some(SecretSource::Inline(Secret("hush".into())));
         let config = HttpConfig {
             basic_auth: Some(BasicAuth { username: "u".into(), username_file: None, password }),
@@ -70,9 +70,9 @@ mod tests {
             ..support::plain()
         };
         let client = Client::new(&config, "test", &options).unwrap();
-        assert!(!rehearsal.happened());
+        assert!(!dry_run.happened());
         let error = client.send(support::post("http://127.0.0.1:1/x".to_owned())).await.unwrap_err();
-        assert_eq!((error.kind, error.sent, rehearsal.happened()), (ErrorKind::Rehearsed, false, true));
+        assert_eq!((error.kind, error.sent, dry_run.happened()), (ErrorKind::DryRun, false, true));
         assert_eq!(
             error.message,
             "POST http://127.0.0.1:1/x\ncontent-type: application/json\nauthorization: <secret>\nx-key: <secret>\n\n{\"a\":1}"

@@ -42,7 +42,7 @@ pub enum ErrorKind {
     /// The connection broke, or the response was not HTTP.
     Exchange,
     /// A dry run: the message describes the request.
-    Rehearsed,
+    DryRun,
 }
 
 /// A request that got no final response. The text names the method, never the URL.

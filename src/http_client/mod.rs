@@ -39,7 +39,7 @@ use prometheus::{IntCounterVec, Opts};
 pub use channel::Channel;
 pub use client::Client;
 pub(crate) use dial::{Dialer, not_connected};
-pub use dry_run::Rehearsal;
+pub use dry_run::DryRun;
 pub use error::{ErrorKind, HttpConfigError, HttpError};
 pub(crate) use oauth2::TokenSource;
 pub use proxy::ProxyEnvironment;
@@ -59,7 +59,7 @@ pub struct ClientOptions {
     /// For `proxy_from_environment`.
     pub proxy_environment: ProxyEnvironment,
     /// If set, clients describe each request instead of sending it.
-    pub rehearsal: Option<Rehearsal>,
+    pub dry_run: Option<DryRun>,
 }
 
 /// One request. Redirects may turn it into several.

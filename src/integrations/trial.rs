@@ -6,7 +6,7 @@ use super::{BuildContext, Notification, Notifier, Reason};
 use crate::{
     alert::{Alert, Labels},
     clock::{Clock, Time},
-    http_client::{ClientOptions, DialMetrics, ProxyEnvironment, Rehearsal},
+    http_client::{ClientOptions, DialMetrics, DryRun, ProxyEnvironment},
     integrations::IntegrationConfig,
     random::Random,
     template::Templates,
@@ -57,7 +57,7 @@ impl Trial<'_> {
     }
 }
 
-/// An integration that no metric knows; with `rehearsal` it sends nothing.
+/// An integration that no metric knows; with `dry_run` it sends nothing.
 ///
 /// # Errors
 /// Its settings cannot be used.
@@ -66,7 +66,7 @@ pub fn integration(
     templates: &Arc<Templates>,
     (clock, random): (&Clock, &Random),
     user_agent: String,
-    rehearsal: Option<Rehearsal>,
+    dry_run: Option<DryRun>,
 ) -> Result<Box<dyn Notifier>, String> {
     let http = ClientOptions {
         user_agent,
@@ -74,7 +74,7 @@ pub fn integration(
         random: random.clone(),
         dials: DialMetrics::unregistered().map_err(|error| error.to_string())?,
         proxy_environment: ProxyEnvironment::from_process(),
-        rehearsal,
+        dry_run,
     };
     let context = BuildContext { templates: Arc::clone(templates), http, clock: clock.clone(), random: random.clone() };
     super::build(config, &context).map_err(|error| error.to_string())

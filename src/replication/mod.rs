@@ -34,9 +34,9 @@ pub enum Merged {
     /// Nothing changed.
     Known,
     /// A silence changed.
-    News,
+    Silence,
     /// The log entry with this key changed.
-    LogEntry(LogKey),
+    Log(LogKey),
     /// An alert changed: inhibitor and dispatcher have to observe it.
     Alert(Arc<Entry>, Change),
 }
@@ -56,10 +56,10 @@ impl Replica {
     /// # Errors
     /// The bytes are not a record of this kind.
     pub fn merge(&self, kind: Kind, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
-        let news = |changed| if changed { Merged::News } else { Merged::Known };
+        let silence = |changed| if changed { Merged::Silence } else { Merged::Known };
         match kind {
-            Kind::Silence => self.silences.merge(bytes).map(news),
-            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::LogEntry)),
+            Kind::Silence => self.silences.merge(bytes).map(silence),
+            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
             Kind::Alert => {
                 let alert = decode_alert(bytes)?;
                 if self.was_collected(&alert, now) {

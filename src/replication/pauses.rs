@@ -59,7 +59,7 @@ impl Pauses {
     }
 
     /// Sets the listener for grace periods. Later calls are ignored.
-    pub fn delivered(&self, listener: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
+    pub fn on_grace(&self, listener: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
         if let Some(inner) = &self.0 {
             let _ = inner.listener.set(Box::new(listener));
         }
@@ -189,7 +189,7 @@ mod tests {
             let pauses = Pauses::new(&clock, &alerts, &nflog, &AlertKeeper::new(store, Outbox::none(), &alerts));
             let extended: Arc<Mutex<Vec<String>>> = Arc::default();
             let sink = Arc::clone(&extended);
-            pauses.delivered(move |alerts, _| sink.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
+            pauses.on_grace(move |alerts, _| sink.lock().extend(alerts.iter().map(|alert| alert.name().to_owned())));
             Node { pauses, alerts, correction, extended }
         }
 

@@ -21,7 +21,7 @@ impl Tracer {
         let name = route.map_or_else(|| method.to_string(), |route| format!("{method} {route}"));
         let start = inner.clock.now();
         let span = match parent {
-            Some(parent) => inner.part_of(&parent, true, name, Kind::Server, start),
+            Some(parent) => inner.child_of(&parent, true, name, Kind::Server, start),
             None => inner.root(name, Kind::Server, start),
         };
         if span.is_recording() {

@@ -128,9 +128,9 @@ impl Tracer {
 
     /// Opens a child of a span that is known only by its context.
     #[must_use]
-    pub fn part_of(&self, parent: Option<&Context>, name: &'static str) -> Span {
+    pub fn child_of(&self, parent: Option<&Context>, name: &'static str) -> Span {
         match (&self.0, parent) {
-            (Some(inner), Some(parent)) => inner.part_of(parent, false, name, Kind::Internal, inner.clock.now()),
+            (Some(inner), Some(parent)) => inner.child_of(parent, false, name, Kind::Internal, inner.clock.now()),
             _ => Span::default(),
         }
     }
@@ -170,7 +170,7 @@ impl Inner {
         Span::recording(self, context, None, name, kind, start)
     }
 
-    fn part_of(
+    fn child_of(
         self: &Arc<Self>,
         parent: &Context,
         remote: bool,

@@ -131,7 +131,7 @@ impl Span {
         match &self.0 {
             State::Recording(recording) => {
                 let tracer = &recording.tracer;
-                tracer.part_of(&recording.context, false, name, kind, tracer.clock.now())
+                tracer.child_of(&recording.context, false, name, kind, tracer.clock.now())
             }
             // Unrecorded spans need no ids of their own.
             other => Span(other.clone()),
@@ -170,7 +170,7 @@ impl Span {
     }
 
     /// Sets the error status without an event, for failures that child spans have recorded.
-    pub fn fails_in_parts(&self, why: &str) {
+    pub fn set_error(&self, why: &str) {
         self.update(|_, details| details.failure = Some(why.to_owned()));
     }
 

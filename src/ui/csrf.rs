@@ -31,14 +31,14 @@ impl Secret {
     /// The value of `Set-Cookie`.
     #[must_use]
     pub fn cookie(&self) -> String {
-        format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax", hex(&self.0))
+        format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax", hex::encode(self.0))
     }
 
     /// A newly masked token for one page.
     #[must_use]
     pub fn token(&self, random: &Random) -> String {
         let pad = u128_of(random);
-        hex(&pad) + &hex(&xor(pad, self.0))
+        hex::encode(pad) + &hex::encode(xor(pad, self.0))
     }
 
     #[must_use]
@@ -59,13 +59,8 @@ fn xor(mut a: [u8; 16], b: [u8; 16]) -> [u8; 16] {
     a
 }
 
-fn hex(bytes: &[u8; 16]) -> String {
-    format!("{:032x}", u128::from_be_bytes(*bytes))
-}
-
 fn unhex(text: &str) -> Option<[u8; 16]> {
-    let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_hex.then(|| u128::from_str_radix(text, 16).ok()).flatten().map(u128::to_be_bytes)
+    hex::FromHex::from_hex(text).ok()
 }
 
 /// False if the headers show that the request comes from another origin.

@@ -38,7 +38,7 @@ pub(super) fn attempt(tracer: &Tracer, attempt: &Attempt) -> Span {
     if !tracer.is_on() {
         return Span::default();
     }
-    let span = tracer.part_of(attempt.trace.as_ref(), "notify.RetryStage.Exec");
+    let span = tracer.child_of(attempt.trace.as_ref(), "notify.RetryStage.Exec");
     if span.is_recording() {
         let lane = &attempt.target.integration.lane;
         span.set("alerting.group.name", &*lane.receiver);
@@ -57,7 +57,7 @@ pub(super) fn attempt_ended(span: &Span, record: &Record<'_>) {
         Outcome::Wait(_) => span.event("waiting for peers"),
         Outcome::Failed(failure) => {
             span.fail(&failure.error.message);
-            record.attempt.flush_span.fails_in_parts("notification failed");
+            record.attempt.flush_span.set_error("notification failed");
         }
         Outcome::Abandoned => span.fail("abandoned at shutdown"),
     }

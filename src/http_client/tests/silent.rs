@@ -11,12 +11,12 @@ use crate::{
 };
 
 /// An address that drops connection attempts while this value exists.
-pub(crate) struct Vanishing {
+pub(crate) struct Blackhole {
     pub address: SocketAddr,
     _queue: (TcpListener, TcpStream),
 }
 
-impl Vanishing {
+impl Blackhole {
     pub(crate) async fn new() -> Self {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -24,12 +24,12 @@ impl Vanishing {
         let address = listener.local_addr().unwrap();
         // Fills the accept queue.
         let only = TcpStream::connect(address).await.unwrap();
-        Vanishing { address, _queue: (listener, only) }
+        Blackhole { address, _queue: (listener, only) }
     }
 }
 
 /// A server that accepts a connection, switches to virtual time, and never responds.
-pub(crate) async fn hushed() -> SocketAddr {
+pub(crate) async fn silent_server() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -52,7 +52,7 @@ async fn failure(config: HttpConfig, request: Request) -> (HttpError, u64) {
 
 #[tokio::test]
 async fn a_receiver_whose_packets_vanish_is_given_up_after_five_seconds() {
-    let receiver = Vanishing::new().await;
+    let receiver = Blackhole::new().await;
     tokio::time::pause();
     let (error, seconds) = failure(plain(), post(format!("http://{}/secret", receiver.address))).await;
     assert_eq!((error.kind, seconds), (ErrorKind::Connect, 5));
@@ -63,7 +63,7 @@ async fn a_receiver_whose_packets_vanish_is_given_up_after_five_seconds() {
 
 #[tokio::test]
 async fn a_shorter_timeout_of_the_request_holds() {
-    let receiver = Vanishing::new().await;
+    let receiver = Blackhole::new().await;
     tokio::time::pause();
     let request = post(format!("http://{}/", receiver.address));
     let (error, seconds) = failure(plain(), Request { timeout: Some(Duration::from_secs(2)), ..request }).await;
@@ -72,7 +72,7 @@ async fn a_shorter_timeout_of_the_request_holds() {
 
 #[tokio::test]
 async fn a_receiver_that_is_silent_in_the_tls_handshake_is_given_up() {
-    let receiver = hushed().await;
+    let receiver = silent_server().await;
     let (error, seconds) = failure(plain(), post(format!("https://{receiver}/"))).await;
     assert_eq!((error.kind, seconds), (ErrorKind::Tls, 5));
     let text = format!("not connected to {receiver} within 5 s: no answer to the TLS handshake");
@@ -82,7 +82,7 @@ async fn a_receiver_that_is_silent_in_the_tls_handshake_is_given_up() {
 #[tokio::test]
 async fn a_silent_proxy_is_named() {
     for scheme in ["http", "socks5"] {
-        let proxy = hushed().await;
+        let proxy = silent_server().await;
         let config = HttpConfig { proxy: through(&format!("{scheme}://{proxy}")), ..plain() };
         let (error, seconds) = failure(config, post("https://hooks.example.org/".to_owned())).await;
         assert_eq!((error.kind, seconds), (ErrorKind::Proxy, 5));

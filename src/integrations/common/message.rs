@@ -203,9 +203,7 @@ fn push_time(out: &mut String, time: Option<Time>) {
 }
 
 fn push_fingerprint(out: &mut String, fingerprint: Fingerprint) {
-    let digit = |place: usize| b"0123456789abcdef"[(fingerprint.0 >> (60 - 4 * place)) as usize & 0xF];
-    let digits: [u8; 16] = std::array::from_fn(digit);
-    push_text(out, std::str::from_utf8(&digits).unwrap_or_default());
+    push_text(out, std::str::from_utf8(&fingerprint.digits()).unwrap_or_default());
 }
 
 /// The pairs that all alerts have in common. A missing name equals an empty value, as in Go's maps.

@@ -207,7 +207,7 @@ impl Settings for EmailConfig {
             random: context.random.clone(),
             dialer: http_client::Dialer::new(context.clock.clone()),
             hostname: hostname(),
-            rehearsal: context.http.rehearsal.clone(),
+            dry_run: context.http.dry_run.clone(),
         }))
     }
 
@@ -233,7 +233,7 @@ struct Email {
     dialer: http_client::Dialer,
     /// For message ids.
     hostname: String,
-    rehearsal: Option<http_client::Rehearsal>,
+    dry_run: Option<http_client::DryRun>,
     /// With `auth_oauth2`.
     tokens: Option<http_client::TokenSource>,
 }
@@ -293,8 +293,8 @@ impl Notifier for Email {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         Box::pin(async move {
             let mut message = self.compose(notification, None)?;
-            if let Some(rehearsal) = &self.rehearsal {
-                rehearsal.note();
+            if let Some(dry_run) = &self.dry_run {
+                dry_run.note();
                 return Err(self.script(&message));
             }
             for _ in 0..SHORTENED_MAX {

@@ -23,7 +23,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use crate::trace::{
-    tests::Told,
+    tests::RecordedSpan,
     wire::{ExportRequest, ExportResponse, PartialSuccess},
 };
 
@@ -45,7 +45,7 @@ pub(crate) struct Received {
     pub path: String,
     pub headers: HeaderMap,
     pub resource: Vec<(String, String)>,
-    pub spans: Vec<Told>,
+    pub spans: Vec<RecordedSpan>,
 }
 
 #[derive(Default)]
@@ -157,7 +157,7 @@ fn read(message: &[u8]) -> Received {
         path: String::new(),
         headers: HeaderMap::new(),
         resource: one.resource.unwrap().attributes.into_iter().map(text).collect(),
-        spans: one.scope_spans.into_iter().flat_map(|scope| scope.spans).map(Told::from).collect(),
+        spans: one.scope_spans.into_iter().flat_map(|scope| scope.spans).map(RecordedSpan::from).collect(),
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{clock::Clock, random::Random};
 
 /// A span as the collector would get it.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Told {
+pub(crate) struct RecordedSpan {
     pub name: String,
     pub trace: Vec<u8>,
     pub span: Vec<u8>,
@@ -30,8 +30,8 @@ pub(crate) struct Told {
     pub state: String,
 }
 
-impl Told {
-    pub fn is_part_of(&self, other: &Told) -> bool {
+impl RecordedSpan {
+    pub fn is_child_of(&self, other: &RecordedSpan) -> bool {
         self.trace == other.trace && self.parent == other.span
     }
 
@@ -40,7 +40,7 @@ impl Told {
     }
 }
 
-impl From<wire::Span> for Told {
+impl From<wire::Span> for RecordedSpan {
     fn from(span: wire::Span) -> Self {
         let text = |attribute: wire::KeyValue| {
             let value = match attribute.value.unwrap().value.unwrap() {
@@ -50,7 +50,7 @@ impl From<wire::Span> for Told {
             };
             (attribute.key, value)
         };
-        Told {
+        RecordedSpan {
             name: span.name,
             trace: span.trace_id,
             span: span.span_id,
@@ -68,12 +68,12 @@ impl From<wire::Span> for Told {
 
 /// The spans of a tracer that has no collector.
 #[derive(Clone)]
-pub(crate) struct Kept(Arc<Queue>);
+pub(crate) struct Recorder(Arc<Queue>);
 
-impl Kept {
+impl Recorder {
     /// Removes and returns the finished spans, in the order of their ends.
-    pub fn take(&self) -> Vec<Told> {
-        self.0.take(usize::MAX).into_iter().map(Told::from).collect()
+    pub fn take(&self) -> Vec<RecordedSpan> {
+        self.0.take(usize::MAX).into_iter().map(RecordedSpan::from).collect()
     }
 
     pub fn names(&self) -> Vec<String> {
@@ -82,11 +82,11 @@ impl Kept {
 }
 
 /// A tracer that keeps what it records.
-pub(crate) fn keeping(clock: &Clock, fraction: f64) -> (Tracer, Kept) {
+pub(crate) fn recording_tracer(clock: &Clock, fraction: f64) -> (Tracer, Recorder) {
     let tracer = tracer(clock);
     let queue = Arc::new(Queue::default());
     tracer.record(Arc::clone(&queue), fraction);
-    (tracer, Kept(queue))
+    (tracer, Recorder(queue))
 }
 
 fn tracer(clock: &Clock) -> Tracer {
@@ -101,7 +101,7 @@ pub(crate) fn foreign(sampled: bool) -> Context {
 #[tokio::test(start_paused = true)]
 async fn spans_within_spans_make_a_tree() {
     let clock = Clock::simulated(crate::clock::Time::from_timestamp(1_800_000_000, 0).unwrap());
-    let (tracer, kept) = keeping(&clock, 1.0);
+    let (tracer, recorder) = recording_tracer(&clock, 1.0);
     let root = tracer.root("root", clock.now());
     root.set("count", 3_usize);
     root.enter(async {
@@ -117,9 +117,9 @@ async fn spans_within_spans_make_a_tree() {
     .await;
     drop(root);
     assert!(super::current().is_none());
-    let [leaf, part, root] = kept.take().try_into().unwrap();
+    let [leaf, part, root] = recorder.take().try_into().unwrap();
     assert_eq!((leaf.name.as_str(), part.name.as_str(), root.name.as_str()), ("leaf", "part", "root"));
-    assert!(leaf.is_part_of(&part) && part.is_part_of(&root) && root.parent.is_empty());
+    assert!(leaf.is_child_of(&part) && part.is_child_of(&root) && root.parent.is_empty());
     assert_eq!((leaf.failure.as_deref(), &*leaf.events), (Some("no luck"), &["exception".to_owned()][..]));
     assert_eq!((part.took, &*part.events, root.attribute("count")), (2.0, &["halfway".to_owned()][..], "3"));
 }
@@ -130,7 +130,7 @@ async fn nothing_is_recorded_by_default() {
     for tracer in [Tracer::off(), tracer(&clock)] {
         assert!(!tracer.is_on());
         assert!(tracer.root("root", clock.now()).is_none());
-        assert!(tracer.part_of(None, "part").is_none());
+        assert!(tracer.child_of(None, "part").is_none());
         assert!(tracer.call("call").is_none());
         let request = http::Request::builder().header("traceparent", injected(&foreign(true))).body(()).unwrap();
         assert!(tracer.incoming(&request, || None).is_none());
@@ -141,7 +141,7 @@ async fn nothing_is_recorded_by_default() {
 #[tokio::test]
 async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
     let clock = Clock::system();
-    let (tracer, kept) = keeping(&clock, 0.0);
+    let (tracer, recorder) = recording_tracer(&clock, 0.0);
     assert!(tracer.root("root", clock.now()).is_none());
     let request = |parent: Option<Context>| {
         let mut request = http::Request::new(());
@@ -154,7 +154,7 @@ async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
     let unsampled = tracer.incoming(&request(Some(foreign(false))), || None);
     assert!(!unsampled.is_none() && !unsampled.is_recording());
     drop(tracer.incoming(&request(Some(foreign(true))), || Some("/api/v2/alerts")));
-    let [recorded] = kept.take().try_into().unwrap();
+    let [recorded] = recorder.take().try_into().unwrap();
     assert_eq!((recorded.name.as_str(), recorded.kind), ("GET /api/v2/alerts", 2));
     assert_eq!(
         (recorded.trace.as_slice(), recorded.parent.as_slice(), recorded.is_remote),
@@ -164,18 +164,18 @@ async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
     let call = tracer.call("call");
     assert!(!call.context().unwrap().sampled);
     drop(call);
-    assert_eq!(kept.names(), Vec::<String>::new());
+    assert_eq!(recorder.names(), Vec::<String>::new());
 }
 
 #[tokio::test]
 async fn sampled_traces_are_recorded_completely() {
     let clock = Clock::system();
-    let (tracer, kept) = keeping(&clock, 0.25);
+    let (tracer, recorder) = recording_tracer(&clock, 0.25);
     for _ in 0..400 {
         let root = tracer.root("root", clock.now());
         drop(root.child("part", super::Kind::Internal));
     }
-    let recorded = kept.take();
+    let recorded = recorder.take();
     let roots = recorded.iter().filter(|recorded| recorded.name == "root").count();
     assert!((60..140).contains(&roots), "{roots}");
     assert_eq!(recorded.len(), 2 * roots);
@@ -184,19 +184,19 @@ async fn sampled_traces_are_recorded_completely() {
 #[tokio::test]
 async fn long_texts_are_cut() {
     let clock = Clock::system();
-    let (tracer, kept) = keeping(&clock, 1.0);
+    let (tracer, recorder) = recording_tracer(&clock, 1.0);
     let root = tracer.root("root", clock.now());
     root.set("text", "ä".repeat(5000));
     root.fail(&"x".repeat(5000));
     drop(root);
-    let [recorded] = kept.take().try_into().unwrap();
+    let [recorded] = recorder.take().try_into().unwrap();
     assert_eq!((recorded.attribute("text").len(), recorded.failure.unwrap().len()), (4096, 4096));
 }
 
 #[tokio::test]
 async fn outgoing_requests_propagate_the_context_and_record_no_path() {
     let clock = Clock::system();
-    let (tracer, kept) = keeping(&clock, 1.0);
+    let (tracer, recorder) = recording_tracer(&clock, 1.0);
     let mut headers = http::HeaderMap::new();
     drop(super::outgoing(&http::Method::POST, "http://h/", &mut headers));
     assert!(headers.is_empty(), "nothing is shown where nothing is traced");
@@ -207,9 +207,9 @@ async fn outgoing_requests_propagate_the_context_and_record_no_path() {
     })
     .await;
     drop(root);
-    let [call, root] = kept.take().try_into().unwrap();
+    let [call, root] = recorder.take().try_into().unwrap();
     assert_eq!((call.name.as_str(), call.kind, call.failure.as_deref()), ("HTTP POST", 3, Some("")));
-    assert!(call.is_part_of(&root));
+    assert!(call.is_child_of(&root));
     let context = Context::of(&headers).unwrap();
     assert_eq!((context.span.as_slice(), context.sampled), (call.span.as_slice(), true));
     assert!(!format!("{call:?}").contains("secret"), "{call:?}");

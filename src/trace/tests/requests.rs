@@ -3,7 +3,7 @@
 use http::{Method, Request};
 use http_body_util::Full;
 
-use super::{Kept, Told, foreign, keeping};
+use super::{RecordedSpan, Recorder, foreign, recording_tracer};
 use crate::{
     api::testing::traced_api,
     clock::Clock,
@@ -14,9 +14,9 @@ use crate::{
 
 const CONFIG: &str = "route: {receiver: r}\nreceivers: [{name: r}]\n";
 
-fn server(fraction: f64) -> (TestServer, Kept) {
-    let (tracer, kept) = keeping(&Clock::system(), fraction);
-    (TestServer::new(&traced_api(CONFIG, &tracer), &WebOptions::default()), kept)
+fn server(fraction: f64) -> (TestServer, Recorder) {
+    let (tracer, recorder) = recording_tracer(&Clock::system(), fraction);
+    (TestServer::new(&traced_api(CONFIG, &tracer), &WebOptions::default()), recorder)
 }
 
 fn request(method: Method, path: &str, parent: Option<&Context>, body: &'static str) -> Request<Full<bytes::Bytes>> {
@@ -35,12 +35,12 @@ fn request(method: Method, path: &str, parent: Option<&Context>, body: &'static 
 
 #[tokio::test]
 async fn a_request_continues_the_callers_trace_with_child_spans() {
-    let (server, kept) = server(0.0);
+    let (server, recorder) = server(0.0);
     let alerts = r#"[{"labels":{"alertname":"a"}},{"labels":{"alertname":"b"}}]"#;
     let parent = Context { state: Some("vendor=1".into()), ..foreign(true) };
     let answer = server.answer(request(Method::POST, "/api/v2/alerts", Some(&parent), alerts)).await;
     assert_eq!(answer.status(), 200);
-    let [routed, handler, request] = kept.take().try_into().unwrap();
+    let [routed, handler, request] = recorder.take().try_into().unwrap();
     assert_eq!((request.name.as_str(), request.kind, request.is_remote), ("POST /api/v2/alerts", 2, true));
     assert_eq!((request.trace.as_slice(), request.parent.as_slice()), (&[7; 16][..], &[8; 8][..]));
     assert_eq!(request.state, "vendor=1");
@@ -59,37 +59,37 @@ async fn a_request_continues_the_callers_trace_with_child_spans() {
         (handler.name.as_str(), routed.name.as_str()),
         ("api.postAlertsHandler", "dispatch.Dispatcher.routeAlert")
     );
-    assert!(handler.is_part_of(&request) && routed.is_part_of(&handler));
+    assert!(handler.is_child_of(&request) && routed.is_child_of(&handler));
     assert_eq!((routed.attribute("alerting.alerts.count"), handler.is_remote), ("2", false));
 }
 
 #[tokio::test]
 async fn what_a_sender_does_not_record_is_not_recorded_here() {
-    let (server, kept) = server(1.0);
+    let (server, recorder) = server(1.0);
     server.answer(request(Method::GET, "/-/healthy", Some(&foreign(false)), "")).await;
-    assert!(kept.take().is_empty());
+    assert!(recorder.take().is_empty());
     server.answer(request(Method::GET, "/-/healthy", None, "")).await;
-    assert_eq!(kept.names(), ["GET /-/healthy"]);
+    assert_eq!(recorder.names(), ["GET /-/healthy"]);
 }
 
 #[tokio::test]
 async fn a_refused_request_says_why_and_an_unknown_path_makes_no_names() {
-    let (server, kept) = server(1.0);
+    let (server, recorder) = server(1.0);
     server.answer(request(Method::POST, "/api/v2/alerts", None, "no json")).await;
-    let [handler, refused] = kept.take().try_into().unwrap();
+    let [handler, refused] = recorder.take().try_into().unwrap();
     assert!(handler.failure.is_some_and(|why| !why.is_empty()));
     assert_eq!((refused.attribute("http.response.status_code"), refused.failure.as_deref()), ("400", None));
     server.answer(request(Method::GET, "/no/such/place", None, "")).await;
     let id = "/api/v2/silence/00000000-0000-0000-0000-000000000000?x=secret";
     server.answer(request(Method::GET, id, None, "")).await;
-    let recorded = kept.take();
+    let recorded = recorder.take();
     let names: Vec<&str> = recorded.iter().map(|recorded| recorded.name.as_str()).collect();
     assert_eq!(names, ["GET", "api.getSilenceHandler", "GET /api/v2/silence/{silenceID}"]);
     assert_eq!(recorded[2].attribute("url.path"), "/api/v2/silence/00000000-0000-0000-0000-000000000000");
 }
 
 /// What a receiver and the collector get of one call within a span that `tracer` opens.
-async fn call(tracer: &Tracer, kept: &Kept, answer: Answer) -> (Option<Context>, Vec<Told>) {
+async fn call(tracer: &Tracer, recorder: &Recorder, answer: Answer) -> (Option<Context>, Vec<RecordedSpan>) {
     let server = Server::start(move |_| answer.clone()).await;
     let root = tracer.root("root", Clock::system().now());
     let url = server.url("/token");
@@ -99,31 +99,31 @@ async fn call(tracer: &Tracer, kept: &Kept, answer: Answer) -> (Option<Context>,
     })
     .await;
     drop(root);
-    (Context::of(&server.last().headers), kept.take())
+    (Context::of(&server.last().headers), recorder.take())
 }
 
 #[tokio::test]
 async fn a_receiver_gets_the_context_of_its_request() {
-    let (tracer, kept) = keeping(&Clock::system(), 1.0);
-    let (injected, recorded) = call(&tracer, &kept, Answer::ok()).await;
+    let (tracer, recorder) = recording_tracer(&Clock::system(), 1.0);
+    let (injected, recorded) = call(&tracer, &recorder, Answer::ok()).await;
     let [http, notify, root] = recorded.try_into().unwrap();
     assert_eq!((http.name.as_str(), http.kind, http.attribute("http.response.status_code")), ("HTTP POST", 3, "200"));
-    assert!(http.is_part_of(&notify) && notify.is_part_of(&root));
+    assert!(http.is_child_of(&notify) && notify.is_child_of(&root));
     let injected = injected.unwrap();
     assert_eq!(
         (injected.trace.to_vec(), injected.span.to_vec(), injected.sampled),
         (http.trace.clone(), http.span.clone(), true)
     );
     assert!(!format!("{http:?}").contains("token"));
-    let (_, recorded) = call(&tracer, &kept, Answer::status(503)).await;
+    let (_, recorded) = call(&tracer, &recorder, Answer::status(503)).await;
     assert_eq!(recorded[0].failure.as_deref(), Some(""));
 }
 
 #[tokio::test]
 async fn an_unsampled_context_is_propagated_only_with_tracing_on() {
-    let (tracer, kept) = keeping(&Clock::system(), 0.0);
-    let (injected, recorded) = call(&tracer, &kept, Answer::ok()).await;
+    let (tracer, recorder) = recording_tracer(&Clock::system(), 0.0);
+    let (injected, recorded) = call(&tracer, &recorder, Answer::ok()).await;
     assert!(!injected.unwrap().sampled && recorded.is_empty());
-    let (injected, _) = call(&Tracer::off(), &kept, Answer::ok()).await;
+    let (injected, _) = call(&Tracer::off(), &recorder, Answer::ok()).await;
     assert_eq!(injected, None);
 }

@@ -6,7 +6,7 @@ use super::{
     settings,
 };
 use crate::{
-    http_client::tests::silent::{Vanishing, hushed},
+    http_client::tests::silent::{Blackhole, silent_server},
     integrations::{FailureReason, Notifier as _, NotifyError, Progress, email::EmailConfig},
     settings::http::Tls,
 };
@@ -117,7 +117,7 @@ async fn nobody_listening_is_not_sent() {
 
 #[tokio::test]
 async fn a_server_that_cannot_be_reached_is_given_up_after_five_seconds() {
-    let server = Vanishing::new().await;
+    let server = Blackhole::new().await;
     tokio::time::pause();
     let to = server.address;
     let error = deliver(EmailConfig { smarthost: local(to.port().to_string()), ..settings() }).await.unwrap_err();
@@ -127,7 +127,7 @@ async fn a_server_that_cannot_be_reached_is_given_up_after_five_seconds() {
 
 #[tokio::test]
 async fn a_server_that_is_silent_in_implicit_tls_is_given_up_after_five_seconds() {
-    let to = hushed().await;
+    let to = silent_server().await;
     let config = EmailConfig { smarthost: local(to.port().to_string()), force_implicit_tls: Some(true), ..settings() };
     let error = deliver(config).await.unwrap_err();
     let text = format!("not connected to {to} within 5 s: no answer to the TLS handshake");

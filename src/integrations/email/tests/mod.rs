@@ -104,6 +104,6 @@ fn email(config: EmailConfig) -> Email {
         random: Random::seeded(7),
         dialer: Dialer::new(Clock::simulated(moment())),
         hostname: "node-1".to_owned(),
-        rehearsal: None,
+        dry_run: None,
     }
 }
