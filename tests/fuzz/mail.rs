@@ -1,9 +1,10 @@
-//! Address lists in `to`. The message is composed but never sent, because its body template fails.
+//! Address lists in `to`. The message is composed in a dry run, and never sent.
 
 use std::collections::BTreeMap;
 
 use carillon::{
     clock::Clock,
+    http_client::DryRun,
     integrations::{BuildContext, Notification, Settings as _, email::EmailConfig},
     metrics::{Metrics, MetricsOptions},
     random::Random,
@@ -63,7 +64,8 @@ impl Target for Addresses {
         let clock = Clock::system();
         let metrics = Metrics::new(MetricsOptions::default(), carillon::app::BUILD, &clock);
         let templates = Templates::load(&[]).expect("the shipped templates").into();
-        let context = BuildContext::new(templates, "0", clock, Random::seeded(1), &metrics);
+        let mut context = BuildContext::new(templates, "0", clock, Random::seeded(1), &metrics);
+        context.http.dry_run = Some(DryRun::default());
         Addresses { runtime: runtime(), context, notification: templates::notification() }
     }
 
@@ -86,12 +88,15 @@ impl Target for Addresses {
             hello: "localhost".to_owned(),
             headers: BTreeMap::from([("Subject".to_owned(), header)]),
             html: String::new(),
-            text: "{{ template \"that is not there\" . }}".to_owned(),
+            text: "text".to_owned(),
             require_tls: Some(false),
             ..EmailConfig::default()
         };
         let notifier = config.build(&self.context).expect("it is built");
-        let error = self.runtime.block_on(notifier.notify(&self.notification)).expect_err("its body fails");
-        error.message.contains("that is not there")
+        let error = self
+            .runtime
+            .block_on(notifier.notify(&self.notification))
+            .expect_err("a dry run returns its text as an error");
+        error.message.starts_with("SMTP ")
     }
 }
