@@ -44,7 +44,7 @@ pub(super) const FLAGS: &[Flag] = &[
     flag("log.silences", Bool("no-log.silences"), "", "Log each change of a silence."),
     flag("alerts.gc-interval", Duration, "30m", "Time between removals of resolved alerts."),
     flag("alerts.per-alertname-limit", Number, "0", "Limit of alerts of one alertname; 0 or less: none."),
-    flag("dispatch.maintenance-interval", Duration, "30s", "Time between removals of empty aggregation groups."),
+    flag("dispatch.maintenance-interval", Duration, "30s", "Time between releases of unused dispatcher memory."),
     flag(
         "dispatch.start-delay",
         Duration,
