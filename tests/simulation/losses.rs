@@ -166,16 +166,13 @@ impl Course<'_> {
 
     /// When the first attempt of this notification was sent.
     fn first_try(&self, request: &Request) -> Ms {
-        let group = |request: &Request| request.statuses.first().map(|status| self.facts.alerts[status.alert].group);
-        let is_alike =
-            |request: &&Request| request.integration == request.integration && group(request) == group(request);
-        let before = || self.requests.iter().filter(is_alike).filter(|request| request.sent <= request.sent);
-        let notified = before()
-            .filter(|request| request.taken.is_some() && request.sent < request.sent)
-            .map(|request| request.sent)
-            .max();
+        let group = |other: &Request| other.statuses.first().map(|status| self.facts.alerts[status.alert].group);
+        let is_alike = |other: &&Request| other.integration == request.integration && group(other) == group(request);
+        let before = || self.requests.iter().filter(is_alike).filter(|other| other.sent <= request.sent);
+        let notified =
+            before().filter(|other| other.taken.is_some() && other.sent < request.sent).map(|other| other.sent).max();
         before()
-            .map(|request| request.sent)
+            .map(|other| other.sent)
             .filter(|sent| notified.is_none_or(|notified| *sent > notified))
             .min()
             .unwrap_or(request.sent)
