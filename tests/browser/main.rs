@@ -60,10 +60,21 @@ receivers:
   - name: oncall-db
     webhook_configs: [{{url: '{url}'}}, {{url: '{url}?second'}}]
   - name: broken
-    webhook_configs: [{{url: 'http://127.0.0.1:9/nobody'}}]
+    webhook_configs: [{{url: 'http://{refusing}/nobody'}}]
 ",
-        url = hook.url()
+        url = hook.url(),
+        refusing = refusing_address(),
     )
+}
+
+/// A port that refuses connections. It stays bound, so that no other program can listen there.
+fn refusing_address() -> std::net::SocketAddr {
+    static SOCKET: std::sync::LazyLock<tokio::net::TcpSocket> = std::sync::LazyLock::new(|| {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        socket
+    });
+    SOCKET.local_addr().unwrap()
 }
 
 fn alert(labels: &[(&str, &str)], annotations: &[(&str, &str)], minutes: i64) -> Value {
