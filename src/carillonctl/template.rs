@@ -1,6 +1,6 @@
 //! `template render`: expands a text as in a notification.
 //!
-//! Like amtool it knows only the templates of the given files, not the default ones. `--template.data` takes the JSON
+//! It knows the shipped templates and those of the given files, as the server does. `--template.data` takes the JSON
 //! that the template `{{ toJson . }}` prints.
 
 use std::{fs, io::Write, path::Path};
@@ -26,7 +26,7 @@ pub fn run(args: &RenderArgs, clock: &Clock, out: &mut dyn Write) -> Result<(), 
 }
 
 fn render(args: &RenderArgs, clock: &Clock) -> Result<String, CtlError> {
-    let templates = Templates::load_without_shipped(&args.globs)?.with_clock(clock.clone());
+    let templates = Templates::load(&args.globs)?.with_clock(clock.clone());
     let data = match &args.data {
         Some(path) => read(path)?,
         None => example(clock),
@@ -126,8 +126,10 @@ mod tests {
     }
 
     #[test]
-    fn only_the_given_files_define_templates() {
-        let error = render(&args(r#"{{ template "__subject" . }}"#, TemplateKind::Text), &clock()).unwrap_err();
-        assert!(error.to_string().ends_with(r#"template "__subject" not defined"#), "{error}");
+    fn the_shipped_templates_are_known() {
+        let subject = render(&args(r#"{{ template "__subject" . }}"#, TemplateKind::Text), &clock()).unwrap();
+        assert_eq!(subject, "[ALERTSTATUS] grouplabelvalue1 grouplabelvalue2 ");
+        let error = render(&args(r#"{{ template "other" . }}"#, TemplateKind::Text), &clock()).unwrap_err();
+        assert!(error.to_string().ends_with(r#"template "other" not defined"#), "{error}");
     }
 }

@@ -32,7 +32,7 @@ fn render(case: &BTreeMap<String, Json>, sets: &BTreeMap<String, Json>) -> Resul
         std::fs::write(folder.path().join(name), text.as_str().unwrap()).unwrap();
     }
     let pattern = case.get("glob").and_then(Json::as_str).unwrap_or("*.tmpl");
-    let templates = Templates::load_without_shipped(&[folder.path().join(pattern)]).map_err(|e| e.to_string())?;
+    let templates = Templates::load(&[folder.path().join(pattern)]).map_err(|e| e.to_string())?;
     let data = match &case["data"] {
         Json::String(name) => sets[name].clone(),
         inline => inline.clone(),

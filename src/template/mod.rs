@@ -110,13 +110,6 @@ impl Templates {
         Ok(Self::over(set))
     }
 
-    /// Only the files that the globs match, without the shipped templates.
-    pub fn load_without_shipped(globs: &[PathBuf]) -> Result<Self, TemplateError> {
-        let mut set = Set::default();
-        set.add_globs(globs)?;
-        Ok(Self::over(set))
-    }
-
     /// The shipped templates and the given files: name and text.
     pub fn from_texts<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, TemplateError> {
         let mut set = Set::shipped()?;

@@ -1,480 +1,843 @@
 __subject (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__subject" .}}>: template "__subject" not defined'
+  output: '[RESOLVED]  '
 __subject (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__subject" .}}>: template "__subject" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 __subject (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__subject" .}}>: template "__subject" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 __subject (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__subject" .}}>: template "__subject" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 __alertmanager (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__alertmanager" .}}>: template "__alertmanager" not defined'
+  output: Alertmanager
 __alertmanagerURL (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__alertmanagerURL" .}}>: template "__alertmanagerURL" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 __alertmanagerURL (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__alertmanagerURL" .}}>: template "__alertmanagerURL" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29
 slack.default.title (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.title" .}}>: template "slack.default.title" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 slack.default.title (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.title" .}}>: template "slack.default.title" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 slack.default.fallback (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.fallback" .}}>: template "slack.default.fallback" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api) | http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29'
 slack.default.titlelink (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.titlelink" .}}>: template "slack.default.titlelink" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 slack.default.titlelink (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.titlelink" .}}>: template "slack.default.titlelink" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 slack.default.color (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.color" .}}>: template "slack.default.color" not defined'
+  output: danger
 slack.default.color (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.color" .}}>: template "slack.default.color" not defined'
+  output: danger
 slack.default.color (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.color" .}}>: template "slack.default.color" not defined'
+  output: good
 slack.default.pretext (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.pretext" .}}>: template "slack.default.pretext" not defined'
+  output: ''
 slack.default.footer (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.footer" .}}>: template "slack.default.footer" not defined'
+  output: ''
 slack.default.callbackid (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.callbackid" .}}>: template "slack.default.callbackid" not defined'
+  output: ''
 slack.default.iconemoji (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.iconemoji" .}}>: template "slack.default.iconemoji" not defined'
+  output: ''
 pagerduty.default.description (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.description" .}}>: template "pagerduty.default.description" not defined'
+  output: '[RESOLVED]  '
 pagerduty.default.description (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.description" .}}>: template "pagerduty.default.description" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 pagerduty.default.description (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.description" .}}>: template "pagerduty.default.description" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 pagerduty.default.description (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.description" .}}>: template "pagerduty.default.description" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 pagerduty.default.client (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.client" .}}>: template "pagerduty.default.client" not defined'
+  output: Alertmanager
 pagerduty.default.clientURL (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.clientURL" .}}>: template "pagerduty.default.clientURL" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 pagerduty.default.clientURL (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.clientURL" .}}>: template "pagerduty.default.clientURL" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29
 opsgenie.default.message (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.message" .}}>: template "opsgenie.default.message" not defined'
+  output: '[RESOLVED]  '
 opsgenie.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.message" .}}>: template "opsgenie.default.message" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 opsgenie.default.message (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.message" .}}>: template "opsgenie.default.message" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 opsgenie.default.description (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.description" .}}>: template "opsgenie.default.description" not defined'
+  output: |+
+    https://runbooks.example.org/latency?team=api&v=2 p99 latency is high
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
 opsgenie.default.source (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.source" .}}>: template "opsgenie.default.source" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 opsgenie.default.source (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.source" .}}>: template "opsgenie.default.source" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29
 opsgenie.default.source (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "opsgenie.default.source" .}}>: template "opsgenie.default.source" not defined'
+  output: https://mon.example.org/am/#/alerts?receiver=team
 wechat.default.message (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "wechat.default.message" .}}>: template "wechat.default.message" not defined'
+  output: "[RESOLVED]  \n\n\n\nAlertmanagerUrl:\nhttp://am.example.org:9093/#/alerts?receiver=team"
 wechat.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "wechat.default.message" .}}>: template "wechat.default.message" not defined'
+  output: |-
+    [FIRING:1] HighLatency (eu-1 web-1:9100 api critical)
+    https://runbooks.example.org/latency?team=api&v=2 p99 latency is high
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+    AlertmanagerUrl:
+    http://am.example.org:9093/#/alerts?receiver=team
 wechat.default.message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "wechat.default.message" .}}>: template "wechat.default.message" not defined'
+  output: |-
+    [FIRING:2] HighLatency eu-1 (api)
+    p99 latency is high
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+    AlertmanagerUrl:
+    http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29
 wechat.default.to_user (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "wechat.default.to_user" .}}>: template "wechat.default.to_user" not defined'
+  output: ''
 victorops.default.state_message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "victorops.default.state_message" .}}>: template "victorops.default.state_message" not defined'
+  output: |
+    p99 latency is high
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
 victorops.default.state_message (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "victorops.default.state_message" .}}>: template "victorops.default.state_message" not defined'
+  output: "disk at 97% on /dev/sda1\n\nAlerts Resolved:\nLabels:\n - alertname = DiskFull\n - device = /dev/sda1\n - severity = warning\nAnnotations:\n - description = disk at 97% on /dev/sda1\nSource: \n"
 victorops.default.entity_display_name (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "victorops.default.entity_display_name" .}}>: template "victorops.default.entity_display_name" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 victorops.default.monitoring_tool (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "victorops.default.monitoring_tool" .}}>: template "victorops.default.monitoring_tool" not defined'
+  output: Alertmanager
 pushover.default.title (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.title" .}}>: template "pushover.default.title" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 pushover.default.message (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.message" .}}>: template "pushover.default.message" not defined'
+  output: |2+
+
+
+
 pushover.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.message" .}}>: template "pushover.default.message" not defined'
+  output: |+
+    https://runbooks.example.org/latency?team=api&v=2 p99 latency is high
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
 pushover.default.message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.message" .}}>: template "pushover.default.message" not defined'
+  output: |+
+    p99 latency is high
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
 pushover.default.url (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.url" .}}>: template "pushover.default.url" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 pushover.default.url (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.url" .}}>: template "pushover.default.url" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29
 pushover.default.url (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pushover.default.url" .}}>: template "pushover.default.url" not defined'
+  output: https://mon.example.org/am/#/alerts?receiver=team
 sns.default.subject (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "sns.default.subject" .}}>: template "sns.default.subject" not defined'
+  output: '[RESOLVED]  '
 sns.default.subject (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "sns.default.subject" .}}>: template "sns.default.subject" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 sns.default.message (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "sns.default.message" .}}>: template "sns.default.message" not defined'
+  output: |2+
+
+
+
 sns.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "sns.default.message" .}}>: template "sns.default.message" not defined'
+  output: |+
+    https://runbooks.example.org/latency?team=api&v=2 p99 latency is high
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
 sns.default.message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "sns.default.message" .}}>: template "sns.default.message" not defined'
+  output: |+
+    p99 latency is high
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
 sns.default.message (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "sns.default.message" .}}>: template "sns.default.message" not defined'
+  output: "disk at 97% on /dev/sda1\n\n\nAlerts Resolved:\nLabels:\n - alertname = DiskFull\n - device = /dev/sda1\n - severity = warning\nAnnotations:\n - description = disk at 97% on /dev/sda1\nSource: \n\n\n"
 telegram.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "telegram.default.message" .}}>: template "telegram.default.message" not defined'
+  output: |2+
+
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
 telegram.default.message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "telegram.default.message" .}}>: template "telegram.default.message" not defined'
+  output: |2+
+
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
 discord.default.content (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.content" .}}>: template "discord.default.content" not defined'
+  output: ''
 discord.default.title (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.title" .}}>: template "discord.default.title" not defined'
+  output: '[RESOLVED]  '
 discord.default.title (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.title" .}}>: template "discord.default.title" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 discord.default.title (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.title" .}}>: template "discord.default.title" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 discord.default.message (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.message" .}}>: template "discord.default.message" not defined'
+  output: |2+
+
+
+
 discord.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.message" .}}>: template "discord.default.message" not defined'
+  output: |2+
+
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
 discord.default.message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "discord.default.message" .}}>: template "discord.default.message" not defined'
+  output: |2+
+
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
 webex.default.message (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "webex.default.message" .}}>: template "webex.default.message" not defined'
+  output: |+
+    https://runbooks.example.org/latency?team=api&v=2 p99 latency is high
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
 webex.default.message (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "webex.default.message" .}}>: template "webex.default.message" not defined'
+  output: |+
+    p99 latency is high
+
+    Alerts Firing:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+    Alerts Resolved:
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-3:9100
+     - job = api
+     - severity = info
+    Annotations:
+     - summary = p99 latency is high
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
 webex.default.message (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "webex.default.message" .}}>: template "webex.default.message" not defined'
+  output: "disk at 97% on /dev/sda1\n\n\nAlerts Resolved:\nLabels:\n - alertname = DiskFull\n - device = /dev/sda1\n - severity = warning\nAnnotations:\n - description = disk at 97% on /dev/sda1\nSource: \n\n\n"
 msteams.default.summary (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.summary" .}}>: template "msteams.default.summary" not defined'
+  output: '[RESOLVED]  '
 msteams.default.summary (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.summary" .}}>: template "msteams.default.summary" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 msteams.default.summary (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.summary" .}}>: template "msteams.default.summary" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 msteams.default.summary (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.summary" .}}>: template "msteams.default.summary" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 msteams.default.title (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.title" .}}>: template "msteams.default.title" not defined'
+  output: '[RESOLVED]  '
 msteams.default.title (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.title" .}}>: template "msteams.default.title" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 msteams.default.title (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.title" .}}>: template "msteams.default.title" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 msteams.default.title (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.title" .}}>: template "msteams.default.title" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 msteams.default.text (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteams.default.text" .}}>: template "msteams.default.text" not defined'
+  output: |2+
+
+
+    # Alerts Firing:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-1:9100
+      - job = api
+      - severity = critical
+
+    Annotations:
+      - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+      - summary = p99 latency is high
+
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
+
 msteamsv2.default.title (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteamsv2.default.title" .}}>: template "msteamsv2.default.title" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 msteamsv2.default.title (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteamsv2.default.title" .}}>: template "msteamsv2.default.title" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 msteamsv2.default.text (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteamsv2.default.text" .}}>: template "msteamsv2.default.text" not defined'
+  output: |2+
+
+
+
 msteamsv2.default.text (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteamsv2.default.text" .}}>: template "msteamsv2.default.text" not defined'
+  output: |2+
+
+
+    # Alerts Firing:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-1:9100
+      - job = api
+      - severity = critical
+
+    Annotations:
+      - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+      - summary = p99 latency is high
+
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
+
 msteamsv2.default.text (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "msteamsv2.default.text" .}}>: template "msteamsv2.default.text" not defined'
+  output: |2+
+
+
+    # Alerts Firing:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-1:9100
+      - job = api
+      - severity = critical
+
+    Annotations:
+      - summary = p99 latency is high
+      - value = 2.31
+
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-2:9100
+      - job = api
+      - severity = warning
+
+    Annotations:
+      - extra = only here
+      - summary = p99 latency is high
+      - value = 1.9
+
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+
+    # Alerts Resolved:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-3:9100
+      - job = api
+      - severity = info
+
+    Annotations:
+      - summary = p99 latency is high
+
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
+
 jira.default.summary (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.summary" .}}>: template "jira.default.summary" not defined'
+  output: '[RESOLVED]  '
 jira.default.summary (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.summary" .}}>: template "jira.default.summary" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 jira.default.summary (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.summary" .}}>: template "jira.default.summary" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 jira.default.summary (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.summary" .}}>: template "jira.default.summary" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 jira.default.description (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.description" .}}>: template "jira.default.description" not defined'
+  output: |2+
+
+
+    # Alerts Firing:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-1:9100
+      - job = api
+      - severity = critical
+
+    Annotations:
+      - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+      - summary = p99 latency is high
+
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
+
 jira.default.description (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.description" .}}>: template "jira.default.description" not defined'
+  output: |2+
+
+
+    # Alerts Firing:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-1:9100
+      - job = api
+      - severity = critical
+
+    Annotations:
+      - summary = p99 latency is high
+      - value = 2.31
+
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-2:9100
+      - job = api
+      - severity = warning
+
+    Annotations:
+      - extra = only here
+      - summary = p99 latency is high
+      - value = 1.9
+
+    Source: http://prom.example.org:9090/graph?g0.expr=b
+
+
+
+
+    # Alerts Resolved:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-3:9100
+      - job = api
+      - severity = info
+
+    Annotations:
+      - summary = p99 latency is high
+
+    Source: http://prom.example.org:9090/graph?g0.expr=c
+
+
+
 jira.default.priority (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.priority" .}}>: template "jira.default.priority" not defined'
+  output: ''
 jira.default.priority (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.priority" .}}>: template "jira.default.priority" not defined'
+  output: High
 jira.default.priority (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "jira.default.priority" .}}>: template "jira.default.priority" not defined'
+  output: High
 rocketchat.default.title (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "rocketchat.default.title" .}}>: template "rocketchat.default.title" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 rocketchat.default.titlelink (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "rocketchat.default.titlelink" .}}>: template "rocketchat.default.titlelink" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 rocketchat.default.emoji (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "rocketchat.default.emoji" .}}>: template "rocketchat.default.emoji" not defined'
+  output: ''
 rocketchat.default.text (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "rocketchat.default.text" .}}>: template "rocketchat.default.text" not defined'
+  output: ''
 mattermost.default.color (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.color" .}}>: template "mattermost.default.color" not defined'
+  output: good
 mattermost.default.color (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.color" .}}>: template "mattermost.default.color" not defined'
+  output: danger
 mattermost.default.color (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.color" .}}>: template "mattermost.default.color" not defined'
+  output: danger
 mattermost.default.color (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.color" .}}>: template "mattermost.default.color" not defined'
+  output: good
 mattermost.default.username (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.username" .}}>: template "mattermost.default.username" not defined'
+  output: Alertmanager
 mattermost.default.title (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.title" .}}>: template "mattermost.default.title" not defined'
+  output: '[RESOLVED]  '
 mattermost.default.title (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.title" .}}>: template "mattermost.default.title" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)'
 mattermost.default.title (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.title" .}}>: template "mattermost.default.title" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 mattermost.default.title (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.title" .}}>: template "mattermost.default.title" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 mattermost.default.titlelink (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.titlelink" .}}>: template "mattermost.default.titlelink" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 mattermost.default.titlelink (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.titlelink" .}}>: template "mattermost.default.titlelink" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team
 mattermost.default.titlelink (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.titlelink" .}}>: template "mattermost.default.titlelink" not defined'
+  output: http://am.example.org:9093/#/alerts?receiver=team+%5C%28eu%5C%29
 mattermost.default.fallback (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.fallback" .}}>: template "mattermost.default.fallback" not defined'
+  output: '[RESOLVED]   | http://am.example.org:9093/#/alerts?receiver=team'
 mattermost.default.fallback (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.fallback" .}}>: template "mattermost.default.fallback" not defined'
+  output: '[FIRING:1] HighLatency (eu-1 web-1:9100 api critical) | http://am.example.org:9093/#/alerts?receiver=team'
 mattermost.default.text (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.text" .}}>: template "mattermost.default.text" not defined'
+  output: |2+
+
+
+
 mattermost.default.text (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.text" .}}>: template "mattermost.default.text" not defined'
+  output: |2+
+
+
+    # Alerts Firing:
+
+    Labels:
+      - alertname = HighLatency
+      - cluster = eu-1
+      - instance = web-1:9100
+      - job = api
+      - severity = critical
+
+    Annotations:
+      - runbook_url = https://runbooks.example.org/latency?team=api&v=2
+      - summary = p99 latency is high
+
+    Source: http://prom.example.org:9090/graph?g0.expr=up&g0.tab=1
+
+
+
+
 mattermost.default.text (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "mattermost.default.text" .}}>: template "mattermost.default.text" not defined'
+  output: "\n\n\n# Alerts Resolved:\n\nLabels:\n  - alertname = DiskFull\n  - device = /dev/sda1\n  - severity = warning\n\nAnnotations:\n  - description = disk at 97% on /dev/sda1\n\nSource: \n\n\n\n"
 email.default.subject (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "email.default.subject" .}}>: template "email.default.subject" not defined'
+  output: '[RESOLVED]  '
 email.default.subject (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "email.default.subject" .}}>: template "email.default.subject" not defined'
+  output: '[FIRING:2] HighLatency eu-1 (api)'
 email.default.subject (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "email.default.subject" .}}>: template "email.default.subject" not defined'
+  output: '[RESOLVED] DiskFull (/dev/sda1 warning)'
 pagerduty.default.instances (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "pagerduty.default.instances" .Alerts.Firing}}>: template "pagerduty.default.instances" not defined'
+  output: |
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-1:9100
+     - job = api
+     - severity = critical
+    Annotations:
+     - summary = p99 latency is high
+     - value = 2.31
+    Source: http://prom.example.org:9090/graph?g0.expr=a
+    Labels:
+     - alertname = HighLatency
+     - cluster = eu-1
+     - instance = web-2:9100
+     - job = api
+     - severity = warning
+    Annotations:
+     - extra = only here
+     - summary = p99 latency is high
+     - value = 1.9
+    Source: http://prom.example.org:9090/graph?g0.expr=b
 __text_alert_list (evil):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "__text_alert_list" .Alerts}}>: template "__text_alert_list" not defined'
+  output: "Labels:\n - alertname = <script>alert('n')</script>\n - attr = \" onmouseover=\"x\n - close = </script><script>alert(2)</script>\n - colour = #ff0000\n - comment = --><b>x</b><!--\n - css = red;background:url(javascript:1)\n - good = https://x.example.org/a b?q=ä&r=\"1\"\n - js = ');alert(1);//\n - nul = a\0b\Lc\n - tick = `x` onload=1\n - unicode = žluťoučký \U0001F525\n - url = javascript:alert(1)\nAnnotations:\n - summary = <img src=x onerror=alert(1)> & 'q' \"d\"\nSource: javascript:alert('gen')\n"
 email.default.html (none):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: html/template::1:12: no such template "email.default.html"'
+  output: "\n\n<!DOCTYPE html PUBLIC \"-//W3C//DTD XHTML 1.0 Transitional//EN\" \"http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd\">\n<html xmlns=\"http://www.w3.org/1999/xhtml\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n<head>\n<meta name=\"viewport\" content=\"width=device-width\">\n<meta http-equiv=\"Content-Type\" content=\"text/html; charset=UTF-8\">\n<title>[RESOLVED]  </title>\n<style>\n@media only screen and (max-width: 640px) {\n  body {\n    padding: 0 !important;\n  }\n\n  h1,\nh2,\nh3,\nh4 {\n    font-weight: 800 !important;\n    margin: 20px 0 5px !important;\n  }\n\n  h1 {\n    font-size: 22px !important;\n  }\n\n  h2 {\n    font-size: 18px !important;\n  }\n\n  h3 {\n    font-size: 16px !important;\n  }\n\n  .container {\n    padding: 0 !important;\n    width: 100% !important;\n  }\n\n  .content {\n    padding: 0 !important;\n  }\n\n  .content-wrap {\n    padding: 10px !important;\n  }\n\n  .invoice {\n    width: 100% !important;\n  }\n}\n</style>\n</head>\n\n<body itemscope itemtype=\"https://schema.org/EmailMessage\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; -webkit-font-smoothing: antialiased; -webkit-text-size-adjust: none; height: 100%; line-height: 1.6em; background-color: #f6f6f6; width: 100%;\">\n\n<table class=\"body-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #f6f6f6; width: 100%;\" width=\"100%\" bgcolor=\"#f6f6f6\">\n  <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n    <td class=\"container\" width=\"600\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; display: block; max-width: 600px; margin: 0 auto; clear: both;\" valign=\"top\">\n      <div class=\"content\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; max-width: 600px; margin: 0 auto; display: block; padding: 20px;\">\n        <table class=\"main\" width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #fff; border: 1px solid #e9e9e9; border-radius: 3px;\" bgcolor=\"#fff\">\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            \n            <td class=\"alert alert-good\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; font-size: 16px; color: #fff; font-weight: 500; padding: 20px; text-align: center; border-radius: 3px 3px 0 0; background-color: #68B90F;\" valign=\"top\" align=\"center\" bgcolor=\"#68B90F\">\n              0 alert for \n            </td>\n            \n          </tr>\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <td class=\"content-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 30px;\" valign=\"top\">\n              <table width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial,\
+    \ sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <a href=\"http://am.example.org:9093/#/alerts?receiver=team\" class=\"btn-primary\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; text-decoration: none; color: #FFF; background-color: #348eda; border: solid #348eda; border-width: 10px 20px; line-height: 2em; font-weight: bold; text-align: center; cursor: pointer; display: inline-block; border-radius: 5px; text-transform: capitalize;\">View in Alertmanager</a>\n                  </td>\n                </tr>\n                \n                \n\n                \n                \n              </table>\n            </td>\n          </tr>\n        </table>\n\n        <div class=\"footer\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; width: 100%; clear: both; color: #999; padding: 20px;\">\n          <table width=\"100%\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n              <td class=\"aligncenter content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; padding: 0 0 20px; text-align: center; color: #999; font-size: 12px;\" valign=\"top\" align=\"center\"><a href=\"http://am.example.org:9093\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; text-decoration: underline; color: #999; font-size: 12px;\">Sent by Alertmanager</a></td>\n            </tr>\n          </table>\n        </div></div>\n    </td>\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n  </tr>\n</table>\n\n</body>\n</html>\n\n"
 email.default.html (one):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: html/template::1:12: no such template "email.default.html"'
+  output: "\n\n<!DOCTYPE html PUBLIC \"-//W3C//DTD XHTML 1.0 Transitional//EN\" \"http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd\">\n<html xmlns=\"http://www.w3.org/1999/xhtml\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n<head>\n<meta name=\"viewport\" content=\"width=device-width\">\n<meta http-equiv=\"Content-Type\" content=\"text/html; charset=UTF-8\">\n<title>[FIRING:1] HighLatency (eu-1 web-1:9100 api critical)</title>\n<style>\n@media only screen and (max-width: 640px) {\n  body {\n    padding: 0 !important;\n  }\n\n  h1,\nh2,\nh3,\nh4 {\n    font-weight: 800 !important;\n    margin: 20px 0 5px !important;\n  }\n\n  h1 {\n    font-size: 22px !important;\n  }\n\n  h2 {\n    font-size: 18px !important;\n  }\n\n  h3 {\n    font-size: 16px !important;\n  }\n\n  .container {\n    padding: 0 !important;\n    width: 100% !important;\n  }\n\n  .content {\n    padding: 0 !important;\n  }\n\n  .content-wrap {\n    padding: 10px !important;\n  }\n\n  .invoice {\n    width: 100% !important;\n  }\n}\n</style>\n</head>\n\n<body itemscope itemtype=\"https://schema.org/EmailMessage\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; -webkit-font-smoothing: antialiased; -webkit-text-size-adjust: none; height: 100%; line-height: 1.6em; background-color: #f6f6f6; width: 100%;\">\n\n<table class=\"body-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #f6f6f6; width: 100%;\" width=\"100%\" bgcolor=\"#f6f6f6\">\n  <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n    <td class=\"container\" width=\"600\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; display: block; max-width: 600px; margin: 0 auto; clear: both;\" valign=\"top\">\n      <div class=\"content\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; max-width: 600px; margin: 0 auto; display: block; padding: 20px;\">\n        <table class=\"main\" width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #fff; border: 1px solid #e9e9e9; border-radius: 3px;\" bgcolor=\"#fff\">\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            \n            <td class=\"alert alert-warning\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; font-size: 16px; color: #fff; font-weight: 500; padding: 20px; text-align: center; border-radius: 3px 3px 0 0; background-color: #E6522C;\" valign=\"top\" align=\"center\" bgcolor=\"#E6522C\">\n              1 alert for \n                alertname=HighLatency\n              \n            </td>\n            \n          </tr>\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <td class=\"content-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 30px;\" valign=\"top\">\n              <table width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n         \
+    \         <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <a href=\"http://am.example.org:9093/#/alerts?receiver=team\" class=\"btn-primary\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; text-decoration: none; color: #FFF; background-color: #348eda; border: solid #348eda; border-width: 10px 20px; line-height: 2em; font-weight: bold; text-align: center; cursor: pointer; display: inline-block; border-radius: 5px; text-transform: capitalize;\">View in Alertmanager</a>\n                  </td>\n                </tr>\n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">[1] Firing</strong>\n                  </td>\n                </tr>\n                \n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Labels</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    alertname = HighLatency<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">cluster = eu-1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">instance = web-1:9100<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">job = api<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">severity = critical<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Annotations</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    runbook_url = https://runbooks.example.org/latency?team=api&amp;v=2<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">summary = p99 latency is high<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <a href=\"http://prom.example.org:9090/graph?g0.expr=up&amp;g0.tab=1\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; color: #348eda; text-decoration: underline;\">Source</a><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                \n\n                \n                \n              </table>\n            </td>\n          </tr>\n        </table>\n\n        <div\
+    \ class=\"footer\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; width: 100%; clear: both; color: #999; padding: 20px;\">\n          <table width=\"100%\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n              <td class=\"aligncenter content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; padding: 0 0 20px; text-align: center; color: #999; font-size: 12px;\" valign=\"top\" align=\"center\"><a href=\"http://am.example.org:9093\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; text-decoration: underline; color: #999; font-size: 12px;\">Sent by Alertmanager</a></td>\n            </tr>\n          </table>\n        </div></div>\n    </td>\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n  </tr>\n</table>\n\n</body>\n</html>\n\n"
 email.default.html (firing2):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: html/template::1:12: no such template "email.default.html"'
+  output: "\n\n<!DOCTYPE html PUBLIC \"-//W3C//DTD XHTML 1.0 Transitional//EN\" \"http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd\">\n<html xmlns=\"http://www.w3.org/1999/xhtml\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n<head>\n<meta name=\"viewport\" content=\"width=device-width\">\n<meta http-equiv=\"Content-Type\" content=\"text/html; charset=UTF-8\">\n<title>[FIRING:2] HighLatency eu-1 (api)</title>\n<style>\n@media only screen and (max-width: 640px) {\n  body {\n    padding: 0 !important;\n  }\n\n  h1,\nh2,\nh3,\nh4 {\n    font-weight: 800 !important;\n    margin: 20px 0 5px !important;\n  }\n\n  h1 {\n    font-size: 22px !important;\n  }\n\n  h2 {\n    font-size: 18px !important;\n  }\n\n  h3 {\n    font-size: 16px !important;\n  }\n\n  .container {\n    padding: 0 !important;\n    width: 100% !important;\n  }\n\n  .content {\n    padding: 0 !important;\n  }\n\n  .content-wrap {\n    padding: 10px !important;\n  }\n\n  .invoice {\n    width: 100% !important;\n  }\n}\n</style>\n</head>\n\n<body itemscope itemtype=\"https://schema.org/EmailMessage\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; -webkit-font-smoothing: antialiased; -webkit-text-size-adjust: none; height: 100%; line-height: 1.6em; background-color: #f6f6f6; width: 100%;\">\n\n<table class=\"body-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #f6f6f6; width: 100%;\" width=\"100%\" bgcolor=\"#f6f6f6\">\n  <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n    <td class=\"container\" width=\"600\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; display: block; max-width: 600px; margin: 0 auto; clear: both;\" valign=\"top\">\n      <div class=\"content\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; max-width: 600px; margin: 0 auto; display: block; padding: 20px;\">\n        <table class=\"main\" width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #fff; border: 1px solid #e9e9e9; border-radius: 3px;\" bgcolor=\"#fff\">\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            \n            <td class=\"alert alert-warning\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; font-size: 16px; color: #fff; font-weight: 500; padding: 20px; text-align: center; border-radius: 3px 3px 0 0; background-color: #E6522C;\" valign=\"top\" align=\"center\" bgcolor=\"#E6522C\">\n              3 alerts for \n                alertname=HighLatency\n              \n                cluster=eu-1\n              \n            </td>\n            \n          </tr>\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <td class=\"content-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 30px;\" valign=\"top\">\n              <table width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size:\
+    \ 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <a href=\"http://am.example.org:9093/#/alerts?receiver=team&#43;%5C%28eu%5C%29\" class=\"btn-primary\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; text-decoration: none; color: #FFF; background-color: #348eda; border: solid #348eda; border-width: 10px 20px; line-height: 2em; font-weight: bold; text-align: center; cursor: pointer; display: inline-block; border-radius: 5px; text-transform: capitalize;\">View in Alertmanager</a>\n                  </td>\n                </tr>\n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">[2] Firing</strong>\n                  </td>\n                </tr>\n                \n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Labels</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    alertname = HighLatency<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">cluster = eu-1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">instance = web-1:9100<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">job = api<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">severity = critical<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Annotations</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    summary = p99 latency is high<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">value = 2.31<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <a href=\"http://prom.example.org:9090/graph?g0.expr=a\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; color: #348eda; text-decoration: underline;\">Source</a><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n              \
+    \    <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Labels</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    alertname = HighLatency<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">cluster = eu-1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">instance = web-2:9100<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">job = api<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">severity = warning<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Annotations</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    extra = only here<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">summary = p99 latency is high<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">value = 1.9<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <a href=\"http://prom.example.org:9090/graph?g0.expr=b\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; color: #348eda; text-decoration: underline;\">Source</a><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                \n\n                \n                  \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <hr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                  \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">[1] Resolved</strong>\n                  </td>\n                </tr>\n                \n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica,\
+    \ Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Labels</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    alertname = HighLatency<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">cluster = eu-1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">instance = web-3:9100<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">job = api<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">severity = info<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Annotations</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    summary = p99 latency is high<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <a href=\"http://prom.example.org:9090/graph?g0.expr=c\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; color: #348eda; text-decoration: underline;\">Source</a><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                \n              </table>\n            </td>\n          </tr>\n        </table>\n\n        <div class=\"footer\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; width: 100%; clear: both; color: #999; padding: 20px;\">\n          <table width=\"100%\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n              <td class=\"aligncenter content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; padding: 0 0 20px; text-align: center; color: #999; font-size: 12px;\" valign=\"top\" align=\"center\"><a href=\"http://am.example.org:9093\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; text-decoration: underline; color: #999; font-size: 12px;\">Sent by Alertmanager</a></td>\n            </tr>\n          </table>\n        </div></div>\n    </td>\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n  </tr>\n</table>\n\n</body>\n</html>\n\n"
 email.default.html (resolved):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: html/template::1:12: no such template "email.default.html"'
+  output: "\n\n<!DOCTYPE html PUBLIC \"-//W3C//DTD XHTML 1.0 Transitional//EN\" \"http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd\">\n<html xmlns=\"http://www.w3.org/1999/xhtml\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n<head>\n<meta name=\"viewport\" content=\"width=device-width\">\n<meta http-equiv=\"Content-Type\" content=\"text/html; charset=UTF-8\">\n<title>[RESOLVED] DiskFull (/dev/sda1 warning)</title>\n<style>\n@media only screen and (max-width: 640px) {\n  body {\n    padding: 0 !important;\n  }\n\n  h1,\nh2,\nh3,\nh4 {\n    font-weight: 800 !important;\n    margin: 20px 0 5px !important;\n  }\n\n  h1 {\n    font-size: 22px !important;\n  }\n\n  h2 {\n    font-size: 18px !important;\n  }\n\n  h3 {\n    font-size: 16px !important;\n  }\n\n  .container {\n    padding: 0 !important;\n    width: 100% !important;\n  }\n\n  .content {\n    padding: 0 !important;\n  }\n\n  .content-wrap {\n    padding: 10px !important;\n  }\n\n  .invoice {\n    width: 100% !important;\n  }\n}\n</style>\n</head>\n\n<body itemscope itemtype=\"https://schema.org/EmailMessage\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; -webkit-font-smoothing: antialiased; -webkit-text-size-adjust: none; height: 100%; line-height: 1.6em; background-color: #f6f6f6; width: 100%;\">\n\n<table class=\"body-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #f6f6f6; width: 100%;\" width=\"100%\" bgcolor=\"#f6f6f6\">\n  <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n    <td class=\"container\" width=\"600\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; display: block; max-width: 600px; margin: 0 auto; clear: both;\" valign=\"top\">\n      <div class=\"content\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; max-width: 600px; margin: 0 auto; display: block; padding: 20px;\">\n        <table class=\"main\" width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #fff; border: 1px solid #e9e9e9; border-radius: 3px;\" bgcolor=\"#fff\">\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            \n            <td class=\"alert alert-good\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; font-size: 16px; color: #fff; font-weight: 500; padding: 20px; text-align: center; border-radius: 3px 3px 0 0; background-color: #68B90F;\" valign=\"top\" align=\"center\" bgcolor=\"#68B90F\">\n              1 alert for \n                alertname=DiskFull \n              \n            </td>\n            \n          </tr>\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <td class=\"content-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 30px;\" valign=\"top\">\n              <table width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"\
+    content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <a href=\"https://mon.example.org/am/#/alerts?receiver=team\" class=\"btn-primary\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; text-decoration: none; color: #FFF; background-color: #348eda; border: solid #348eda; border-width: 10px 20px; line-height: 2em; font-weight: bold; text-align: center; cursor: pointer; display: inline-block; border-radius: 5px; text-transform: capitalize;\">View in Alertmanager</a>\n                  </td>\n                </tr>\n                \n                \n\n                \n                  \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">[1] Resolved</strong>\n                  </td>\n                </tr>\n                \n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Labels</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    alertname = DiskFull<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">device = /dev/sda1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">severity = warning<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Annotations</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    description = disk at 97% on /dev/sda1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <a href=\"\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; color: #348eda; text-decoration: underline;\">Source</a><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                \n              </table>\n            </td>\n          </tr>\n        </table>\n\n        <div class=\"footer\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; width: 100%; clear: both; color: #999; padding: 20px;\">\n          <table width=\"100%\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n              <td class=\"aligncenter\
+    \ content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; padding: 0 0 20px; text-align: center; color: #999; font-size: 12px;\" valign=\"top\" align=\"center\"><a href=\"https://mon.example.org/am\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; text-decoration: underline; color: #999; font-size: 12px;\">Sent by Alertmanager</a></td>\n            </tr>\n          </table>\n        </div></div>\n    </td>\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n  </tr>\n</table>\n\n</body>\n</html>\n\n"
 email.default.html (evil):
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: html/template::1:12: no such template "email.default.html"'
+  output: "\n\n<!DOCTYPE html PUBLIC \"-//W3C//DTD XHTML 1.0 Transitional//EN\" \"http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd\">\n<html xmlns=\"http://www.w3.org/1999/xhtml\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n<head>\n<meta name=\"viewport\" content=\"width=device-width\">\n<meta http-equiv=\"Content-Type\" content=\"text/html; charset=UTF-8\">\n<title>[FIRING:1] &lt;script&gt;alert(&#39;n&#39;)&lt;/script&gt; (&#34; onmouseover=&#34;x &lt;/script&gt;&lt;script&gt;alert(2)&lt;/script&gt; #ff0000 --&gt;&lt;b&gt;x&lt;/b&gt;&lt;!-- red;background:url(javascript:1) https://x.example.org/a b?q=ä&amp;r=&#34;1&#34; &#39;);alert(1);// a�b\Lc `x` onload=1 žluťoučký \U0001F525 javascript:alert(1))</title>\n<style>\n@media only screen and (max-width: 640px) {\n  body {\n    padding: 0 !important;\n  }\n\n  h1,\nh2,\nh3,\nh4 {\n    font-weight: 800 !important;\n    margin: 20px 0 5px !important;\n  }\n\n  h1 {\n    font-size: 22px !important;\n  }\n\n  h2 {\n    font-size: 18px !important;\n  }\n\n  h3 {\n    font-size: 16px !important;\n  }\n\n  .container {\n    padding: 0 !important;\n    width: 100% !important;\n  }\n\n  .content {\n    padding: 0 !important;\n  }\n\n  .content-wrap {\n    padding: 10px !important;\n  }\n\n  .invoice {\n    width: 100% !important;\n  }\n}\n</style>\n</head>\n\n<body itemscope itemtype=\"https://schema.org/EmailMessage\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; -webkit-font-smoothing: antialiased; -webkit-text-size-adjust: none; height: 100%; line-height: 1.6em; background-color: #f6f6f6; width: 100%;\">\n\n<table class=\"body-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #f6f6f6; width: 100%;\" width=\"100%\" bgcolor=\"#f6f6f6\">\n  <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n    <td class=\"container\" width=\"600\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; display: block; max-width: 600px; margin: 0 auto; clear: both;\" valign=\"top\">\n      <div class=\"content\" style=\"font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; max-width: 600px; margin: 0 auto; display: block; padding: 20px;\">\n        <table class=\"main\" width=\"100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; background-color: #fff; border: 1px solid #e9e9e9; border-radius: 3px;\" bgcolor=\"#fff\">\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            \n            <td class=\"alert alert-warning\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; font-size: 16px; color: #fff; font-weight: 500; padding: 20px; text-align: center; border-radius: 3px 3px 0 0; background-color: #E6522C;\" valign=\"top\" align=\"center\" bgcolor=\"#E6522C\">\n              1 alert for \n                alertname=&lt;script&gt;alert(&#39;n&#39;)&lt;/script&gt;\n              \n            </td>\n            \n          </tr>\n          <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <td class=\"content-wrap\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 30px;\" valign=\"top\">\n              <table width=\"\
+    100%\" cellpadding=\"0\" cellspacing=\"0\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <a href=\"http://am.example.org:9093/?a=1&amp;b=%3c2%3e/#/alerts?receiver=te%27am%3Cb%3E\" class=\"btn-primary\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; text-decoration: none; color: #FFF; background-color: #348eda; border: solid #348eda; border-width: 10px 20px; line-height: 2em; font-weight: bold; text-align: center; cursor: pointer; display: inline-block; border-radius: 5px; text-transform: capitalize;\">View in Alertmanager</a>\n                  </td>\n                </tr>\n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">[1] Firing</strong>\n                  </td>\n                </tr>\n                \n                \n                <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  <td class=\"content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top; padding: 0 0 20px;\" valign=\"top\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Labels</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    alertname = &lt;script&gt;alert(&#39;n&#39;)&lt;/script&gt;<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">attr = &#34; onmouseover=&#34;x<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">close = &lt;/script&gt;&lt;script&gt;alert(2)&lt;/script&gt;<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">colour = #ff0000<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">comment = --&gt;&lt;b&gt;x&lt;/b&gt;&lt;!--<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">css = red;background:url(javascript:1)<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">good = https://x.example.org/a b?q=ä&amp;r=&#34;1&#34;<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">js = &#39;);alert(1);//<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">nul = a�b\Lc<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">tick = `x` onload=1<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">unicode = žluťoučký\
+    \ \U0001F525<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">url = javascript:alert(1)<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <strong style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">Annotations</strong><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    summary = &lt;img src=x onerror=alert(1)&gt; &amp; &#39;q&#39; &#34;d&#34;<br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                    <a href=\"#ZgotmplZ\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; color: #348eda; text-decoration: underline;\">Source</a><br style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n                  </td>\n                </tr>\n                \n\n                \n                \n              </table>\n            </td>\n          </tr>\n        </table>\n\n        <div class=\"footer\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; width: 100%; clear: both; color: #999; padding: 20px;\">\n          <table width=\"100%\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n            <tr style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px;\">\n              <td class=\"aligncenter content-block\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; vertical-align: top; padding: 0 0 20px; text-align: center; color: #999; font-size: 12px;\" valign=\"top\" align=\"center\"><a href=\"http://am.example.org:9093/?a=1&amp;b=%3c2%3e\" style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; text-decoration: underline; color: #999; font-size: 12px;\">Sent by Alertmanager</a></td>\n            </tr>\n          </table>\n        </div></div>\n    </td>\n    <td style=\"margin: 0; font-family: 'Helvetica Neue', Helvetica, Arial, sans-serif; box-sizing: border-box; font-size: 14px; vertical-align: top;\" valign=\"top\"></td>\n  </tr>\n</table>\n\n</body>\n</html>\n\n"

@@ -3,9 +3,7 @@ from-glob:
 two-files:
   output: XYY
 override-default:
-  error: true
-  mentions: []
-  alertmanager_says: 'amtool: error: template: :1:12: executing "" at <{{template "slack.default.title" .}}>: template "slack.default.title" not defined'
+  output: own subject
 file-name-as-template:
   output: |
     body firing
