@@ -27,6 +27,7 @@ pub mod logging;
 pub mod metrics;
 pub mod nflog;
 pub mod notify;
+pub mod on_call;
 pub mod otlp;
 pub mod outbox;
 pub mod random;

@@ -26,9 +26,10 @@ use crate::{
     clock::{Clock, Time, delta},
 };
 
-/// Bounds of the grace period after a restart or a pause.
+/// The shortest grace period after a restart or a pause.
 const GRACE_MIN: TimeDelta = TimeDelta::seconds(10);
-const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
+/// The longest one.
+pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
 
 /// Half of the lifetime that the last post gave the alert, two minutes at most.
 fn half_life(alert: &Alert) -> TimeDelta {

@@ -1,16 +1,18 @@
-//! Periodic tasks: garbage collection, and writing Alertmanager's snapshot files.
+//! Periodic tasks: garbage collection, the on-call sweep, and writing Alertmanager's snapshot files.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use tokio::{sync::Mutex, task::JoinSet, time::MissedTickBehavior};
 
-use super::State;
+use super::{Node, State};
 use crate::{
     alert::Fingerprint,
     alert_store::Alerts,
+    api::Api,
     clock::Clock,
     dispatch::Dispatcher,
     nflog::{AlertHash, Nflog},
+    on_call::{Sweeper, SweeperParts},
     replication::AlertKeeper,
     server_flags::Options,
     silence::Silences,
@@ -29,22 +31,32 @@ struct Janitor {
     nflog: Arc<Nflog>,
     keeper: AlertKeeper,
     dispatcher: Dispatcher,
+    sweeper: Arc<Sweeper>,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
 }
 
 impl Maintenance {
-    pub fn start(options: &Options, clock: &Clock, state: &State, dispatcher: &Dispatcher) -> Self {
+    pub fn start(options: &Options, node: &Node, api: &Arc<Api>) -> Self {
+        let state = &node.state;
+        let sweeper = Sweeper::new(SweeperParts {
+            api: Arc::clone(api),
+            peer: node.peer(),
+            pauses: node.pauses.clone(),
+            retention: options.retention,
+        });
         let janitor = Arc::new(Janitor {
-            clock: clock.clone(),
+            clock: api.clock.clone(),
             alerts: Arc::clone(&state.alerts),
             silences: Arc::clone(&state.silences),
             nflog: Arc::clone(&state.nflog),
             keeper: state.keeper.clone(),
-            dispatcher: dispatcher.clone(),
+            dispatcher: api.dispatcher.clone(),
+            sweeper: Arc::clone(&sweeper),
             snapshots: Mutex::default(),
         });
         let mut tasks = JoinSet::new();
+        tasks.spawn(sweeper.run());
         let worker = Arc::clone(&janitor);
         tasks.spawn(every(options.alerts_gc_interval, move || {
             worker.collect_alerts();
@@ -84,9 +96,10 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 }
 
 impl Janitor {
-    /// Drops resolved alerts for which no notification is due.
+    /// Drops resolved alerts that neither a notification nor the sweep needs.
     fn collect_alerts(&self) {
-        let gone: Vec<Fingerprint> = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry));
+        let gone: Vec<Fingerprint> =
+            self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry) || self.sweeper.holds(entry));
         self.keeper.remove(&gone);
         self.dispatcher.forget(&gone, |fingerprint| self.alerts.get(fingerprint));
         gone.into_iter().for_each(|fingerprint| self.silences.forget(fingerprint));

@@ -44,6 +44,7 @@ use crate::{
     web::{self, ReloadFailed, ReloadRequest, Web},
 };
 use external_url::{ExternalUrlError, external_url};
+use maintenance::Maintenance;
 use node::Node;
 use pipeline::Pipeline;
 use receiver_test::Tester;
@@ -149,6 +150,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     let pipeline = Pipeline::start(&env, &node, &telemetry, &external_url).await?;
 
     let api = build_api(&env, &node, &telemetry, &pipeline, &external_url);
+    let maintenance = Maintenance::start(&env.options, &node, &api);
     let ui = Ui::new(UiParts {
         api: Arc::clone(&api),
         random: env.random.clone(),
@@ -168,7 +170,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     if let Err(error) = server.await {
         tracing::error!(err = %error, "the web server did not end cleanly");
     }
-    pipeline.stop(&node).await;
+    pipeline.stop(&node, maintenance).await;
     node.decisions.close().await;
     telemetry.close().await;
     node.close().await;

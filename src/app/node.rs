@@ -8,6 +8,7 @@ use crate::{
     coordination::{Coordinator, CoordinatorParts, recall_correction},
     decision_log::{Decisions, Reader},
     dispatch::Dispatcher,
+    notify::Peer,
     outbox::Outbox,
     replication::Pauses,
     storage::{Background, Disk, Store, WriterMode},
@@ -72,6 +73,10 @@ impl Node {
             })
         });
         Ok(Node { name, state, decisions, pauses, coordinator, member, store })
+    }
+
+    pub fn peer(&self) -> Peer {
+        self.coordinator.as_ref().map_or_else(Peer::alone, Coordinator::peer)
     }
 
     /// Does nothing when clustering is off.

@@ -1,4 +1,4 @@
-//! Starts and stops the dispatcher, with the configuration that it runs and the maintenance tasks.
+//! Starts and stops the dispatcher, with the configuration that it runs.
 
 use std::{pin::pin, sync::Arc};
 
@@ -10,17 +10,14 @@ use super::{
 use crate::{
     clock::Clock,
     config::{self, LoadOptions},
-    coordination::Coordinator,
     dispatch::{Dispatcher, DispatcherParts},
     logging,
     metrics::Metrics,
-    notify::Peer,
 };
 
 pub(super) struct Pipeline {
     pub dispatcher: Dispatcher,
     pub reloader: Reloader,
-    maintenance: Maintenance,
 }
 
 impl Pipeline {
@@ -41,24 +38,23 @@ impl Pipeline {
         if node.coordinator.is_none() {
             tokio::spawn(node.pauses.clone().keep_beating());
         }
-        let maintenance = Maintenance::start(options, &env.clock, state, &dispatcher);
         let reloader = Reloader::new(planner, loaded, load_options, &state.alerts, &dispatcher);
         refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
-        Ok(Pipeline { dispatcher, reloader, maintenance })
+        Ok(Pipeline { dispatcher, reloader })
     }
 
     /// Waits for notifications in flight, leaves the cluster and saves the state.
-    pub async fn stop(self, node: &Node) {
+    pub async fn stop(self, node: &Node, maintenance: Maintenance) {
         let mut drained = pin!(self.dispatcher.shutdown(drain_time(node.coordinator.as_ref())));
         if tokio::time::timeout(DRAIN_ALONE, &mut drained).await.is_err() {
             // Save now, because some service managers kill the process before the drain ends.
-            self.maintenance.save(&node.state).await;
+            maintenance.save(&node.state).await;
             drained.await;
         }
         if let Some(coordinator) = &node.coordinator {
             coordinator.leave().await;
         }
-        self.maintenance.finish(&node.state).await;
+        maintenance.finish(&node.state).await;
     }
 }
 
@@ -69,7 +65,7 @@ fn dispatcher_parts(env: &Env, node: &Node, telemetry: &Telemetry, external_url:
         metrics: Arc::clone(&env.metrics),
         nflog: Arc::clone(&node.state.nflog),
         silences: Arc::clone(&node.state.silences),
-        peer: node.coordinator.as_ref().map_or_else(Peer::alone, Coordinator::peer),
+        peer: node.peer(),
         pauses: node.pauses.clone(),
         decisions: node.decisions.clone(),
         events: telemetry.events.clone(),

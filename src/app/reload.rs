@@ -18,6 +18,7 @@ use crate::{
     integrations::{self, BuildContext, BuildError},
     metrics::Metrics,
     notify::Integration,
+    on_call::RouteFault,
     otlp::{self, TraceExport},
     random::Random,
     template::{TemplateError, Templates},
@@ -115,12 +116,12 @@ impl Planner {
         for (place, advice) in config::ending_services(config) {
             tracing::warn!(component = "configuration", "{place}: {advice}");
         }
-        self.warn_of_intervals(&config.route);
+        self.warn_of_route(&config.route);
         self.note_success(loaded);
         Ok(Plan::new(config, inhibitor, templates, integrations))
     }
 
-    fn warn_of_intervals(&self, route: &Route) {
+    fn warn_of_route(&self, route: &Route) {
         let repeat = route.repeat_interval;
         let text = |time| format_go_duration(delta(time));
         if repeat > self.retention {
@@ -131,8 +132,11 @@ impl Planner {
             tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), group_interval = text(route.group_interval),
                 "repeat_interval is less than group_interval. Notifications will not repeat until the next group_interval.");
         }
+        if let Some(fault) = RouteFault::of(route) {
+            tracing::warn!(component = "configuration", route = %route.id, "{fault}; {}", fault.advice());
+        }
         for child in &route.routes {
-            self.warn_of_intervals(child);
+            self.warn_of_route(child);
         }
     }
 

@@ -12,6 +12,7 @@ use crate::{
         text::format_prometheus_duration,
     },
     config::{Config, Route, places::Place},
+    on_call::RouteFault,
 };
 
 /// The cluster for which the file is meant.
@@ -52,6 +53,9 @@ impl Lint<'_> {
     fn route(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
         self.intervals(route, parent, path, cluster);
         self.matchers(route.matchers.iter(), path);
+        if let Some(fault) = RouteFault::of(route) {
+            self.add(&self.at(path, "matchers"), fault.to_string(), fault.advice());
+        }
         if let Some(parent) = parent {
             self.inheritance(route, parent, path);
         }
@@ -283,6 +287,20 @@ mod tests {
             warnings(&text),
             ["f:4: route.routes[0].matchers: a=\"1|2\" compares the whole text: it is no regular expression"]
         );
+    }
+
+    #[test]
+    fn a_route_that_expects_nothing_is_reported() {
+        let with = |matchers: &str| {
+            let route = format!("  - matchers: ['alertname=ExpectedAlertMissing,{matchers}']");
+            warnings(&format!("route:\n  receiver: r\n  routes:\n{route}\n{END}"))
+        };
+        let reported = |fault: RouteFault| [format!("f:4: route.routes[0].matchers: {fault}")];
+        for matchers in ["a=b", "expected!=A", "expected=~A.+", "expected=\"\"", "expected=A,expected=B"] {
+            assert_eq!(with(matchers), reported(RouteFault::NoNames), "{matchers}");
+        }
+        assert_eq!(with("expected=A,severity=none"), reported(RouteFault::Severity));
+        assert_eq!(with("expected=~A|B,severity=critical"), Vec::<String>::new());
     }
 
     #[test]

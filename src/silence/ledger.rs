@@ -50,6 +50,8 @@ pub(super) struct Ledger {
     /// The time up to which states have been advanced.
     seen: Option<Time>,
     known: FingerprintMap<Known>,
+    /// Acknowledgements and recurring silences.
+    renewable: BTreeSet<SilenceId>,
 }
 
 struct Entry {
@@ -105,6 +107,11 @@ impl Ledger {
         self.records.values().map(|entry| &entry.silence)
     }
 
+    /// Acknowledgements and recurring silences in any state, by id.
+    pub fn renewable(&self) -> Vec<Arc<Silence>> {
+        self.renewable.iter().filter_map(|id| self.get(id.as_str())).cloned().collect()
+    }
+
     pub fn counts(&mut self, now: Time) -> Counts {
         self.advance(now);
         // Those that end at this very moment silence still, but are shown as expired.
@@ -122,6 +129,11 @@ impl Ledger {
         };
         self.none_ends_until.store(0, Ordering::Relaxed);
         self.by_id.insert(silence.id.clone(), slot);
+        if silence.is_renewable() {
+            self.renewable.insert(silence.id.clone());
+        } else {
+            self.renewable.remove(&silence.id);
+        }
         let places = self.records.remove(&slot).and_then(|entry| entry.places);
         self.records.insert(slot, Entry { silence, places });
         self.enter_life(slot, now);
@@ -321,6 +333,7 @@ impl Ledger {
         self.unindex(slot);
         let entry = self.records.remove(&slot)?;
         self.by_id.remove(&entry.silence.id);
+        self.renewable.remove(&entry.silence.id);
         Some(entry.silence.id.clone())
     }
 }

@@ -3,11 +3,15 @@
 //! `model` has the rules for one silence, `ledger` the collection (with `index` and `ended`), and `wire` the protobuf
 //! form. This file is the shared handle: it reads the clock, stores each change before acknowledging it, sends it to
 //! the peers, updates metrics and collects garbage. It depends on labels and matchers, not on groups or HTTP.
+//!
+//! `renewal` and `schedule` have the rules for acknowledgements and recurring silences.
 
 mod ended;
 mod index;
 mod ledger;
 mod model;
+mod renewal;
+mod schedule;
 mod wire;
 
 use std::{
@@ -25,6 +29,9 @@ use ledger::{Ledger, Work};
 use model::{Checked, Refusal};
 pub use model::{Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State};
 use parking_lot::{Mutex, MutexGuard};
+use renewal::Recurrence;
+pub use renewal::{ACK_MAX, ACK_PREFIX};
+pub use schedule::{Days, Schedule, ScheduleError, Window};
 use wire::MeshSilence;
 
 use crate::{
@@ -262,25 +269,33 @@ impl Silences {
     }
 
     /// Makes a silence, or changes one, by the rules of docs/alertmanager/api.md. Returns when it is on disk.
+    /// A schedule that is new to the silence replaces the draft's times.
     ///
     /// # Errors
     /// When the draft is refused (nothing has changed then), or when the write fails (see [`NotDurable`]).
-    pub async fn set(&self, draft: Draft) -> Result<SilenceId, SetError> {
+    pub async fn set(&self, mut draft: Draft) -> Result<SilenceId, SetError> {
         let now = self.clock.now();
+        let old = draft.id.as_deref().and_then(|id| self.find(id));
+        let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
+            .map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
         let checked = model::check(draft, self.config.mode, now).map_err(|refusal| match refusal {
             Refusal::StartNotBeforeEnd => SetError::StartNotBeforeEnd,
             Refusal::EndInPast => SetError::EndInPast,
             Refusal::Invalid(problem) => SetError::Invalid(problem),
         })?;
-        let (id, durable) = self.apply(checked, now)?;
+        let (id, durable) = self.apply(checked, is_scheduled, now)?;
         match durable.within(DISK_MAX).await {
             Ok(()) => Ok(id),
             Err(source) => Err(NotDurable { id, source }.into()),
         }
     }
 
-    fn apply(&self, checked: Checked, now: Time) -> Result<(SilenceId, Durable), SetError> {
+    fn apply(&self, mut checked: Checked, is_scheduled: bool, now: Time) -> Result<(SilenceId, Durable), SetError> {
         let (mut ledger, now) = self.ledger_at(now);
+        if is_scheduled {
+            // Only the rest of a window that has begun.
+            checked.starts_at = checked.starts_at.max(now);
+        }
         let old = match checked.id.as_deref() {
             Some(id) => Some(Arc::clone(ledger.get(id).ok_or(SetError::NotFound)?)),
             None => None,
@@ -296,7 +311,12 @@ impl Silences {
                 changed.push(made);
             }
         }
-        let Some(id) = changed.last().map(|silence| silence.id.clone()) else { return Err(SetError::NotFound) };
+        let Some(posted) = changed.pop() else { return Err(SetError::NotFound) };
+        let id = posted.id.clone();
+        match self.recur(&posted, &ledger, now) {
+            Some(records) => changed.extend(records),
+            None => changed.push(posted),
+        }
         self.pass_on(&changed);
         let durable = self.commit(&mut ledger, changed, now);
         Ok((id, durable))
@@ -413,6 +433,48 @@ impl Silences {
         durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
     }
 
+    /// Extends the acknowledgements that match a firing alert, and continues the recurring silences that have begun.
+    /// `firing` is called without a lock, and only if needed.
+    ///
+    /// Every node does this, so the results are treated like records of peers: no limit applies, the watcher is not
+    /// called, and a newer change wins.
+    pub fn renew(&self, now: Time, firing: impl FnOnce() -> Vec<Labels>) {
+        let renewable = self.ledger().renewable();
+        if renewable.is_empty() {
+            return;
+        }
+        let mut changed = renewal::extensions(&renewable, firing, self.config.retention, now);
+        let (mut ledger, now) = self.ledger_at(now);
+        changed.retain(|extended| is_news(extended, &ledger, now));
+        self.commit_renewed(&mut ledger, changed, now);
+        for silence in ledger.renewable() {
+            let records = self.recur(&silence, &ledger, now).unwrap_or_default();
+            self.commit_renewed(&mut ledger, records, now);
+        }
+    }
+
+    fn commit_renewed(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) {
+        if !changed.is_empty() {
+            self.pass_on(&changed);
+            drop(self.commit(ledger, changed, now));
+        }
+    }
+
+    /// The records that replace a recurring silence, if it has begun. The next silence comes first: a peer that had
+    /// only the other record could not continue the series.
+    fn recur(&self, silence: &Silence, ledger: &Ledger, now: Time) -> Option<Vec<Silence>> {
+        let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
+        if next.is_none() {
+            tracing::warn!(
+                id = %silence.id,
+                comment = %silence.comment,
+                "a recurring silence is not continued, because its last window ended more than --data.retention ago"
+            );
+        }
+        let next = next.filter(|next| is_news(next, ledger, now)).inspect(|next| self.log(next, "created"));
+        Some(next.into_iter().chain([current]).collect())
+    }
+
     /// Registers the callback for silences that are created or edited on this node.
     pub fn set_watcher(&self, watcher: Watcher) {
         // Only the first watcher is kept.
@@ -514,12 +576,7 @@ impl Silences {
     pub fn merge(&self, bytes: &[u8]) -> Result<bool, SnapshotError> {
         let silence = wire::decode(bytes)?;
         let (mut ledger, now) = self.ledger_at(self.clock.now());
-        let is_news = match ledger.get(silence.id.as_str()) {
-            Some(mine) => is_newer(&silence, mine),
-            // Peers collect garbage at other times, and must not bring back a removed silence.
-            None => silence.expires_at >= now,
-        };
-        if !is_news {
+        if !is_news(&silence, &ledger, now) {
             return Ok(false);
         }
         self.note_broken(&silence, "index");
@@ -580,6 +637,15 @@ impl Silences {
         self.metrics.silences_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
         self.metrics.silences_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
         Ok(())
+    }
+}
+
+/// Whether a record is to be added to the ledger, or to replace the one there.
+fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
+    match ledger.get(silence.id.as_str()) {
+        Some(mine) => is_newer(silence, mine),
+        // Peers collect garbage at other times, and must not bring back a removed silence.
+        None => silence.expires_at >= now,
     }
 }
 

@@ -5,6 +5,7 @@ use std::{cmp::Ordering, collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 
+use super::schedule::ScheduleError;
 use crate::{
     alert::{
         Labels,
@@ -205,7 +206,8 @@ impl Silence {
     pub(super) fn touched(&self, now: Time, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {
         let mut silence = self.clone();
         edit(&mut silence);
-        silence.updated_at = now.max(self.updated_at + TimeDelta::nanoseconds(1));
+        silence.updated_at =
+            now.max(self.updated_at.checked_add_signed(TimeDelta::nanoseconds(1)).unwrap_or(Time::MAX_UTC));
         silence.expires_at = end_of_life(silence.ends_at, retention);
         silence
     }
@@ -256,7 +258,7 @@ pub struct Draft {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What is wrong with a silence's matchers.
+/// What is wrong with a silence's matchers or schedule.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSilence {
     #[error("at least one matcher required")]
@@ -267,6 +269,8 @@ pub enum InvalidSilence {
     Regex { index: usize, value: String, source: MatcherError },
     #[error("matcher set 0: at least one matcher must not match the empty string")]
     MatchesEverything,
+    #[error("comment: {0}")]
+    Schedule(ScheduleError),
 }
 
 /// A draft that passed all checks that need no other silence.

@@ -562,3 +562,42 @@ fn a_silence_is_over_exactly_at_its_end() {
     let silence = Silence::with_matchers("id", Vec::new(), start, end, start);
     assert!(silence.silences_at(end - TimeDelta::nanoseconds(1)) && !silence.silences_at(end));
 }
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_sweep_at_different_times_write_the_same_acknowledgement_for_24_hours() {
+    let ack = Silence { comment: "ACK!".into(), ..silence("id", "a=b", 1000, 1420, 1000) };
+    let versions = |offset: i64| {
+        let silences = open(&MemoryDisk::new());
+        silences.merge(&wire::encode(&ack)).unwrap();
+        let mut versions = Vec::new();
+        for now in (1000 + offset..90_000).step_by(15) {
+            silences.renew(at(now), || vec![labels(&[("a", "b")])]);
+            versions.push(silences.find("id").unwrap());
+        }
+        versions.dedup();
+        versions
+    };
+    let first = versions(0);
+    assert_eq!(first, versions(11));
+    assert_eq!((first.len(), first.last().unwrap().ends_at), (288, at(1000) + ACK_MAX));
+}
+
+#[tokio::test(start_paused = true)]
+async fn renewing_reads_no_alerts_unless_an_acknowledgement_ends_soon() {
+    let silences = open(&MemoryDisk::new());
+    silences.set(plain(60)).await.unwrap();
+    silences.set(Draft::acknowledgement(plain(0).matchers, "me".to_owned(), " ", at(1000))).await.unwrap();
+    let before = silences.all();
+    silences.renew(at(1010), || panic!("the alerts were read"));
+    assert_eq!(silences.all(), before);
+    assert_eq!(before[1].acknowledgement(), Some("acknowledged"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_limit_on_silences_does_not_end_a_series() {
+    let silences = open_with(&MemoryDisk::new(), SilencesConfig { count_max: 1, ..config() }).unwrap();
+    silences.set(Draft { comment: "EVERY! day 01:00-02:00 UTC".to_owned(), ..plain(60) }).await.unwrap();
+    silences.renew(at(3600), Vec::new);
+    // The id is fixed, because nodes of different releases have to agree on it.
+    assert_eq!(silences.find("ebfabacf-f8e5-43e4-8381-aeb69a47a2e1").unwrap().starts_at, at(25 * 3600));
+}

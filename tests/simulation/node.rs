@@ -26,7 +26,8 @@ use carillon::{
     inhibit::Inhibitor,
     metrics::{Metrics, MetricsOptions},
     nflog::{Nflog, NflogConfig, Writer},
-    notify::{Integration, Peer},
+    notify::{Integration, Notifier, Peer},
+    on_call::{Sweeper, SweeperParts},
     outbox::Outbox,
     random::Random,
     replication::{AlertKeeper, Pauses, Replica},
@@ -68,6 +69,8 @@ pub struct Surrounding {
     pub net: SimNet,
     pub loaded: Loaded,
     pub templates: Arc<Templates>,
+    /// If set, it takes the place of `receiver`, for all integrations in `loaded`.
+    pub notifier: Option<Arc<dyn Notifier>>,
 }
 
 impl Surrounding {
@@ -76,7 +79,14 @@ impl Surrounding {
         let loaded =
             config::parse(&scenario.configuration(), std::path::Path::new("/"), &options).expect("it is valid");
         let templates = Arc::new(Templates::load(&[]).expect("there are none"));
-        Surrounding { scenario: scenario.clone(), receiver: receiver.clone(), net: net.clone(), loaded, templates }
+        Surrounding {
+            scenario: scenario.clone(),
+            receiver: receiver.clone(),
+            net: net.clone(),
+            loaded,
+            templates,
+            notifier: None,
+        }
     }
 }
 
@@ -114,6 +124,7 @@ pub struct Program {
     alerts: Arc<Alerts>,
     keeper: AlertKeeper,
     dispatcher: Dispatcher,
+    sweeper: Arc<Sweeper>,
     store: Store,
     coordinator: Option<Coordinator>,
     hooks: Arc<Vec<Arc<Hook>>>,
@@ -341,6 +352,8 @@ impl Boot {
         };
         let hooks: Arc<Vec<Arc<Hook>>> = Arc::new((0..around.scenario.integrations).map(hook).collect());
         let plan = plan(&around, &hooks);
+        let peer =
+            coordinator.as_ref().map_or_else(Peer::alone, |coordinator| peer(coordinator, around.scenario.together));
         let dispatcher = Dispatcher::new(
             DispatcherParts {
                 clock: clock.clone(),
@@ -348,10 +361,8 @@ impl Boot {
                 metrics: Arc::clone(&metrics),
                 nflog: Arc::clone(&nflog),
                 silences: Arc::clone(&silences),
-                peer: coordinator
-                    .as_ref()
-                    .map_or_else(Peer::alone, |coordinator| peer(coordinator, around.scenario.together)),
-                pauses,
+                peer: peer.clone(),
+                pauses: pauses.clone(),
                 decisions: decisions.clone(),
                 events: carillon::event_recorder::Events::off(),
                 tracer: carillon::trace::Tracer::off(),
@@ -386,7 +397,9 @@ impl Boot {
             tracer: carillon::trace::Tracer::off(),
             cluster: Arc::new(ClusterStatus::default),
         });
-        let program = Program { clock, api, silences, alerts, keeper, dispatcher, store, coordinator, hooks };
+        let sweeper = Sweeper::new(SweeperParts { api: Arc::clone(&api), peer, pauses, retention: RETENTION });
+        tokio::spawn(Arc::clone(&sweeper).run());
+        let program = Program { clock, api, silences, alerts, keeper, dispatcher, sweeper, store, coordinator, hooks };
         tokio::spawn(program.clone().collect_garbage());
         program
     }
@@ -406,16 +419,30 @@ fn plan(around: &Surrounding, hooks: &[Arc<Hook>]) -> Plan {
         send_resolved: true,
         notifier: Arc::clone(hook) as _,
     };
-    let integrations = [("team".into(), hooks.iter().enumerate().map(integration).collect())].into();
+    let integrations = match &around.notifier {
+        Some(notifier) => around.loaded.config.receivers.iter().map(|receiver| served_by(notifier, receiver)).collect(),
+        None => [("team".into(), hooks.iter().enumerate().map(integration).collect())].into(),
+    };
     let inhibitor = Arc::new(Inhibitor::new(&around.loaded.config.inhibit_rules));
     Plan::new(&around.loaded.config, inhibitor, Arc::clone(&around.templates), integrations)
+}
+
+fn served_by(notifier: &Arc<dyn Notifier>, receiver: &config::Receiver) -> (Arc<str>, Vec<Integration>) {
+    let integrations = receiver.integrations.iter().map(|config| Integration {
+        kind: config.kind,
+        index: config.index,
+        send_resolved: config.send_resolved,
+        notifier: Arc::clone(notifier),
+    });
+    (Arc::clone(&receiver.name), integrations.collect())
 }
 
 impl Program {
     async fn collect_garbage(self) {
         loop {
             tokio::time::sleep(GC_INTERVAL).await;
-            let gone = self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry));
+            let gone =
+                self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry) || self.sweeper.holds(entry));
             self.keeper.remove(&gone);
             self.dispatcher.forget(&gone, |fingerprint| self.alerts.get(fingerprint));
             gone.iter().for_each(|fingerprint| self.silences.forget(*fingerprint));

@@ -1,0 +1,99 @@
+//! Which alerts the routes of a configuration expect.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    alert::{
+        Labels,
+        matcher::{Literals, MatchOp, Matcher, Matchers},
+    },
+    config::Route,
+};
+
+/// The name of the alert that is raised when an expected alert stops.
+pub const MISSING_ALERT: &str = "ExpectedAlertMissing";
+/// Its label with the name of the expected alert.
+pub(super) const EXPECTED_LABEL: &str = "expected";
+const SEVERITY: &str = "critical";
+
+/// Why a route for `ExpectedAlertMissing` expects nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RouteFault {
+    #[error("this route for {MISSING_ALERT} lists no names: nothing is expected by it")]
+    NoNames,
+    #[error("this route for {MISSING_ALERT} does not match severity=\"{SEVERITY}\": nothing is expected by it")]
+    Severity,
+}
+
+impl RouteFault {
+    /// Checks the route's own matchers, not its children.
+    #[must_use]
+    pub fn of(route: &Route) -> Option<RouteFault> {
+        names(route).err()
+    }
+
+    /// How to correct the route.
+    #[must_use]
+    pub fn advice(self) -> &'static str {
+        match self {
+            RouteFault::NoNames => "write expected=\"Watchdog\", or a plain list: expected=~\"Watchdog|NightlyBackup\"",
+            RouteFault::Severity => "remove the matcher for severity",
+        }
+    }
+}
+
+/// The expected alert names, each with the matchers of the routes that list it.
+#[derive(Debug, Default)]
+pub(super) struct Expectations(BTreeMap<String, Vec<Matchers>>);
+
+impl Expectations {
+    pub fn of(root: &Route) -> Self {
+        let mut expectations = Expectations::default();
+        expectations.add(root);
+        expectations
+    }
+
+    fn add(&mut self, route: &Route) {
+        for name in names(route).unwrap_or_default() {
+            self.0.entry(name.to_owned()).or_default().push(route.matchers.clone());
+        }
+        route.routes.iter().for_each(|child| self.add(child));
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    /// The labels of the `ExpectedAlertMissing` that an alert belongs to: its own if it is one, or those that it would
+    /// raise. `None` if no route expects it.
+    pub fn alarm_labels(&self, labels: &Labels) -> Option<Labels> {
+        let name = labels.get("alertname")?;
+        let (routes, alarm) = if name == MISSING_ALERT {
+            (self.0.get(labels.get(EXPECTED_LABEL)?)?, labels.clone())
+        } else {
+            let replaced = [("alertname", MISSING_ALERT), (EXPECTED_LABEL, name), ("severity", SEVERITY)];
+            (self.0.get(name)?, Labels::from_pairs(labels.iter().chain(replaced)))
+        };
+        routes.iter().any(|matchers| matchers.matches(&alarm)).then_some(alarm)
+    }
+}
+
+/// The names that the route's own matchers list; none for an ordinary route.
+fn names(route: &Route) -> Result<Vec<&str>, RouteFault> {
+    let on = |label: &'static str| route.matchers.iter().filter(move |matcher| matcher.name() == label);
+    if !on("alertname").any(|matcher| matcher.op() == MatchOp::Equal && matcher.value() == MISSING_ALERT) {
+        return Ok(Vec::new());
+    }
+    let accepts = |label, value: &str| on(label).all(|matcher| matcher.matches_value(value));
+    if !accepts("severity", SEVERITY) {
+        return Err(RouteFault::Severity);
+    }
+    let listed = on(EXPECTED_LABEL).find_map(Matcher::literals).into_iter().flat_map(Literals::iter);
+    let names: Vec<&str> =
+        listed.filter(|name| !["", MISSING_ALERT].contains(name) && accepts(EXPECTED_LABEL, name)).collect();
+    if names.is_empty() { Err(RouteFault::NoNames) } else { Ok(names) }
+}
