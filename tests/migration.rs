@@ -134,7 +134,28 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
 }
 
 #[test]
-fn a_cluster_is_replaced_node_by_node_without_a_loss() {
+fn a_cluster_is_replaced_node_by_node_and_everything_is_notified_once() {
+    replace_node_by_node([0, 1, 2], &[]);
+}
+
+#[test]
+fn a_cluster_with_mutual_tls_and_a_label_is_replaced_node_by_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let config = "
+tls_server_config: {cert_file: pem, key_file: key, client_ca_file: pem, client_auth_type: RequireAndVerifyClientCert}
+tls_client_config: {cert_file: pem, key_file: key, ca_file: pem}
+";
+    for (name, text) in
+        [("pem", node.cert.pem()), ("key", node.signing_key.serialize_pem()), ("tls.yml", config.into())]
+    {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    let tls = format!("--cluster.tls-config={}", dir.path().join("tls.yml").display());
+    replace_node_by_node([2, 1, 0], &[&tls, "--cluster.label=blue"]);
+}
+
+fn replace_node_by_node(order: [usize; 3], more_flags: &[&str]) {
     let Some(theirs) = peer("alertmanager") else { return };
     let theirs = theirs.to_str().unwrap().to_owned();
     let hook = Hook::start();
@@ -148,6 +169,7 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
         flags.push(format!("--cluster.listen-address=127.0.0.1:{}", mesh[i]));
         flags.extend(["--cluster.peer-timeout=1s", "--cluster.settle-timeout=2s"].map(str::to_owned));
         flags.extend(mesh.iter().map(|port| format!("--cluster.peer=127.0.0.1:{port}")));
+        flags.extend(more_flags.iter().map(|flag| (*flag).to_owned()));
         flags
     };
     let start = |program: &str, i: usize| {
@@ -170,10 +192,25 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
     });
     pass(SOME_FLUSHES);
 
-    for i in 0..3 {
+    for (step, i) in order.into_iter().enumerate() {
         assert_eq!(nodes[i].stop(), Some(0));
         nodes[i] = start(OURS, i);
         assert!(nodes[i].silences().unwrap().contains(&id));
+        cluster::wait_formed(&nodes);
+        let status = nodes[i].get("/api/v2/status").unwrap();
+        let members = status["cluster"]["members"].as_array().unwrap();
+        assert_eq!(
+            members.iter().filter(|member| member["program"] == "alertmanager").count(),
+            2 - step,
+            "{members:?}"
+        );
+        let created = nodes.iter().map(|node| node.post_silence(&silence("Unused")).unwrap()).collect();
+        wait_for("each node's silence is on all", Duration::from_secs(70), || {
+            nodes.iter().all(|node| node.silences().is_some_and(|known| known.is_superset(&created))).then_some(())
+        });
+        for (position, node) in (0..).zip(&nodes) {
+            assert_eq!(node.metric("alertmanager_peer_position"), Some(f64::from(position)));
+        }
         let name = format!("During{i}");
         post(&nodes, &name);
         wait_notified(&hook, &name, "firing");
@@ -191,16 +228,11 @@ fn a_cluster_is_replaced_node_by_node_without_a_loss() {
 
     let notifications = hook.notifications();
     let times = |name: &str| count(&notifications, name, "firing");
-    println!(
-        "told: Before {}, During0 {}, During1 {}, During2 {}, After {}",
-        times("Before"),
-        times("During0"),
-        times("During1"),
-        times("During2"),
-        times("After")
+    assert_eq!(["Before", "During0", "During1", "During2", "After", "Quiet"].map(times), [1, 1, 1, 1, 1, 0]);
+    let log = nodes[order[0]].log();
+    assert_eq!(
+        ["found an Alertmanager", "the last Alertmanager is gone"].map(|line| log.matches(line).count()),
+        [1, 1],
+        "{log}"
     );
-    assert_eq!((times("Before"), times("Quiet"), times("After")), (1, 0, 1));
-    // While both kinds run, each of the two clusters does the whole work.
-    assert!((0..2).all(|i| (1..=2).contains(&times(&format!("During{i}")))));
-    assert_eq!(times("During2"), 1, "all three were ours");
 }

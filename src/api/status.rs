@@ -11,7 +11,12 @@ use super::{
     answer::{Answer, Body, json_body},
     json::{push_array, push_string, push_time},
 };
-use crate::{clock::Time, dispatch::HeldEnds, metrics::BuildInfo};
+use crate::{
+    clock::Time,
+    cluster::{Absent, Program},
+    dispatch::HeldEnds,
+    metrics::BuildInfo,
+};
 
 /// The current state of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,6 +28,8 @@ pub struct ClusterStatus {
     pub peers: Vec<PeerStatus>,
     /// All known members in detail, under a key that Alertmanager does not have.
     pub members: Vec<MemberStatus>,
+    /// Configured peers that are not members. For the web interface only.
+    pub absent: Vec<Absent>,
     /// Also under a key of its own, only while there are any.
     pub held_ends: Option<HeldEnds>,
     pub setup: ClusterSetup,
@@ -63,6 +70,7 @@ pub struct PeerName {
 pub struct MemberStatus {
     pub name: String,
     pub address: String,
+    pub program: Program,
     /// Empty while it is not known.
     pub version: String,
     pub state: &'static str,
@@ -90,6 +98,11 @@ impl MemberStatus {
         text("{\"name\":", &self.name);
         text(",\"address\":", &self.address);
         text(",\"state\":", self.state);
+        let program = match self.program {
+            Program::Carillon => "carillon",
+            Program::Alertmanager => "alertmanager",
+        };
+        text(",\"program\":", program);
         if !self.version.is_empty() {
             text(",\"version\":", &self.version);
         }

@@ -53,7 +53,7 @@ impl Identity {
         };
         let generation = saved.as_ref().map_or(0, |saved| saved.generation);
         let name = options.peer_name.clone().or_else(|| saved.as_ref().map(|saved| saved.name.clone()));
-        let identity = Identity { name: name.unwrap_or_else(|| random.uuid_v4()), generation };
+        let identity = Identity { name: name.unwrap_or_else(|| random_name(random)), generation };
         if saved.as_ref() != Some(&identity) {
             identity.save(disk);
         }
@@ -74,6 +74,14 @@ impl Identity {
                 "the node's name and generation cannot be saved; after a restart it counts as another node");
         }
     }
+}
+
+/// A UUID that starts with `00`. Alertmanager's random names start with `01`, so in a mixed cluster Carillon notifies
+/// first, and its log entries reach the others more reliably than by their gossip.
+fn random_name(random: &Random) -> String {
+    let mut name = random.uuid_v4();
+    name.replace_range(..2, "00");
+    name
 }
 
 /// Converts the flags and reads the files that they name.
@@ -135,15 +143,19 @@ pub(super) fn status(
         let (Some(view), Some((name, _))) = (coordinator.view(), coordinator.own()) else {
             return ClusterStatus::default();
         };
-        let peers =
-            view.live().map(|member| PeerStatus { name: member.name.clone(), address: member.address.to_string() });
+        let all = view.all();
+        let peers = all
+            .iter()
+            .filter(|(member, _)| member.is_live())
+            .map(|(member, _)| PeerStatus { name: member.name.clone(), address: member.address.to_string() });
         let mut position = 0;
-        let members = view.members.iter().map(|member| {
+        let members = all.iter().map(|(member, program)| {
             let place = member.is_live().then_some(position);
             position += u64::from(member.is_live());
             MemberStatus {
                 name: member.name.clone(),
                 address: member.address.to_string(),
+                program: *program,
                 version: member.version.clone(),
                 state: state_name(member.state),
                 is_self: member.is_self,
@@ -161,6 +173,7 @@ pub(super) fn status(
             settled: coordinator.is_settled(),
             peers: peers.collect(),
             members: members.collect(),
+            absent: view.absent.clone(),
             held_ends: None,
             setup: setup(&options, &view, &coordinator),
         }

@@ -15,11 +15,12 @@ use crate::{
     app::BUILD,
     clock::Clock,
     config::{self, Config, LoadOptions},
+    decision_log,
     metrics::{Metrics, MetricsOptions},
     nflog::{Nflog, NflogConfig, Writer},
     outbox::Outbox,
     random::Random,
-    server_flags::{self, Options, ShownFlag},
+    server_flags::{self, ClusterOptions, Options, ShownFlag},
     silence::{Dependencies, Silences, SilencesConfig},
     storage::{DATABASE, JOURNAL, MemoryDisk, Store, WriterMode},
     template::Templates,
@@ -38,10 +39,7 @@ const FLAG_NOTES: [(&str, &str); 17] = [
         "data.maintenance-interval",
         "as in Alertmanager; besides, silences and notification log are saved at once in carillon.redb",
     ),
-    (
-        "cluster.listen-address",
-        "the cluster has its own protocol: Alertmanagers cannot join, so replace all nodes at the same time",
-    ),
+    ("cluster.listen-address", "as in Alertmanager; Carillon nodes and Alertmanagers use the same port"),
     ("cluster.peer", "as in Alertmanager; host names are resolved repeatedly, and all their addresses are peers"),
     ("cluster.peer-name", "as in Alertmanager; by default a random name, which is kept in --storage.path"),
     (
@@ -93,6 +91,11 @@ pub fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result
         writeln!(out, "\nData in {}", options.storage_path.display())?;
         report.data(options);
         report.print(out)?;
+        if let Some(cluster) = &options.cluster {
+            writeln!(out, "\nCluster")?;
+            report.cluster(cluster);
+            report.print(out)?;
+        }
     }
     if report.is_bad() {
         writeln!(out, "\n{}", Paint::of_output().bad("Carillon would not start with these flags and files."))?;
@@ -196,6 +199,29 @@ impl Report {
         }
     }
 
+    fn cluster(&mut self, cluster: &ClusterOptions) {
+        if cluster.secret_file.is_some() {
+            let text = "Alertmanagers cannot join a node that has it, so both would notify. Set it after the last one is replaced";
+            return self.add(Severity::Note, "--cluster.secret-file", text);
+        }
+        if cluster.peers.is_empty() {
+            let text =
+                "if this node is part of a cluster, add a --cluster.peer, or it is alone until another node dials it";
+            return self.add(Severity::Note, "no peers", text);
+        }
+        let text = "this node joins the running Alertmanagers, and shares silences and the notification log with them";
+        self.add(Severity::Good, "members", text);
+        let text = "replace one node at a time. Go on when alertmanager_cluster_members is complete on every node and the \
+                    new one has all alerts; alertmanager_cluster_alertmanagers counts those that are left";
+        self.add(Severity::Note, "watch", text);
+        let text = format!(
+            "while an Alertmanager is left, a receiver that takes longer than --cluster.peer-timeout ({:?}) is notified \
+             twice, as it is now",
+            cluster.peer_timeout
+        );
+        self.add(Severity::Note, "duplicates", text);
+    }
+
     fn data(&mut self, options: &Options) {
         let dir = &options.storage_path;
         if !dir.exists() {
@@ -285,7 +311,7 @@ impl Report {
     }
 
     fn other_files(&mut self, dir: &Path) {
-        let known = ["silences", "nflog", DATABASE, JOURNAL];
+        let known = ["silences", "nflog", DATABASE, JOURNAL, decision_log::DIRECTORY];
         let entries = fs::read_dir(dir).map(|entries| entries.filter_map(Result::ok).collect::<Vec<_>>());
         let mut others: Vec<PathBuf> = entries
             .unwrap_or_default()
@@ -325,22 +351,28 @@ mod tests {
         fs::create_dir(path("data")).unwrap();
         fs::write(path("data/silences"), "").unwrap();
         fs::write(path("data/other"), "").unwrap();
+        fs::create_dir(path("data/decisions")).unwrap();
         let flags = [
+            "--cluster.peer=127.0.0.1:9094".to_owned(),
             format!("--config.file={}", path("am.yml")),
             format!("--storage.path={}", path("data")),
             "--web.ui-path=x".to_owned(),
         ];
         let (text, good) = migrate(&flags);
-        assert!(good, "{text}");
+        assert!(good && !text.contains("decisions"), "{text}");
         for part in [
             "note  --web.ui-path=x: without effect",
             "ok    file: loads: 1 receivers with 0 integrations",
             "ok    silences: 0 active, 0 pending, 0 expired",
             "note  nflog: not there",
             "note  other: not used",
+            "ok    members: this node joins the running Alertmanagers",
+            "--cluster.peer-timeout (15s)",
         ] {
             assert!(text.contains(part), "{part}\n{text}");
         }
+        let (text, _) = migrate(&[&flags[..], &["--cluster.secret-file=secret".to_owned()]].concat());
+        assert!(text.contains("Alertmanagers cannot join") && !text.contains("this node joins"), "{text}");
         fs::write(path("data/silences"), "damaged").unwrap();
         let (text, good) = migrate(&flags);
         assert!(!good && text.contains("BAD   silences: "), "{text}");

@@ -14,6 +14,7 @@ use super::{
     ClusterConfig, ClusterMetrics, ClusterParts, Handler, Network, State,
     frames::StreamError,
     identity::Identity,
+    memberlist::streams::StreamEvent,
     seal::Seal,
     strangers::Strangers,
     swim::Verdict,
@@ -96,6 +97,7 @@ pub(super) enum Event {
         result: io::Result<Vec<SocketAddr>>,
     },
     Handled(Handled),
+    Memberlist(StreamEvent),
 }
 
 /// One process of a peer.
@@ -180,6 +182,12 @@ impl Env {
     pub fn stranger(&self, reason: &'static str) -> StreamError {
         self.metrics.strangers_total.with_label_values(&[reason]).inc();
         StreamError::Stranger(reason)
+    }
+
+    /// Counts and logs a memberlist message that reached a sealed cluster.
+    pub fn reject_alertmanager(&self, from: SocketAddr) {
+        self.stranger("foreign");
+        self.strangers.log_alertmanager(from, self.clock.monotonic());
     }
 
     pub fn limit_reached(&self, limit: &'static str) {

@@ -5,7 +5,7 @@
 //! called          Digests Records* Done            Done
 //! ```
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::{task::AbortHandle, time::timeout};
@@ -17,6 +17,7 @@ use super::{
     env::{Env, Event},
     frames::{Frames, StreamError},
     handshake,
+    memberlist::streams::{self, StreamEvent},
     metrics::FULL_STATE,
     wire::{Digests, Hello, Message, Purpose, Records},
 };
@@ -40,10 +41,26 @@ pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
                 let peer = Box::new(peer);
                 env.report(Event::Exchanged { to: Some(to), peer, newest, changed, started }).await;
             }
+            Err(StreamError::NoPreface) => match call_alertmanager(&env, to).await {
+                Ok(()) => env.report(Event::Memberlist(StreamEvent::Joined { to, started })).await,
+                Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
+            },
             Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
         }
     });
     task.abort_handle()
+}
+
+/// Tries memberlist. An Alertmanager refuses without a message, so the errors name the likely cause.
+async fn call_alertmanager(env: &Env, to: SocketAddr) -> Result<(), StreamError> {
+    if env.seal.is_on() {
+        let why = "no answer; if the peer is an Alertmanager, it cannot join a cluster with --cluster.secret-file";
+        return Err(io::Error::other(why).into());
+    }
+    streams::push_pull(env, to).await.map_err(|error| {
+        let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
+        if error.is_closed() { io::Error::other(why).into() } else { error }
+    })
 }
 
 async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), StreamError> {

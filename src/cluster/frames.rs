@@ -29,6 +29,9 @@ pub(super) enum StreamError {
     Timeout,
     #[error("not a node of this cluster ({0})")]
     Stranger(&'static str),
+    /// As an Alertmanager does.
+    #[error("the peer does not answer in Carillon's protocol")]
+    NoPreface,
     #[error("malformed message")]
     Malformed,
     #[error("the peer refused this node")]
@@ -36,6 +39,12 @@ pub(super) enum StreamError {
 }
 
 impl StreamError {
+    /// Whether the other side closed the stream.
+    pub fn is_closed(&self) -> bool {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        matches!(self, StreamError::Io(error) if matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe))
+    }
+
     pub fn is_refused_connection(&self) -> bool {
         matches!(self, StreamError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused)
     }
@@ -199,14 +208,45 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
     if theirs[5..13] != env.cluster { Err(env.stranger("label")) } else { Ok(()) }
 }
 
-/// Exchanges and checks the prefaces.
-pub(super) async fn open(env: &Arc<Env>, mut stream: Box<dyn Stream>, is_client: bool) -> Result<Frames, StreamError> {
-    let own = preface(env);
-    let mut theirs = [0; PREFACE_BYTES];
-    // Both sides send the preface without waiting. It reveals only a hash of the label.
+/// The dialing side's exchange of prefaces. A preface reveals only a hash of the label.
+///
+/// An Alertmanager closes a plain stream. Under TLS it would take the preface for the length of a 16 MB frame and wait
+/// for that, so it gets only the magic, and is recognized by staying silent for `silence`.
+pub(super) async fn dial(
+    env: &Arc<Env>,
+    mut stream: Box<dyn Stream>,
+    silence: Duration,
+) -> Result<Frames, StreamError> {
+    let (own, mut theirs) = (preface(env), [0; PREFACE_BYTES]);
+    let (first, rest) = own.split_at(if env.config.tls.is_some() { MAGIC.len() } else { PREFACE_BYTES });
+    stream.write_all(first).await?;
+    stream.flush().await?;
+    let answer = timeout(silence, stream.read_u8()).await.map_err(|_| StreamError::NoPreface)?;
+    theirs[0] = answer
+        .map_err(StreamError::Io)
+        .map_err(|error| if error.is_closed() { StreamError::NoPreface } else { error })?;
+    stream.write_all(rest).await?;
+    stream.flush().await?;
+    stream.read_exact(&mut theirs[1..]).await?;
+    open(env, stream, own, theirs, true)
+}
+
+/// The accepting side's exchange of prefaces, after `head` has been read.
+pub(super) async fn accept(env: &Arc<Env>, mut stream: Box<dyn Stream>, head: [u8; 2]) -> Result<Frames, StreamError> {
+    let (own, mut theirs) = (preface(env), [0; PREFACE_BYTES]);
     stream.write_all(&own).await?;
     stream.flush().await?;
-    stream.read_exact(&mut theirs).await?;
+    head.as_slice().chain(&mut stream).read_exact(&mut theirs).await?;
+    open(env, stream, own, theirs, false)
+}
+
+fn open(
+    env: &Arc<Env>,
+    stream: Box<dyn Stream>,
+    own: [u8; PREFACE_BYTES],
+    theirs: [u8; PREFACE_BYTES],
+    is_client: bool,
+) -> Result<Frames, StreamError> {
     check_preface(env, &theirs)?;
     let (client, server) = if is_client { (&own, &theirs) } else { (&theirs, &own) };
     let (read, write) = split(stream);

@@ -13,7 +13,7 @@ use tokio::{
 
 use super::{
     ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Handler, Kind, Member, NAME_LENGTH_MAX, Network, Notice,
-    State, Urgency, View, address,
+    ReadReason, State, Urgency, View, address,
     digest::Digest,
     discovery::Discovery,
     env::Env,
@@ -199,6 +199,14 @@ impl Cluster {
             self.command(Command::Call(Question { peers, payload, limit, answers }));
         }
         Answers(receiver)
+    }
+
+    /// Merges the state of the live Alertmanagers, except those that were read too recently. May take as long as
+    /// `--cluster.tcp-timeout`; the reads go on if the future is dropped.
+    pub async fn read_alertmanagers(&self, reason: ReadReason) {
+        let (guard, mut ended) = mpsc::channel(1);
+        self.command(Command::ReadAlertmanagers(reason, guard));
+        ended.recv().await;
     }
 
     /// Sends a notice to all live peers.

@@ -2,15 +2,16 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use tokio::time::timeout;
+use tokio::{io::AsyncReadExt, time::timeout};
 
 use super::{
     env::{Env, Event, Handshake},
     frames::{self, Frames, StreamError},
     identity::Identity,
+    memberlist,
     network::Stream,
     swim::Verdict,
-    wire::{FEATURE_HEARTBEATS, Hello, Message, Purpose, Refused, clock_offset},
+    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, MAGIC, Message, Purpose, Refused, clock_offset},
 };
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -18,6 +19,23 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Time for the current owner of a name to show that it is alive.
 const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Under TLS, a node that sends no preface for this long plus some round trips may be an Alertmanager.
+const TLS_SILENCE: Duration = Duration::from_millis(300);
+
+/// An incoming stream, by the protocol that its first bytes show.
+pub(super) enum Accepted {
+    Carillon(Box<(Frames, Hello)>),
+    /// With the bytes that have been read.
+    Memberlist(Box<dyn Stream>, [u8; 2]),
+}
+
+/// Connects, with TLS if that is configured.
+pub(super) async fn open_stream(env: &Env, to: SocketAddr) -> Result<Box<dyn Stream>, StreamError> {
+    let stream = timeout(CONNECT_TIMEOUT, env.network.connect(to)).await.map_err(|_| StreamError::Timeout)??;
+    let Some(tls) = &env.config.tls else { return Ok(stream) };
+    env.metrics.tls.stream_connections_sent_total.inc();
+    Ok(tls.connect(stream, to).await?)
+}
 
 /// The dialing side's handshake, without the name check.
 async fn connect(
@@ -27,16 +45,15 @@ async fn connect(
     limit: Duration,
 ) -> Result<(Frames, Handshake), StreamError> {
     let handshake = async {
-        let connected = timeout(CONNECT_TIMEOUT, env.network.connect(to)).await;
-        let stream = connected.map_err(|_| StreamError::Timeout)??;
-        let stream = match &env.config.tls {
-            Some(tls) => {
-                env.metrics.tls.stream_connections_sent_total.inc();
-                tls.connect(stream, to).await?
-            }
-            None => stream,
+        let began = env.clock.monotonic();
+        let stream = open_stream(env, to).await?;
+        let is_peer = || env.shared().names.values().any(|(address, _)| *address == to);
+        let silence = if env.config.tls.is_some() && purpose == Purpose::Exchange && !is_peer() {
+            TLS_SILENCE + 2 * env.clock.monotonic().saturating_duration_since(began)
+        } else {
+            Duration::MAX
         };
-        let mut frames = frames::open(env, stream, true).await?;
+        let mut frames = frames::dial(env, stream, silence).await?;
         let (asked, wall) = (env.clock.monotonic(), env.wall());
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, purpose)))).await?;
         match frames.reader.read().await.map_err(explain_eof)? {
@@ -75,9 +92,9 @@ pub(super) async fn probe(env: &Arc<Env>, identity: &Identity, limit: Duration) 
 }
 
 /// The accepting side's handshake.
-pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(Frames, Hello), StreamError> {
+pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<Accepted, StreamError> {
     let handshake = async {
-        let stream = match &env.config.tls {
+        let mut stream = match &env.config.tls {
             Some(tls) => {
                 env.metrics.tls.stream_connections_received_total.inc();
                 tls.accept(stream).await.map_err(|error| match error.kind() {
@@ -87,7 +104,13 @@ pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(F
             }
             None => stream,
         };
-        let mut frames = frames::open(env, stream, false).await?;
+        let mut head = [0; 2];
+        stream.read_exact(&mut head).await?;
+        // Under TLS, Alertmanager starts with the length of a frame, which is far below the magic's value.
+        if head != MAGIC && (env.config.tls.is_some() || memberlist::wire::is_first_byte(head[0])) {
+            return Ok(Accepted::Memberlist(stream, head));
+        }
+        let mut frames = frames::accept(env, stream, head).await?;
         let Message::Hello(hello) = frames.reader.read().await? else { return Err(StreamError::Malformed) };
         let refused = match check_name(env, &hello).await {
             Err(refused) => Some(refused),
@@ -101,7 +124,7 @@ pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<(F
         let handshake = Handshake { hello: (*hello).clone(), dialed: None, measured: None };
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, hello.purpose)))).await?;
         env.report(Event::Connected(Box::new(handshake))).await;
-        Ok((frames, *hello))
+        Ok(Accepted::Carillon(Box::new((frames, *hello))))
     };
     timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| StreamError::Timeout)?
 }
@@ -150,7 +173,7 @@ fn own_hello(env: &Env, purpose: Purpose) -> Hello {
         newest: shared.newest,
         members: shared.members.clone(),
         phase: shared.phase,
-        features: FEATURE_HEARTBEATS,
+        features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST,
     }
 }
 

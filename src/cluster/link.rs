@@ -12,8 +12,9 @@ use super::{
     env::{Env, Event, Process},
     exchange,
     frames::{Frames, StreamError},
-    handshake,
-    network::Listener,
+    handshake::{self, Accepted},
+    memberlist,
+    network::{Listener, Stream},
     wire::{Hello, Message, Purpose},
 };
 
@@ -84,25 +85,30 @@ pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
         let env = Arc::clone(&env);
         tokio::spawn(async move {
             let _permit = permit;
-            let (frames, hello) = match handshake::accept(&env, stream).await {
-                Ok(accepted) => accepted,
-                Err(StreamError::Stranger(reason)) => return env.strangers.log(reason, from, env.clock.monotonic()),
-                // The dialing side logs failed handshakes.
-                Err(_) => return,
-            };
-            match hello.purpose {
-                Purpose::Messages => {
-                    let (reply, queue) = mpsc::channel(QUEUE_MAX);
-                    if let Err(StreamError::Io(_)) = run_incoming(&env, frames, &hello, queue, reply).await {
-                        let from = Process::of(&hello);
-                        env.report(Event::IncomingBroken(from)).await;
-                    }
-                }
-                Purpose::Exchange => exchange::answer(&env, frames, hello).await,
-                Purpose::Probe | Purpose::Unknown => {}
+            // The dialing side logs other failures.
+            if let Err(StreamError::Stranger(reason)) = serve_stream(&env, stream, from).await {
+                env.strangers.log(reason, from, env.clock.monotonic());
             }
         });
     }
+}
+
+async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<(), StreamError> {
+    let (frames, hello) = match handshake::accept(env, stream).await? {
+        Accepted::Carillon(accepted) => *accepted,
+        Accepted::Memberlist(stream, head) => return memberlist::streams::serve(env, stream, head, from).await,
+    };
+    match hello.purpose {
+        Purpose::Messages => {
+            let (reply, queue) = mpsc::channel(QUEUE_MAX);
+            if let Err(StreamError::Io(_)) = run_incoming(env, frames, &hello, queue, reply).await {
+                env.report(Event::IncomingBroken(Process::of(&hello))).await;
+            }
+        }
+        Purpose::Exchange => exchange::answer(env, frames, hello).await,
+        Purpose::Probe | Purpose::Unknown => {}
+    }
+    Ok(())
 }
 
 /// Like [`run_outgoing`], but leaves closing an idle stream to the peer.

@@ -59,6 +59,9 @@ pub struct ClusterMetrics {
     pub peer_lag: IntGaugeVec,
     pub peer_clock_offset_milliseconds: IntGaugeVec,
     pub clock_correction_milliseconds: IntGauge,
+    pub alertmanagers: IntGauge,
+    /// Label `result`: `success`, `failure` or `skipped`.
+    pub alertmanager_reads_total: IntCounterVec,
     pub tls: TlsMetrics,
 }
 
@@ -101,7 +104,16 @@ impl TlsMetrics {
 /// Alertmanager's values of the `msg_type` label.
 pub(super) const FULL_STATE: &str = "full_state";
 pub(super) const UPDATE: &str = "update";
-const LIMITS: [&str; 5] = ["calls", "commands", "questions", "stream_queue", "streams"];
+const LIMITS: [&str; 8] = [
+    "calls",
+    "commands",
+    "memberlist_queue",
+    "memberlist_state",
+    "memberlist_table",
+    "questions",
+    "stream_queue",
+    "streams",
+];
 pub(super) const STRANGER_REASONS: [&str; 5] = ["foreign", "label", "seal", "tls", "version"];
 
 struct Maker<'a>(&'a Registry);
@@ -191,6 +203,14 @@ impl ClusterMetrics {
         for limit in LIMITS {
             limits.with_label_values(&[limit]);
         }
+        let reads = m.counters(
+            "cluster_alertmanager_reads_total",
+            &["result"],
+            "Reads of an Alertmanager's state before a notification.",
+        );
+        for result in ["success", "failure", "skipped"] {
+            reads.with_label_values(&[result]);
+        }
         ClusterMetrics {
             peer_info: m.gauges("cluster_peer_info", &["peer"], "1 for the name of this node."),
             members: m.gauge("cluster_members", "Live members, this node included."),
@@ -273,6 +293,8 @@ impl ClusterMetrics {
                 "cluster_clock_correction_milliseconds",
                 "Offset from this node's clock to the members' median.",
             ),
+            alertmanagers: m.gauge("cluster_alertmanagers", "Live members that run Alertmanager."),
+            alertmanager_reads_total: reads,
             tls: TlsMetrics::new(&Maker(&Registry::new())),
         }
     }

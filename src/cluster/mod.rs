@@ -9,6 +9,7 @@
 //! `node` is the task that makes all decisions, on state without I/O: `swim` (foca), `peers`, `delivery`, `calls`,
 //! `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The format is in
 //! `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
+//! [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has Alertmanagers.
 
 mod address;
 mod calls;
@@ -23,6 +24,7 @@ mod handle;
 mod handshake;
 mod identity;
 mod link;
+pub mod memberlist;
 pub mod metrics;
 pub mod network;
 mod node;
@@ -65,7 +67,7 @@ pub const NAME_LENGTH_MAX: usize = 128;
 pub trait State: Send + Sync + 'static {
     /// The supported kinds. Gossip of other kinds is forwarded but not stored.
     fn kinds(&self) -> Vec<Kind>;
-    /// What a kind is called in metrics.
+    /// What a kind is called in metrics. The kinds `sil` and `nfl` are shared with Alertmanagers.
     fn name(&self, kind: Kind) -> &'static str;
     /// The digest of all records of `kind`.
     fn digest(&self, kind: Kind) -> Digest;
@@ -108,6 +110,15 @@ pub enum Notice {
     Periodic,
     /// Sent only once, so it must arrive.
     Once,
+}
+
+/// Why the Alertmanagers' state is read before a notification. Sent between nodes, so the order is part of the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum ReadReason {
+    /// No Alertmanager goes before this node. Such reads rarely find anything, and get a small budget.
+    Routine,
+    /// An Alertmanager should have notified by now, so its log entry may have been lost.
+    Takeover,
 }
 
 /// Persists a generation, so that it is never reused.
@@ -214,6 +225,13 @@ pub enum MemberState {
     Down,
 }
 
+/// What a member runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Program {
+    Carillon,
+    Alertmanager,
+}
+
 /// One known node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Member {
@@ -243,6 +261,28 @@ pub struct Member {
 }
 
 impl Member {
+    /// A live, settled peer of which nothing has been measured.
+    #[must_use]
+    pub fn new(name: String, address: SocketAddr) -> Self {
+        Member {
+            name,
+            address,
+            generation: 0,
+            state: MemberState::Alive,
+            settled: true,
+            is_self: false,
+            last_exchange: None,
+            clock_offset: None,
+            round_trip: None,
+            udp: None,
+            tcp: None,
+            udp_took: None,
+            tcp_took: None,
+            lag: 0,
+            version: String::new(),
+        }
+    }
+
     #[must_use]
     pub fn is_live(&self) -> bool {
         self.state != MemberState::Down
@@ -252,7 +292,11 @@ impl Member {
 /// The cluster at one moment. Members are in the order of their names.
 #[derive(Clone, Debug, Default)]
 pub struct View {
+    /// The Carillon nodes, this one included.
     pub members: Vec<Member>,
+    /// They share silences and the notification log, but no alerts, and cannot be asked.
+    pub alertmanagers: Vec<Member>,
+    pub absent: Vec<Absent>,
     pub settled: bool,
     /// How often this process was paused for a second or more.
     pub gaps: u64,
@@ -260,6 +304,14 @@ pub struct View {
     pub refused: Option<String>,
     /// Configured peers that are host names.
     pub names: Vec<LookedUp>,
+}
+
+/// An address in `--cluster.peer` at which there is no member, not even one that is down.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Absent {
+    pub address: SocketAddr,
+    /// The peer that was there, and the time since it left.
+    pub left: Option<(String, Duration)>,
 }
 
 /// A host name, and how many peers it leads to.
@@ -272,7 +324,21 @@ pub struct LookedUp {
 }
 
 impl View {
-    /// Live members, this node included.
+    /// The members of both programs, sorted by name.
+    #[must_use]
+    pub fn all(&self) -> Vec<(&Member, Program)> {
+        let mut all: Vec<_> = self.members.iter().map(|member| (member, Program::Carillon)).collect();
+        all.extend(self.alertmanagers.iter().map(|member| (member, Program::Alertmanager)));
+        all.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
+        all
+    }
+
+    /// The Alertmanagers that have a position.
+    pub fn live_alertmanagers(&self) -> impl Iterator<Item = &Member> {
+        self.alertmanagers.iter().filter(|member| member.is_live())
+    }
+
+    /// Live Carillon nodes, this one included.
     pub fn live(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| member.is_live())
     }
@@ -282,10 +348,10 @@ impl View {
         self.live().filter(|member| member.settled || member.is_self)
     }
 
-    /// Index of this node among the live members.
+    /// Index of this node among the live members of both programs.
     #[must_use]
     pub fn position(&self) -> usize {
-        self.live().position(|member| member.is_self).unwrap_or(0)
+        self.all().iter().filter(|(member, _)| member.is_live()).position(|(member, _)| member.is_self).unwrap_or(0)
     }
 
     /// What to add to this node's clock: the median of the members' offsets, or the lower of the two middle ones.

@@ -11,7 +11,7 @@ use super::{
     discovery::Discovery,
     env::{Handshake, Process},
     identity::Identity,
-    wire::{FEATURE_HEARTBEATS, Phase, WireMember, WireState},
+    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Phase, WireMember, WireState},
 };
 
 /// Bounds memory; far above the size of any real cluster.
@@ -29,7 +29,7 @@ const UNLISTED_KEPT: Duration = Duration::from_secs(60);
 pub(super) enum Status {
     Live,
     Down(Instant),
-    /// Sent `Leaving`.
+    /// Sent `Leaving`, or was replaced by an Alertmanager.
     Left(Instant),
 }
 
@@ -112,6 +112,10 @@ impl Peer {
 
     pub fn accepts_heartbeats(&self, now: Instant) -> bool {
         self.features & FEATURE_HEARTBEATS != 0 && self.path.full_probes_until.is_none_or(|until| until <= now)
+    }
+
+    pub fn speaks_memberlist(&self) -> bool {
+        self.features & FEATURE_MEMBERLIST != 0
     }
 
     fn is_settled(&self) -> bool {
@@ -323,6 +327,16 @@ impl Peers {
         }
         peer.status = Status::Left(now);
         true
+    }
+
+    /// An Alertmanager answers under this name at this address. A peer that had either and is down will not come back,
+    /// so resolutions must not wait for it.
+    pub fn on_replaced(&mut self, name: &str, address: SocketAddr, now: Instant) {
+        for peer in self.by_name.values_mut().filter(|peer| matches!(peer.status, Status::Down(_))) {
+            if *peer.identity.name == *name || peer.identity.address == address {
+                peer.status = Status::Left(now);
+            }
+        }
     }
 
     /// `status` applies only if the peer is new.

@@ -8,19 +8,30 @@ use tokio::time::Instant;
 /// A misconfigured node retries forever.
 const AGAIN_AFTER: Duration = Duration::from_hours(1);
 
-/// When each reason was last logged.
+/// When each explanation was last logged.
 #[derive(Debug, Default)]
 pub(super) struct Strangers(Mutex<BTreeMap<&'static str, Instant>>);
 
 impl Strangers {
     /// `reason` is the label of `alertmanager_cluster_strangers_total`.
     pub fn log(&self, reason: &'static str, from: SocketAddr, now: Instant) {
+        self.log_once(reason, explained(reason), from, now);
+    }
+
+    /// For an Alertmanager that tries to join a sealed cluster.
+    pub fn log_alertmanager(&self, from: SocketAddr, now: Instant) {
+        let why = "the sender is an Alertmanager, which cannot join a cluster with --cluster.secret-file; set that flag \
+                   only after the last Alertmanager is replaced";
+        self.log_once("foreign", why, from, now);
+    }
+
+    fn log_once(&self, reason: &str, why: &'static str, from: SocketAddr, now: Instant) {
         let mut logged = self.0.lock();
-        if logged.get(reason).is_some_and(|last| now.saturating_duration_since(*last) < AGAIN_AFTER) {
+        if logged.get(why).is_some_and(|last| now.saturating_duration_since(*last) < AGAIN_AFTER) {
             return;
         }
-        logged.insert(reason, now);
-        tracing::warn!(component = "cluster", from = %from.ip(), reason, "rejected cluster traffic: {}", explained(reason));
+        logged.insert(why, now);
+        tracing::warn!(component = "cluster", from = %from.ip(), reason, "rejected cluster traffic: {why}");
     }
 }
 
@@ -30,6 +41,6 @@ fn explained(reason: &str) -> &'static str {
         "label" => "the sender has a different --cluster.label",
         "tls" => "the sender's --cluster.tls-config does not match",
         "version" => "the sender's release is too old or too new",
-        _ => "the sender is not Carillon (perhaps Alertmanager or a port scan)",
+        _ => "the sender is neither Carillon nor Alertmanager (perhaps a port scan), or only the sender uses TLS",
     }
 }

@@ -245,6 +245,8 @@ pub(super) struct Hello {
 
 /// It understands [`Heartbeat`]s.
 pub(super) const FEATURE_HEARTBEATS: u64 = 1;
+/// The node understands memberlist's packets.
+pub(super) const FEATURE_MEMBERLIST: u64 = 2;
 
 /// A compressed SWIM ping or ack without updates, between processes that have completed a handshake.
 #[derive(Clone, Debug, Serialize, Deserialize)]

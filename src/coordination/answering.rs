@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::{
+    alertmanagers::Alertmanagers,
     claims::SharedClaims,
     decision_queries, expiring,
     membership::Membership,
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    cluster::{Handler, codec::Blob},
+    cluster::{Handler, ReadReason, codec::Blob},
     decision_log::{Reader, Subject},
     nflog::{LogKey, Nflog},
     notify::peer::claims::{KeyId, Name, Roster},
@@ -31,6 +32,7 @@ pub(super) struct Answerer {
     pub membership: Arc<Membership>,
     pub claims: Arc<SharedClaims>,
     pub records: Arc<Records>,
+    pub alertmanagers: Arc<Alertmanagers>,
 }
 
 fn key_of(ask: &Ask) -> LogKey {
@@ -63,6 +65,9 @@ impl Handler for Answerer {
             Some(Request::Reachability) => self.membership.view().map(|view| reachability::answer(&view)),
             Some(Request::Expiring(list)) => {
                 Some(Response::Expiring(expiring::answer(&self.records, &list, self.clock.now())))
+            }
+            Some(Request::ReadAlertmanagers(reason, asks)) => {
+                return Box::pin(self.clone().read_for_peer(reason, asks));
             }
             None => None,
         };
@@ -110,12 +115,29 @@ impl Answerer {
         }
     }
 
+    async fn read_for_peer(self, reason: ReadReason, asks: Asks) -> Option<Bytes> {
+        if !self.alertmanagers.read_for_peer(reason).await {
+            return None;
+        }
+        let log = asks.asks.iter().filter_map(|ask| {
+            let key = key_of(ask);
+            let entry = self.records.log_entry(&key).filter(|entry| entry.content_hash() != ask.log)?;
+            Some(Blob(Nflog::encode(&key, &entry).into()))
+        });
+        Some(message::encode(&Response::Read { silences: self.silences_for(&asks), log: log.collect() }))
+    }
+
+    fn silences_for(&self, asks: &Asks) -> Vec<Blob> {
+        if asks.silences == self.records.silences_sum() {
+            return Vec::new();
+        }
+        self.records.recent_silences().into_iter().map(Blob).collect()
+    }
+
     fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
-        let silences =
-            if asks.silences == self.records.silences_sum() { Vec::new() } else { self.records.recent_silences() };
         let roster = self.membership.roster();
         Answers {
-            silences: silences.into_iter().map(Blob).collect(),
+            silences: self.silences_for(asks),
             answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster)).collect(),
         }
     }

@@ -3,8 +3,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture, join};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, oneshot},
@@ -12,6 +11,7 @@ use tokio::{
 };
 
 use super::{
+    alertmanagers::Alertmanagers,
     claims::SharedClaims,
     membership::Membership,
     message::{self, Alerts, Answer, Ask, Asks, Request, Response},
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    cluster::View,
+    cluster::{self, View},
     notify::peer::{
         Answers, Question,
         claims::{KeyId, Name, Roster},
@@ -43,6 +43,7 @@ pub(super) struct Asker {
     membership: Arc<Membership>,
     claims: Arc<SharedClaims>,
     records: Arc<Records>,
+    alertmanagers: Arc<Alertmanagers>,
     waiting: Mutex<Vec<Waiting>>,
     queued: Notify,
 }
@@ -61,8 +62,14 @@ struct Asked {
 }
 
 impl Asker {
-    pub fn new(clock: Clock, membership: Arc<Membership>, claims: Arc<SharedClaims>, records: Arc<Records>) -> Self {
-        Asker { clock, membership, claims, records, waiting: Mutex::default(), queued: Notify::new() }
+    pub fn new(
+        clock: Clock,
+        membership: Arc<Membership>,
+        claims: Arc<SharedClaims>,
+        records: Arc<Records>,
+        alertmanagers: Arc<Alertmanagers>,
+    ) -> Self {
+        Asker { clock, membership, claims, records, alertmanagers, waiting: Mutex::default(), queued: Notify::new() }
     }
 
     pub async fn run(self: Arc<Self>) {
@@ -89,16 +96,12 @@ impl Asker {
     async fn ask_batch(self: Arc<Self>, batch: Vec<Waiting>) {
         let roster = self.membership.roster();
         let began = self.clock.monotonic();
-        let (asked, payload, peers) = self.prepare(batch, &roster, began);
+        let reason = self.alertmanagers.read_reason(batch.iter().map(|one| &one.question.key), &roster);
+        let (asked, asks, peers) = self.prepare(batch, &roster, began);
         let Some(cluster) = self.membership.cluster() else { return };
-        let mut answered: BTreeSet<String> = BTreeSet::new();
-        let mut answers = cluster.call(peers, payload, ASK_LIMIT);
-        while let Some((from, bytes)) = answers.next().await {
-            if let Some(Response::Answers(answers)) = message::decode::<Response>(&bytes) {
-                self.apply_answers(&from, answers, &asked, &roster);
-                answered.insert(from);
-            }
-        }
+        let read = OptionFuture::from(reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster)));
+        let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), ASK_LIMIT);
+        let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
         let now = self.clock.monotonic();
         if now.saturating_duration_since(began) > ASK_LIMIT + ASK_LIMIT {
             // The process was paused, so the answers are out of date.
@@ -111,7 +114,7 @@ impl Asker {
         }
     }
 
-    fn prepare(&self, batch: Vec<Waiting>, roster: &Roster, now: Instant) -> (Vec<Asked>, Bytes, BTreeSet<String>) {
+    fn prepare(&self, batch: Vec<Waiting>, roster: &Roster, now: Instant) -> (Vec<Asked>, Asks, BTreeSet<String>) {
         let mut peers = BTreeSet::from_iter(self.membership.live_peers());
         peers.extend(self.membership.recently_lost(now));
         let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
@@ -136,8 +139,19 @@ impl Asker {
             asked.push(Asked { key, log_count, answers });
         }
         drop(claims);
-        let payload = message::encode(&Request::Asks(Asks { silences: self.records.silences_sum(), asks }));
-        (asked, payload, peers)
+        (asked, Asks { silences: self.records.silences_sum(), asks }, peers)
+    }
+
+    /// Merges the answers as they arrive. Returns who has answered.
+    async fn collect(&self, mut answers: cluster::Answers, asked: &[Asked], roster: &Roster) -> BTreeSet<String> {
+        let mut answered = BTreeSet::new();
+        while let Some((from, bytes)) = answers.next().await {
+            if let Some(Response::Answers(answers)) = message::decode::<Response>(&bytes) {
+                self.apply_answers(&from, answers, asked, roster);
+                answered.insert(from);
+            }
+        }
+        answered
     }
 
     fn apply_answers(&self, from: &str, answers: message::Answers, asked: &[Asked], roster: &Roster) {

@@ -26,6 +26,8 @@ pub(super) struct Membership {
     cluster: ArcSwapOption<Cluster>,
     peer_timeout: Duration,
     roster: ArcSwap<Roster>,
+    /// The live ones.
+    alertmanagers: Mutex<Vec<Name>>,
     /// Name and generation of the live members.
     processes: Mutex<Vec<(Name, u64)>>,
     lost: Mutex<Vec<(Name, Instant)>>,
@@ -38,6 +40,7 @@ impl Membership {
             cluster: ArcSwapOption::empty(),
             peer_timeout,
             roster: ArcSwap::from_pointee(roster("".into(), Vec::new(), Vec::new(), peer_timeout)),
+            alertmanagers: Mutex::default(),
             processes: Mutex::default(),
             lost: Mutex::default(),
             saved: Mutex::default(),
@@ -77,6 +80,10 @@ impl Membership {
         if changed {
             self.roster.store(Arc::new(roster(own_name.into(), live, ready, self.peer_timeout)));
         }
+        let alertmanagers: Vec<_> = view.live_alertmanagers().map(name_of).collect();
+        let mut known = self.alertmanagers.lock();
+        let changed = changed || *known != alertmanagers;
+        *known = alertmanagers;
         changed
     }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster::{
-        self, Digest,
+        self, Digest, ReadReason,
         codec::{self, Blob},
     },
     notify::peer::{
@@ -34,6 +34,8 @@ pub(super) enum Request {
     Reachability,
     /// For the decision log: when each silence last suppressed a notification.
     SilenceActivity(Blob),
+    /// Asks the receiver to read the Alertmanagers' state. The claims in the questions are ignored.
+    ReadAlertmanagers(ReadReason, Asks),
 }
 
 /// Asks for permission to notify, and for records that the asker lacks.
@@ -75,6 +77,11 @@ pub(super) enum Response {
     Decisions(Blob),
     Reachability(Blob),
     SilenceActivity(Blob),
+    /// The records that the asker may lack after the Alertmanagers were read.
+    Read {
+        silences: Vec<Blob>,
+        log: Vec<Blob>,
+    },
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -8,12 +8,14 @@
 //! | `publish` | sends local changes |
 //! | `claims` | sends and receives claims |
 //! | `records` | merges peers' records and finds those that peers lack; the cluster's `State` |
+//! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
 //! | `asking` | the question before each notification (docs/notifying.md) |
 //! | `expiring`, `reachability`, `decision_queries` | the other requests to peers |
 //! | `answering` | answers all requests; the cluster's `Handler` |
 //! | `monitor` | follows the view and the clock |
 //! | `peer` | the pipeline's interface to all this |
 
+mod alertmanagers;
 mod answering;
 mod asking;
 mod claims;
@@ -39,8 +41,9 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use self::{
-    answering::Answerer, asking::Asker, claims::SharedClaims, gate::Gate, membership::Membership, monitor::Monitor,
-    peer::ClusterPeer, publish::Publisher, records::Records, restart_state::SavedPeers,
+    alertmanagers::Alertmanagers, answering::Answerer, asking::Asker, claims::SharedClaims, gate::Gate,
+    membership::Membership, monitor::Monitor, peer::ClusterPeer, publish::Publisher, records::Records,
+    restart_state::SavedPeers,
 };
 pub use self::{
     grace_periods::GracePeriods,
@@ -85,6 +88,7 @@ pub struct Coordinator {
     publisher: Arc<Publisher>,
     claims: Arc<SharedClaims>,
     records: Arc<Records>,
+    alertmanagers: Arc<Alertmanagers>,
     asker: Arc<Asker>,
     answerer: Arc<Answerer>,
     monitor: Arc<Monitor>,
@@ -110,13 +114,21 @@ impl Coordinator {
             publisher.clone(),
         ));
         records.extend_alerts_after(&parts.pauses);
-        let asker = Arc::new(Asker::new(clock.clone(), membership.clone(), claims.clone(), records.clone()));
+        let alertmanagers = Arc::new(Alertmanagers::new(membership.clone(), records.clone()));
+        let asker = Arc::new(Asker::new(
+            clock.clone(),
+            membership.clone(),
+            claims.clone(),
+            records.clone(),
+            alertmanagers.clone(),
+        ));
         let answerer = Arc::new(Answerer {
             clock: clock.clone(),
             decisions: parts.decisions,
             membership: membership.clone(),
             claims: claims.clone(),
             records: records.clone(),
+            alertmanagers: alertmanagers.clone(),
         });
         let monitor = Arc::new(Monitor {
             clock: clock.clone(),
@@ -134,6 +146,7 @@ impl Coordinator {
             publisher,
             claims,
             records,
+            alertmanagers,
             asker,
             answerer,
             monitor,
@@ -155,8 +168,8 @@ impl Coordinator {
     /// The implementation behind [`Coordinator::peer`]. The simulation wraps it to disable single rules.
     #[must_use]
     pub fn neighbours(&self) -> Arc<dyn Neighbours> {
-        let Coordinator { clock, membership, claims, records, gate, asker, .. } = self.clone();
-        Arc::new(ClusterPeer { clock, membership, claims, records, gate, asker })
+        let Coordinator { clock, membership, claims, records, gate, alertmanagers, asker, .. } = self.clone();
+        Arc::new(ClusterPeer { clock, membership, claims, records, gate, alertmanagers, asker })
     }
 
     /// Joins the cluster. Peers' alerts reach the dispatcher from now on; it may be started afterwards.

@@ -5,7 +5,10 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{asking::Asker, claims::SharedClaims, gate::Gate, membership::Membership, records::Records};
+use super::{
+    alertmanagers::Alertmanagers, asking::Asker, claims::SharedClaims, gate::Gate, membership::Membership,
+    records::Records,
+};
 use crate::{
     clock::Clock,
     nflog::{LogKey, Writer},
@@ -21,6 +24,7 @@ pub(super) struct ClusterPeer {
     pub claims: Arc<SharedClaims>,
     pub records: Arc<Records>,
     pub gate: Arc<Gate>,
+    pub alertmanagers: Arc<Alertmanagers>,
     pub asker: Arc<Asker>,
 }
 
@@ -44,7 +48,11 @@ impl Neighbours for ClusterPeer {
 
     fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
         let roster = self.membership.roster();
-        self.claims.lock().others(key, log_count, base, &roster, self.clock.monotonic())
+        let delay = self.alertmanagers.delay(key, &roster);
+        let mut claims = self.claims.lock();
+        // Like an Alertmanager, a node waits for its position once, and not before each retry.
+        let base = if delay.is_zero() || claims.has_failed(KeyId::of(key)) { base } else { base + delay };
+        claims.others(key, log_count, base, &roster, self.clock.monotonic())
     }
 
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
@@ -99,7 +107,9 @@ impl Neighbours for ClusterPeer {
     }
 
     fn order(&self, key: &LogKey, log_count: u64) -> Vec<Name> {
-        self.claims.lock().order(KeyId::of(key), log_count, &self.membership.roster())
+        let mut order = self.claims.lock().order(KeyId::of(key), log_count, &self.membership.roster());
+        self.alertmanagers.insert_into(&mut order, key);
+        order
     }
 
     fn name_of(&self, writer: Writer) -> Option<Name> {

@@ -94,7 +94,7 @@ fn seen_members(view: &View) -> Vec<SeenMember> {
         udp_took: member.udp_took,
         tcp_took: member.tcp_took,
     };
-    view.members.iter().filter(|member| !member.is_self).map(seen).collect()
+    view.all().into_iter().map(|(member, _)| member).filter(|member| !member.is_self).map(seen).collect()
 }
 
 fn write(seen_members: &[SeenMember]) -> Bytes {

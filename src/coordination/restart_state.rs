@@ -69,9 +69,12 @@ impl SavedPeers {
         SavedPeers { disk, missing: saved.clone(), saved, since: now }
     }
 
-    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names.
+    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names. So do
+    /// Alertmanagers that have taken the place of every peer.
     pub fn on_view(&mut self, view: &View) {
-        if view.live().any(|member| !member.is_self) {
+        let alertmanagers = view.live_alertmanagers().count();
+        let are_replaced = view.settled && view.absent.is_empty() && alertmanagers >= self.missing.len();
+        if are_replaced || view.live().any(|member| !member.is_self) {
             self.missing.clear();
         } else if !self.missing.is_empty() {
             return;

@@ -37,6 +37,7 @@ use chrono::TimeDelta;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
+pub use self::files::DIRECTORY;
 use self::{
     files::Bounds,
     log::Log,

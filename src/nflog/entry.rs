@@ -471,15 +471,28 @@ impl LogEntry {
     }
 
     /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.
+    ///
+    /// Nothing is listed as firing after a notification without firing alerts, although a muted alert may still be open.
+    /// Alertmanager would otherwise repeat that notification.
     #[must_use]
     pub fn listed(&self) -> (Vec<u64>, Vec<u64>) {
         let (mut firing, mut resolved) = (Vec::with_capacity(self.history.len()), Vec::new());
+        let (mut last_fired, mut last_resolved) = (None, None);
         for (hash, history) in self.history.iter() {
             match history.last_status() {
-                LastStatus::Fired(_) | LastStatus::Unsure => firing.push(hash.0),
-                LastStatus::Resolved(_) => resolved.push(hash.0),
+                LastStatus::Fired(_) | LastStatus::Unsure => {
+                    firing.push(hash.0);
+                    last_fired = last_fired.max(history.last_notified());
+                }
+                LastStatus::Resolved(status) => {
+                    resolved.push(hash.0);
+                    last_resolved = last_resolved.max(Some(status.sent));
+                }
                 LastStatus::None => {}
             }
+        }
+        if last_resolved > last_fired {
+            firing.clear();
         }
         (firing, resolved)
     }

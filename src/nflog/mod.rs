@@ -188,7 +188,9 @@ impl Nflog {
         let (key, read) = wire::read(message)?;
         let mut entries = self.entries.near(&key);
         let before = entries.get(&key);
-        let mut joined = understand(read, before.map(Arc::as_ref));
+        // Unlike its snapshot file, a running Alertmanager's entry says only what it lists. One that has just started
+        // notifies before it has all alerts of a group, and its "firing" may be stale and not a new period.
+        let mut joined = understand(read, None);
         // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));

@@ -308,6 +308,14 @@ fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
 }
 
 #[test]
+fn after_a_notification_without_firing_alerts_none_is_listed_for_alertmanager() {
+    let muted_later = LogEntry::after(None, &delivered(at(10), 1, true), Writer(1), RETENTION);
+    let entry = LogEntry::after(Some(&muted_later), &delivered(at(20), 2, false), Writer(1), RETENTION);
+    assert!(entry.is_open());
+    assert_eq!(entry.listed(), (vec![], vec![2]));
+}
+
+#[test]
 fn an_old_file_of_alertmanager_changes_no_status() {
     let ours = LogEntry::after(None, &delivered(at(100), 1, false), Writer(1), RETENTION);
     let theirs = LogEntry::from_alertmanager(&batch(50, &[1], &[]), Some(&ours));
@@ -352,6 +360,19 @@ mod on_a_store {
         disk.set_file(SNAPSHOT, Vec::new());
         drop(log);
         assert_eq!(open(&disk).unwrap().len(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_running_alertmanager_ends_no_unlisted_alert_and_begins_no_period() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        drop(log.record(&key(), &delivered(at(900), 1, true)));
+        drop(log.record(&key(), &delivered(at(910), 2, false)));
+        let theirs = LogEntry::from_alertmanager(&batch(950, &[2], &[]), None);
+        let record = wire::message(&key(), &theirs).unmarked().encode_to_vec();
+        assert_eq!((log.merge(&record).unwrap(), log.merge(&record).unwrap()), (Some(key()), None));
+        let entry = log.peek(&key()).unwrap();
+        assert!(matches!(entry.status(AlertHash(1)), LastStatus::Fired(_)));
+        assert!(matches!(entry.status(AlertHash(2)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD));
     }
 
     #[tokio::test(start_paused = true)]

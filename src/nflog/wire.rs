@@ -301,3 +301,11 @@ fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
     });
     (AlertHash(message.hash), History { fired, resolved, known, missed: message.missed.map(time) })
 }
+
+#[cfg(test)]
+impl MeshEntry {
+    /// Without the field that marks it as Carillon's.
+    pub fn unmarked(self) -> Self {
+        MeshEntry { entry: self.entry.map(|entry| EntryMessage { notified_at: None, ..entry }), ..self }
+    }
+}

@@ -19,6 +19,7 @@ use crate::{
     alert::Fingerprint,
     api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
     clock::delta,
+    cluster::{Absent, Program},
     dispatch::{Dispatcher, IntegrationStatus},
     notify::peer::claims::Phase,
 };
@@ -27,6 +28,8 @@ use crate::{
 const TABLE_FROM: usize = 8;
 /// Groups that are offered.
 const GROUPS_MAX: usize = 200;
+/// Missing nodes that the headline names.
+const NAMED_MAX: usize = 5;
 
 struct NodeView {
     name: Html,
@@ -72,9 +75,11 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
         let is_chosen = chosen.is_some_and(|chosen| chosen.id == group.id);
         (group.id.to_string(), group_summary(group), is_chosen)
     });
+    let mut verdict = verdict(&cluster, &request.time);
+    verdict.texts.extend(mixed_note(&cluster));
     let page = ClusterPage {
         layout: cx.layout(Tab::Cluster, "Cluster"),
-        verdict: verdict(&cluster),
+        verdict,
         as_table: cluster.members.len() >= TABLE_FROM,
         nodes: cluster.members.iter().map(|member| node(member, &request.time)).collect(),
         matrix: Matrix::of(reports, &cluster, cluster.members.len() >= TABLE_FROM),
@@ -143,7 +148,7 @@ fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
     Html(format!("{out}<p class=\"two s\">{}.</p>", parts.join("; ")))
 }
 
-fn verdict(cluster: &ClusterStatus) -> Verdict {
+fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
     let Some(name) = &cluster.name else {
         return Verdict {
             class: "",
@@ -155,12 +160,12 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             )],
         };
     };
-    let total = cluster.members.len();
+    let total = cluster.members.len() + cluster.absent.len();
     let down: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state == "down").collect();
     let names = |members: &[&MemberStatus]| {
         members
             .iter()
-            .take(5)
+            .take(NAMED_MAX)
             .map(|member| format!("<b><bdi>{}</bdi></b>", Shown(&member.name)))
             .collect::<Vec<_>>()
             .join(", ")
@@ -181,15 +186,24 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             texts: vec![Html("If this node stops, nobody is notified.".into())],
         };
     }
-    if down.len() + 1 == total {
+    let alive = cluster.members.len() - down.len();
+    let mut texts: Vec<Html> = cluster.absent.iter().take(NAMED_MAX).map(|peer| absence(peer, time)).collect();
+    if alive == 1 {
+        let effect = "It sends all notifications itself. If the others still run, people are notified twice. Silences that \
+                      are made here are not known there yet.";
+        texts.push(Html(effect.into()));
         return Verdict {
             class: " c",
             icon: Icon("fail", "crit"),
-            title: format!("{} is alone: it reaches none of {}.", html::shown_text(name), count(down.len(), "other node", "other nodes")),
-            texts: vec![Html("It sends all notifications itself. If the others still run, people are notified twice. Silences that are made here are not known there yet.".into())],
+            title: format!(
+                "{} is alone: it reaches none of {}.",
+                html::shown_text(name),
+                count(total - 1, "other node", "other nodes")
+            ),
+            texts,
         };
     }
-    if down.is_empty() {
+    if alive == total {
         let behind = cluster.members.iter().map(|member| member.unacknowledged).max().unwrap_or_default();
         let sync_state = if behind == 0 {
             "All nodes agree".to_owned()
@@ -206,24 +220,43 @@ fn verdict(cluster: &ClusterStatus) -> Verdict {
             texts: vec![Html(format!("Notifications work. {sync_state}."))],
         };
     }
-    let alive = total - down.len();
+    if !down.is_empty() {
+        let state =
+            if down.len() == 1 { "does not answer. If it still runs" } else { "do not answer. If they still run" };
+        texts.push(Html(format!("{} {state}, people may be notified twice.", names(&down))));
+    }
+    texts.push(Html(format!(
+        "Nothing is lost: silences and the log are on {}.",
+        count(alive, "live node", "live nodes")
+    )));
     Verdict {
         class: " w",
         icon: Icon("half", "warn"),
         title: format!("{alive} of {total} nodes are alive. Notifications work."),
-        texts: vec![
-            Html(format!(
-                "{}, people may be notified twice.",
-                names(&down)
-                    + if down.len() == 1 {
-                        " does not answer. If it still runs"
-                    } else {
-                        " do not answer. If they still run"
-                    }
-            )),
-            Html(format!("Nothing is lost: silences and the log are on {}.", count(alive, "live node", "live nodes"))),
-        ],
+        texts,
     }
+}
+
+fn absence(peer: &Absent, time: &LocalTime) -> Html {
+    let left = peer.left.as_ref().map(|(name, ago)| {
+        format!("<b><bdi>{}</bdi></b> left at {} and ", Shown(name), time.clock(time.now - delta(*ago)))
+    });
+    Html(format!(
+        "{}{} does not answer. Start that node, or remove it from <code>--cluster.peer</code>.",
+        left.unwrap_or_default(),
+        peer.address
+    ))
+}
+
+fn mixed_note(cluster: &ClusterStatus) -> Option<Html> {
+    let alertmanagers = cluster.members.iter().filter(|member| member.program == Program::Alertmanager).count();
+    (alertmanagers > 0).then(|| {
+        Html(format!(
+            "{} Alertmanager, which shares silences and the notification log but no alerts. A receiver that is slower \
+             than <code>--cluster.peer-timeout</code> is notified twice.",
+            count(alertmanagers, "node runs", "nodes run")
+        ))
+    })
 }
 
 fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
@@ -232,8 +265,12 @@ fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
         "suspect" => format!("<span class=\"tag warn\">{}does not answer, maybe down</span>", Icon("half", "")),
         _ => format!("<span class=\"tag crit\">{}unreachable</span>", Icon("down", "")),
     };
-    let version =
-        if member.version.is_empty() { "not known yet".to_owned() } else { Shown(&member.version).to_string() };
+    let version = match member.program {
+        Program::Alertmanager => "not reported".to_owned(),
+        Program::Carillon if member.version.is_empty() => "not known yet".to_owned(),
+        Program::Carillon => Shown(&member.version).to_string(),
+    };
+    let program = if member.program == Program::Carillon { "Carillon" } else { "Alertmanager" };
     let of_others = |fact: Option<String>| fact.filter(|_| !member.is_self).map(Html);
     let exchange = member.last_exchange.map_or_else(
         || "not yet".to_owned(),
@@ -241,6 +278,7 @@ fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
     );
     let facts = vec![
         ("address", Some(Html(Shown(&member.address).to_string()))),
+        ("program", Some(Html(program.into()))),
         ("version", Some(Html(if member.is_self { format!("{version}, this node") } else { version }))),
         ("clock", of_others(member.clock_offset.map(clock_offset))),
         ("in sync", of_others(Some(sync_state(member)))),

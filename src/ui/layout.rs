@@ -64,10 +64,10 @@ impl Health {
         if !cluster.settled {
             return bad("wait", "catching up".into(), "nothing is sent until state was exchanged".into());
         }
-        let total = cluster.members.len();
-        let gone: Vec<&str> =
-            cluster.members.iter().filter(|member| member.state == "down").map(|member| member.name.as_str()).collect();
-        match *gone {
+        let total = cluster.members.len() + cluster.absent.len();
+        let down = cluster.members.iter().filter(|member| member.state == "down").map(|member| member.name.clone());
+        let gone: Vec<String> = down.chain(cluster.absent.iter().map(|peer| peer.address.to_string())).collect();
+        match &*gone {
             [] if total <= 1 => good("1 node", "no peers"),
             [] => good(&format!("{total} nodes"), "all alive"),
             [name] => bad(
@@ -95,6 +95,7 @@ mod tests {
 
     fn member(name: &str, state: &'static str) -> MemberStatus {
         MemberStatus {
+            program: crate::cluster::Program::Carillon,
             name: name.into(),
             address: String::new(),
             version: String::new(),

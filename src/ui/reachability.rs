@@ -6,7 +6,10 @@ use std::{
 };
 
 use super::html::{Html, Icon, Shown, count};
-use crate::api::{ClusterStatus, ReachabilityReport, SeenPeer};
+use crate::{
+    api::{ClusterStatus, ReachabilityReport, SeenPeer},
+    cluster::Program,
+};
 
 /// Limits the advice, because a broken network affects every pair.
 const ADVICE_MAX: usize = 6;
@@ -143,7 +146,7 @@ impl Matrix {
             rows.clear();
         }
         Matrix {
-            words: words(&reports, only_faults, columns.len()),
+            words: words(&reports, cluster, only_faults, columns.len()),
             columns: columns.iter().map(|name| bdi(name)).collect(),
             rows,
             advice: advice(&reports, cluster),
@@ -160,21 +163,27 @@ fn row_name(name: &str, cluster: &ClusterStatus) -> Html {
     Html(format!("<bdi>{}</bdi>{own}", Shown(name)))
 }
 
+fn is_alertmanager(name: &str, cluster: &ClusterStatus) -> bool {
+    cluster.members.iter().any(|member| member.name == name && member.program == Program::Alertmanager)
+}
+
 fn no_report_reason(name: &str, cluster: &ClusterStatus) -> String {
     match cluster.members.iter().find(|member| member.name == name).map(|member| member.state) {
         None => "not asked: this node does not know it".to_owned(),
         Some("down") => "no answer: it is unreachable".to_owned(),
+        Some(_) if is_alertmanager(name, cluster) => "not asked: Alertmanager does not report this".to_owned(),
         Some(_) => "no answer: it is slow, or its version does not know the question".to_owned(),
     }
 }
 
-fn words(reports: &Reports<'_>, only_faults: bool, shown: usize) -> String {
-    let no_report = reports.0.values().filter(|sees| sees.is_none()).count();
-    let is_healthy = reports.pairs().all(|(_, _, pair)| match pair {
-        Pair::Itself => true,
-        Pair::Known(peer) => peer.state == "alive" && peer.udp == Some(true) && peer.tcp == Some(true),
-        Pair::Unknown => false,
-    });
+fn words(reports: &Reports<'_>, cluster: &ClusterStatus, only_faults: bool, shown: usize) -> String {
+    let no_report = reports.0.iter().filter(|(name, sees)| sees.is_none() && !is_alertmanager(name, cluster)).count();
+    let is_healthy = reports.0.values().all(Option::is_some)
+        && reports.pairs().all(|(_, _, pair)| match pair {
+            Pair::Itself => true,
+            Pair::Known(peer) => peer.state == "alive" && peer.udp == Some(true) && peer.tcp == Some(true),
+            Pair::Unknown => false,
+        });
     let mut words = match (no_report, is_healthy) {
         (0, true) => "Every node reaches every other, by UDP and by TCP.".to_owned(),
         (0, false) => "Each row is that node's own report.".to_owned(),
@@ -230,6 +239,7 @@ mod tests {
 
     fn member(name: &str, state: &'static str) -> MemberStatus {
         MemberStatus {
+            program: Program::Carillon,
             name: name.into(),
             address: format!("10.0.0.{}:9094", name.len()),
             version: String::new(),

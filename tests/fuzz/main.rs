@@ -19,6 +19,7 @@ mod gossip;
 mod harness;
 mod mail;
 mod matchers;
+mod memberlist;
 mod mutate;
 mod node;
 mod protobuf;
@@ -130,4 +131,9 @@ fn a_node_survives_any_foreign_stream() {
 #[test]
 fn an_encrypted_cluster_is_unchanged_by_any_foreign_stream() {
     fuzz::<gossip::Streams<true>>(700);
+}
+
+#[test]
+fn any_memberlist_packet_or_stream_is_read_or_refused() {
+    fuzz::<memberlist::Memberlist>(10_000);
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{Asked, Member, Node};
+use super::{ALERTMANAGER, Asked, Member, Node};
 
 /// A larger offset makes times in logs and notifications misleading.
 const CLOCK_OFFSET_MS_MAX: i64 = 1000;
@@ -34,7 +34,11 @@ pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
     }
     found.clocks(&nodes);
     found.order(&nodes);
-    found.versions(&nodes);
+    // Two programs have two versions, which is no problem during a migration.
+    let (alertmanagers, others): (Vec<_>, Vec<_>) =
+        nodes.iter().copied().partition(|(_, node)| node.program == ALERTMANAGER);
+    found.versions(&alertmanagers);
+    found.versions(&others);
     found.configurations(&nodes);
     found.0
 }
@@ -98,13 +102,16 @@ impl Found {
         let clustered = || nodes.iter().filter(|(_, node)| !node.name.is_empty());
         let all: BTreeSet<&str> =
             clustered().flat_map(|(_, node)| node.members.iter().map(|member| member.name.as_str())).collect();
+        let has_alertmanager = clustered().any(|(_, node)| node.program == ALERTMANAGER);
+        let sealed =
+            if has_alertmanager { " Alertmanager cannot join nodes that have a --cluster.secret-file." } else { "" };
         for (_, node) in clustered() {
             for name in all.iter().filter(|name| !node.members.iter().any(|member| member.name == **name)) {
                 self.add(
                     format!("{} does not know {name}", node.name),
                     format!(
                         "Give {} a --cluster.peer with the address of {name}, and check that both have the same \
-                         --cluster.secret-file, --cluster.label and --cluster.tls-config.",
+                         --cluster.secret-file, --cluster.label and --cluster.tls-config.{sealed}",
                         node.name
                     ),
                 );
@@ -144,7 +151,8 @@ impl Found {
             _ => {}
         }
         match member.last_exchange_seconds {
-            Some(seconds) if seconds > EXCHANGE_S_MAX => self.add(
+            // With Alertmanagers, state is exchanged with only one of them each minute.
+            Some(seconds) if seconds > EXCHANGE_S_MAX && member.program != ALERTMANAGER => self.add(
                 format!("{from} and {to} have not compared states for {seconds:.0} s"),
                 "Their TCP connections do not finish: check the logs and the load of both.",
             ),
@@ -295,6 +303,17 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_problems() {
         assert_eq!(problems_after(|_| {}), Vec::<String>::new());
+    }
+
+    #[test]
+    fn an_alertmanager_among_the_nodes_is_no_problem() {
+        let found = problems_after(|asked| {
+            let alertmanager = node(asked, 2);
+            (alertmanager.program, alertmanager.version) = (ALERTMANAGER, "0.33.1".to_owned());
+            let member = &mut node(asked, 0).members[2];
+            (member.program, member.last_exchange_seconds) = (ALERTMANAGER.to_owned(), Some(110.0));
+        });
+        assert_eq!(found, Vec::<String>::new());
     }
 
     #[test]

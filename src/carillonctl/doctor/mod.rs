@@ -20,6 +20,9 @@ use super::{
     terminal::Paint,
 };
 
+const CARILLON: &str = "carillon";
+const ALERTMANAGER: &str = "alertmanager";
+
 /// The answer from one URL.
 #[derive(Debug)]
 pub(super) struct Asked {
@@ -32,6 +35,8 @@ pub(super) struct Asked {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Node {
     pub name: String,
+    /// `carillon` or `alertmanager`.
+    pub program: &'static str,
     /// `ready`, `settling`, `disabled`.
     pub status: String,
     pub version: String,
@@ -51,6 +56,8 @@ pub(super) struct Member {
     pub address: String,
     /// Empty for an Alertmanager, which reports only name and address.
     pub state: String,
+    /// Empty unless a Carillon node reports it.
+    pub program: String,
     pub version: String,
     #[serde(rename = "self")]
     pub is_self: bool,
@@ -107,6 +114,7 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
     }
     Node {
         name: cluster.name,
+        program: if status.version.revision.starts_with("carillon-") { CARILLON } else { ALERTMANAGER },
         status: cluster.status,
         version: status.version.version.clone(),
         revision: status.version.revision.clone(),

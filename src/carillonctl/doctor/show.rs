@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io::Write};
 
 use serde_json::json;
 
-use super::{Asked, Member, Node, examine::Problem};
+use super::{ALERTMANAGER, Asked, CARILLON, Member, Node, examine::Problem};
 use crate::carillonctl::{error::CtlError, table::Table, terminal::Paint};
 
 pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -> Result<(), CtlError> {
@@ -33,6 +33,10 @@ pub(super) fn text(
             write!(out, "\n{}", pairs(&answers))?;
         }
     }
+    let (ours, theirs) = (running(CARILLON, &answers), running(ALERTMANAGER, &answers));
+    if !ours.is_empty() && !theirs.is_empty() {
+        writeln!(out, "\nCarillon: {}. Alertmanager: {}.", ours.join(", "), theirs.join(", "))?;
+    }
     let unasked = unasked(&answers);
     if !unasked.is_empty() {
         writeln!(out, "\nNot asked: {}. Give their addresses to see their side.", unasked.join(", "))?;
@@ -58,7 +62,7 @@ fn nodes(asked: &[Asked]) -> String {
         let position = node.members.iter().find(|member| member.is_self).and_then(|own| own.position);
         let version = match node.revision.strip_prefix("carillon-") {
             Some(own) => format!("{} (Carillon {own})", node.version),
-            None => node.version.clone(),
+            None => format!("{} (Alertmanager)", node.version),
         };
         let hash = node.config_hash.as_deref().unwrap_or("?");
         let (position, members) = (shown(position), node.members.len().to_string());
@@ -136,6 +140,16 @@ fn pairs(nodes: &[&Node]) -> String {
         }
     }
     table.text()
+}
+
+/// The members that run this program, by their own answer or by that of a Carillon node.
+fn running<'a>(program: &str, nodes: &[&'a Node]) -> Vec<&'a str> {
+    let mut names = BTreeSet::new();
+    for node in nodes {
+        let runs = |member: &&Member| member.program == program || (member.is_self && node.program == program);
+        names.extend(node.members.iter().filter(runs).map(|member| member.name.as_str()));
+    }
+    names.into_iter().collect()
 }
 
 fn unasked<'a>(nodes: &[&'a Node]) -> Vec<&'a str> {

@@ -47,6 +47,10 @@ impl AddressBook {
         address == self.advertised || self.own_aliases.contains(&address)
     }
 
+    pub fn has_own_family(&self, address: SocketAddr) -> bool {
+        address.is_ipv4() == self.advertised.is_ipv4()
+    }
+
     /// The configured addresses, except this node's.
     pub fn configured(&self) -> BTreeSet<SocketAddr> {
         self.discovery.addresses().into_iter().filter(|address| !self.is_own(*address)).collect()

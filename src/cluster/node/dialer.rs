@@ -12,8 +12,9 @@ use std::{
 
 use tokio::{task::AbortHandle, time::Instant};
 
-use super::addresses::AddressBook;
+use super::{addresses::AddressBook, alertmanagers::Alertmanagers};
 use crate::cluster::{
+    Absent, Member,
     env::Env,
     exchange,
     frames::StreamError,
@@ -59,6 +60,8 @@ struct Target {
 enum Reason {
     /// Configured, but not a member.
     Configured,
+    /// A Carillon node that only the Alertmanagers know.
+    Announced,
     Down,
     /// A live member whose state may differ.
     OutOfSync,
@@ -96,16 +99,59 @@ impl Dialer {
         self.targets.is_empty()
     }
 
-    /// The number of failing addresses at which no peer is known.
-    pub fn never_reached(&self, addresses: &AddressBook, peers: &Peers) -> usize {
-        let is_unknown = |address| peers.at(address).is_none() && addresses.alias(address).is_none();
+    /// The number of failing addresses at which no member is known.
+    pub fn never_reached(&self, addresses: &AddressBook, peers: &Peers, alertmanagers: &[Member]) -> usize {
+        let is_unknown = |address| {
+            peers.at(address).is_none()
+                && addresses.alias(address).is_none()
+                && alertmanagers.iter().all(|member| member.address != address)
+        };
         self.targets.iter().filter(|(address, target)| target.failures > 0 && is_unknown(**address)).count()
     }
 
+    /// The configured addresses that fail, and whose node has left or was never seen.
+    pub fn absent(
+        &self,
+        addresses: &AddressBook,
+        peers: &Peers,
+        alertmanagers: &[Member],
+        now: Instant,
+    ) -> Vec<Absent> {
+        let failing =
+            self.targets.iter().filter(|(_, target)| target.reason == Reason::Configured && target.failures > 0);
+        let absent = |address: SocketAddr| {
+            let left = match peers.at(address).or_else(|| peers.get(addresses.alias(address)?)) {
+                Some(peer) => {
+                    let Status::Left(at) = peer.status() else { return None };
+                    Some((peer.identity.name.to_string(), now.saturating_duration_since(at)))
+                }
+                // A host with an IPv4 and an IPv6 address usually listens on only one of them.
+                None if !addresses.has_own_family(address) => return None,
+                None => None,
+            };
+            alertmanagers.iter().all(|member| member.address != address).then_some(Absent { address, left })
+        };
+        failing.filter_map(|(address, _)| absent(*address)).collect()
+    }
+
     /// Updates the targets and starts the exchanges that are due.
-    pub fn dial(&mut self, addresses: &AddressBook, peers: &Peers, swim: &Swim, now: Instant) {
+    pub fn dial(
+        &mut self,
+        addresses: &AddressBook,
+        peers: &Peers,
+        alertmanagers: &Alertmanagers,
+        swim: &Swim,
+        now: Instant,
+    ) {
         self.find_conflicts(swim);
-        let wanted = self.wanted(addresses, peers);
+        let mut wanted = self.wanted(addresses, peers);
+        for address in alertmanagers.unknown_peers(peers) {
+            if wanted.iter().all(|(other, _)| *other != address) {
+                wanted.push((address, Reason::Announced));
+            }
+        }
+        // An Alertmanager's entry outlives it by some seconds, in which a peer may have taken its address.
+        wanted.retain(|(address, reason)| *reason == Reason::OutOfSync || !alertmanagers.is_at(*address));
         let kept: BTreeSet<SocketAddr> = wanted.iter().map(|(address, _)| *address).collect();
         self.targets.retain(|address, target| target.running.is_some() || kept.contains(address));
         for (address, reason) in wanted {
@@ -184,7 +230,7 @@ impl Dialer {
             Reason::Configured => self.env.metrics.refresh_join_failed_total.inc(),
             Reason::Down => self.env.metrics.reconnections_failed_total.inc(),
             Reason::NameConflict => *self.conflicts.entry(to).or_default() += 1,
-            Reason::OutOfSync => {}
+            Reason::OutOfSync | Reason::Announced => {}
         }
         if target.failures == 1 {
             tracing::warn!(address = %to, error = %error, "cannot reach peer, retrying");

@@ -3,6 +3,7 @@
 //! back as an [`Event`].
 
 mod addresses;
+mod alertmanagers;
 mod comparisons;
 mod deltas;
 mod dialer;
@@ -25,6 +26,7 @@ use tokio::{
 
 use self::{
     addresses::AddressBook,
+    alertmanagers::{Alertmanagers, ReadGuard},
     comparisons::Comparisons,
     deltas::{DeltaReceiver, DeltaSender},
     dialer::Dialer,
@@ -36,10 +38,11 @@ use self::{
 };
 pub(super) use self::{deltas::Change, questions::Question};
 use super::{
-    ClusterError, Notice, View,
+    ClusterError, Notice, ReadReason, View,
     discovery::Discovery,
     env::{Env, Event, Handshake, Process, ReplyTo},
     frames::StreamError,
+    memberlist::{self, streams::StreamEvent},
     network::Datagrams,
     peers::{Peer, Peers, Status},
     swim::{Output, Swim, SwimConfig, Verdict},
@@ -63,6 +66,7 @@ pub(super) enum Command {
     Broadcast(Change),
     Call(Question),
     Announce(Bytes, Notice),
+    ReadAlertmanagers(ReadReason, ReadGuard),
     Leave { done: oneshot::Sender<()> },
     Stall(Duration),
 }
@@ -83,6 +87,7 @@ pub(super) struct Node {
     transport: Transport,
     swim: Swim,
     peers: Peers,
+    alertmanagers: Alertmanagers,
     addresses: AddressBook,
     dialer: Dialer,
     readiness: Readiness,
@@ -127,6 +132,7 @@ impl Node {
             view: ViewPublisher::new(env.clone(), udp.is_some()),
             transport: Transport::new(env.clone(), udp),
             peers: Peers::new(env.metrics.clone()),
+            alertmanagers: Alertmanagers::new(env.clone(), &identity, now),
             addresses: AddressBook::new(env.clone(), discovery, identity.address, now),
             dialer: Dialer::new(env.clone(), identity.generation),
             swim: Swim::new(identity, env.instance, &SwimConfig::of(&env.config), env.random.next_u64(), now),
@@ -193,6 +199,7 @@ impl Node {
         self.drain_swim(now);
         // Peers that miss the message find out by probing.
         let _ = timeout(LEAVE_FLUSH_TIMEOUT, self.transport.flush()).await;
+        let _ = timeout(LEAVE_ACK_TIMEOUT, self.alertmanagers.leave()).await;
         let _ = done.send(());
     }
 
@@ -215,8 +222,14 @@ impl Node {
         let coarse =
             swim_coarse.into_iter().fold(self.addresses.deadline().min(self.comparisons.deadline()), Instant::min);
         let leave = self.leaving.as_ref().map(|leave| leave.deadline);
-        let exact =
-            [swim_exact, self.questions.deadline(), self.deltas_out.deadline(), self.deltas_in.deadline(), leave];
+        let exact = [
+            swim_exact,
+            self.questions.deadline(),
+            self.deltas_out.deadline(),
+            self.deltas_in.deadline(),
+            self.alertmanagers.deadline(),
+            leave,
+        ];
         exact.into_iter().flatten().fold(self.timers.deadline(coarse, self.activity()), Instant::min)
     }
 
@@ -229,6 +242,7 @@ impl Node {
             self.comparisons.on_activity(now);
             self.questions.cancel_all();
             self.peers.request_exchange_with_all();
+            self.alertmanagers.on_pause(delay, now);
             self.readiness.on_pause(delay, now);
             self.dirty = true;
         }
@@ -242,6 +256,7 @@ impl Node {
         self.questions.advance(&self.peers, &mut self.transport, now);
         self.deltas_in.advance(&self.peers, &self.swim, &mut self.transport, now);
         self.deltas_out.advance(&mut self.peers, &mut self.transport, now);
+        self.dirty |= self.alertmanagers.advance(&mut self.transport, now);
         self.addresses.advance(self.readiness.is_settled(), now);
         self.comparisons.advance(self.readiness.phase(), &self.peers, &mut self.transport, now);
         let housekeeping = self.timers.take_housekeeping(self.activity(), now);
@@ -250,14 +265,15 @@ impl Node {
         }
         self.drain_swim(now);
         if housekeeping || self.dirty || !self.readiness.is_settled() {
-            self.dialer.dial(&self.addresses, &self.peers, &self.swim, now);
-            self.dirty |= self.readiness.check_settled(&self.addresses, &self.peers, now);
+            self.dialer.dial(&self.addresses, &self.peers, &self.alertmanagers, &self.swim, now);
+            self.dirty |= self.readiness.check_settled(&self.addresses, &self.peers, &self.alertmanagers, now);
         }
         if let Some(settling) = self.readiness.next_phase() {
             self.announce(&Message::Settling(settling), now);
             self.dirty = true;
         }
         if housekeeping || self.dirty {
+            self.alertmanagers.reconcile(&mut self.peers, &mut self.transport, now);
             self.publish(now);
         }
         self.readiness.check_started(&self.addresses, now);
@@ -277,8 +293,12 @@ impl Node {
 
     fn publish(&mut self, now: Instant) {
         let settled = self.readiness.is_settled();
+        let alertmanagers = self.alertmanagers.members(&self.peers, now);
+        let never_reached = self.dialer.never_reached(&self.addresses, &self.peers, &alertmanagers);
         let view = View {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
+            absent: self.dialer.absent(&self.addresses, &self.peers, &alertmanagers, now),
+            alertmanagers,
             settled,
             gaps: self.readiness.gaps(),
             refused: self.readiness.refused().map(str::to_owned),
@@ -286,7 +306,7 @@ impl Node {
         };
         self.env.metrics.health_score.set(self.timers.health_score());
         self.env.metrics.messages_queued.set(i64::try_from(self.swim.gossip_backlog()).unwrap_or(i64::MAX));
-        self.view.publish(view, self.dialer.never_reached(&self.addresses, &self.peers));
+        self.view.publish(view, never_reached);
         self.dirty = false;
     }
 
@@ -300,12 +320,14 @@ impl Node {
             match command {
                 Command::Broadcast(change) => {
                     self.comparisons.on_activity(now);
+                    self.alertmanagers.send(&change, &mut self.transport, now);
                     changes.push(change);
                 }
                 Command::Call(question) => self.questions.ask(question, &self.peers, &mut self.transport, now),
                 Command::Announce(payload, notice) => {
                     self.questions.announce(payload, notice, &self.peers, &mut self.transport, now);
                 }
+                Command::ReadAlertmanagers(reason, guard) => self.alertmanagers.read(reason, &guard, now),
                 Command::Leave { done } => {
                     self.leaving = Some(Leave { deadline: now + LEAVE_ACK_TIMEOUT, done });
                     self.deltas_out.flush(now);
@@ -322,6 +344,11 @@ impl Node {
     // Messages.
 
     fn on_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) {
+        self.env.metrics.packets_received_total.inc();
+        self.env.metrics.packets_received_bytes_total.inc_by(packet.len() as u64);
+        if packet.first().copied().is_some_and(memberlist::wire::is_first_byte) {
+            return self.alertmanagers.on_packet(packet, from, now);
+        }
         match self.transport.open_packet(packet, from, now) {
             Some((sender, Message::Heartbeat(compressed))) => {
                 if let Some(peer) = self.peers.by_instance(sender)
@@ -371,7 +398,7 @@ impl Node {
             }
             Message::Reconnect(Reconnect { identity }) => {
                 self.dialer.on_reconnect(&identity, &self.addresses, &mut self.peers, now);
-                self.dialer.dial(&self.addresses, &self.peers, &self.swim, now);
+                self.dialer.dial(&self.addresses, &self.peers, &self.alertmanagers, &self.swim, now);
             }
             // From a later version, or valid only in a handshake or an exchange.
             _ => {}
@@ -500,8 +527,26 @@ impl Node {
                 self.addresses.on_resolved(index, &result);
                 self.dirty = true;
             }
+            Event::Memberlist(event) => self.on_memberlist(event, now),
             Event::Handled(handled) => self.questions.answer(handled, &self.peers, &mut self.transport),
         }
+    }
+
+    /// A push-pull with an Alertmanager counts for settling like an exchange with a peer.
+    fn on_memberlist(&mut self, event: StreamEvent, now: Instant) {
+        match event {
+            StreamEvent::Joined { to, started } => {
+                self.readiness.on_exchanged([to].into(), started);
+                self.dialer.on_exchanged(to);
+                self.dirty = true;
+            }
+            StreamEvent::Exchanged { to, started, succeeded: true } => {
+                _ = self.readiness.on_exchanged([to].into(), started)
+            }
+            StreamEvent::Exchanged { to, succeeded: false, .. } => self.readiness.on_exchange_failed(to),
+            _ => {}
+        }
+        self.alertmanagers.on_event(event, now);
     }
 
     fn on_handshake(&mut self, mut handshake: Handshake, now: Instant) {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::{sync::oneshot, time::Instant};
 
-use super::addresses::AddressBook;
+use super::{addresses::AddressBook, alertmanagers::Alertmanagers};
 use crate::cluster::{
     ClusterError,
     env::Env,
@@ -97,9 +97,15 @@ impl Readiness {
 
     /// Returns whether the node has just settled. At start it waits for the configured peers, after a pause for the
     /// live ones.
-    pub fn check_settled(&mut self, addresses: &AddressBook, peers: &Peers, now: Instant) -> bool {
+    pub fn check_settled(
+        &mut self,
+        addresses: &AddressBook,
+        peers: &Peers,
+        alertmanagers: &Alertmanagers,
+        now: Instant,
+    ) -> bool {
         let wanted = if self.gaps > 0 {
-            peers.live().map(|peer| peer.identity.address).collect()
+            peers.live().map(|peer| peer.identity.address).chain(alertmanagers.live_addresses()).collect()
         } else {
             addresses.configured()
         };

@@ -13,7 +13,7 @@ use crate::cluster::{
     Notice,
     env::{Env, ReplyTo},
     identity::Identity,
-    link,
+    link, memberlist,
     network::Datagrams,
     peers::{Peer, Peers},
     seal::Replays,
@@ -25,6 +25,7 @@ use crate::cluster::{
 
 /// Closed streams are removed from the table when it has this many.
 const LINKS_MAX: usize = 2048;
+const PACKET_LINKS_MAX: usize = 512;
 
 /// What a message is, as far as the choice of transport goes.
 #[derive(Clone, Copy, Debug)]
@@ -74,11 +75,20 @@ pub(super) struct Transport {
     packets_sent: u64,
     replays: Replays,
     links: BTreeMap<SocketAddr, mpsc::Sender<Bytes>>,
+    /// With TLS, the connections that carry memberlist's packets.
+    packet_links: BTreeMap<SocketAddr, mpsc::Sender<Vec<u8>>>,
 }
 
 impl Transport {
     pub fn new(env: Arc<Env>, udp: Option<Box<dyn Datagrams>>) -> Self {
-        Transport { env, udp, packets_sent: 0, replays: Replays::default(), links: BTreeMap::new() }
+        Transport {
+            env,
+            udp,
+            packets_sent: 0,
+            replays: Replays::default(),
+            links: BTreeMap::new(),
+            packet_links: BTreeMap::new(),
+        }
     }
 
     pub fn has_udp(&self) -> bool {
@@ -155,7 +165,6 @@ impl Transport {
     }
 
     fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
-        let Some(udp) = &self.udp else { return };
         self.packets_sent += 1;
         let mut head = [0u8; PACKET_HEAD_BYTES];
         head[..2].copy_from_slice(&MAGIC);
@@ -164,7 +173,25 @@ impl Transport {
         head[4..].copy_from_slice(&self.env.cluster);
         let body = [&self.env.instance.to_le_bytes()[..], &self.packets_sent.to_le_bytes(), message].concat();
         let packet = [&head[..], &self.env.seal.seal(&head, body)].concat();
-        if udp.send(to, &packet).is_ok() {
+        self.send_datagram(to, &packet);
+    }
+
+    /// Sends a packet of memberlist, which may be lost.
+    pub fn send_memberlist(&mut self, to: SocketAddr, packet: &[u8]) {
+        if self.has_udp() {
+            return self.send_datagram(to, packet);
+        }
+        self.packet_links.retain(|_, link| !link.is_closed());
+        if self.packet_links.len() < PACKET_LINKS_MAX {
+            self.packet_links.entry(to).or_insert_with(|| memberlist::tls::open(&self.env, to));
+        }
+        if self.packet_links.get(&to).is_none_or(|link| link.try_send(packet.to_vec()).is_err()) {
+            self.env.limit_reached("stream_queue");
+        }
+    }
+
+    fn send_datagram(&self, to: SocketAddr, packet: &[u8]) {
+        if self.udp.as_ref().is_some_and(|udp| udp.send(to, packet).is_ok()) {
             self.env.metrics.packets_sent_total.inc();
             self.env.metrics.packets_sent_bytes_total.inc_by(packet.len() as u64);
         }
@@ -180,8 +207,6 @@ impl Transport {
 
     /// Returns the sender's instance and the message. Counts and drops packets that are not from this cluster.
     pub fn open_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) -> Option<(u64, Message)> {
-        self.env.metrics.packets_received_total.inc();
-        self.env.metrics.packets_received_bytes_total.inc_by(packet.len() as u64);
         let reject = |reason: &'static str| {
             self.env.stranger(reason);
             self.env.strangers.log(reason, from, now);

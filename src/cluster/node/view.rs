@@ -57,21 +57,11 @@ impl ViewPublisher {
         let mut members: Vec<Member> = peers.iter().filter_map(member).collect();
         let own = swim.identity();
         members.push(Member {
-            name: own.name.to_string(),
-            address: own.address,
             generation: own.generation,
-            state: MemberState::Alive,
             settled,
             is_self: true,
-            last_exchange: None,
-            clock_offset: None,
-            round_trip: None,
-            udp: None,
-            tcp: None,
-            udp_took: None,
-            tcp_took: None,
-            lag: 0,
             version: self.env.config.version.clone(),
+            ..Member::new(own.name.to_string(), own.address)
         });
         members.sort_by(|a, b| a.name.cmp(&b.name));
         members
@@ -90,14 +80,15 @@ impl ViewPublisher {
     fn measure(&self, view: &View, never_reached: usize) {
         let m = &self.env.metrics;
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-        m.members.set(number(view.live().count()));
+        m.members.set(number(everyone(view).filter(|member| member.is_live()).count()));
+        m.alertmanagers.set(number(view.live_alertmanagers().count()));
         m.peer_position.set(number(view.position()));
-        let down = view.members.iter().filter(|member| !member.is_live()).count();
+        let down = everyone(view).filter(|member| !member.is_live()).count();
         m.failed_peers.set(number(down + never_reached));
         m.settled.set(i64::from(view.settled));
         m.clock_correction_milliseconds.set(view.clock_correction().num_milliseconds());
-        let known: Vec<&str> = view.members.iter().map(|member| member.name.as_str()).collect();
-        for member in self.view.load().members.iter().filter(|member| !known.contains(&member.name.as_str())) {
+        let known: Vec<&str> = everyone(view).map(|member| member.name.as_str()).collect();
+        for member in everyone(&self.view.load()).filter(|member| !known.contains(&member.name.as_str())) {
             let labels = [member.name.as_str()];
             // Fails only if the series does not exist.
             let _ = m.peer_up.remove_label_values(&labels);
@@ -107,7 +98,7 @@ impl ViewPublisher {
                 let _ = m.peer_reachable.remove_label_values(&[&member.name, protocol]);
             }
         }
-        for member in view.members.iter().filter(|member| !member.is_self) {
+        for member in everyone(view).filter(|member| !member.is_self) {
             let labels = [member.name.as_str()];
             m.peer_up.with_label_values(&labels).set(i64::from(member.is_live()));
             m.peer_lag.with_label_values(&labels).set(number(member.lag));
@@ -120,10 +111,14 @@ impl ViewPublisher {
     }
 }
 
+fn everyone(view: &View) -> impl Iterator<Item = &Member> {
+    view.members.iter().chain(&view.alertmanagers)
+}
+
 /// Whether to wake the watchers. Measurements change all the time and do not count.
 fn differs(old: &View, new: &View) -> bool {
     let key = |view: &View| {
-        let members = view.members.iter();
+        let members = everyone(view);
         let members: Vec<_> = members
             .map(|m| (m.name.clone(), m.address, m.generation, (m.state, m.settled), m.clock_offset.is_some()))
             .collect();

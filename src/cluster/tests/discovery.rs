@@ -141,3 +141,19 @@ fn a_node_that_left_is_not_reported_down_and_may_come_back() {
         until("it is back", 3 * SECOND, || all_see(&[&nodes[0], &nodes[1], &again])).await;
     });
 }
+
+#[test]
+fn a_peer_that_left_is_absent_for_as_long_as_it_is_configured() {
+    with_seeds(0..3, |mut lab| async move {
+        lab.net.set_name("peers", &[ip(1), ip(2)]);
+        let a = lab.start("a", 1, &["peers:9094"]).await;
+        let b = lab.start("b", 2, &["peers:9094"]).await;
+        until("nobody is absent", 5 * SECOND, || all_see(&[&a, &b]) && a.cluster.view().absent.is_empty()).await;
+        b.cluster.leave().await;
+        lab.kill(b);
+        until("b is absent", 2 * SECOND, || a.cluster.view().absent.len() == 1).await;
+        assert_eq!(a.cluster.view().absent[0].left.as_ref().unwrap().0, "b");
+        lab.net.set_name("peers", &[ip(1)]);
+        until("b is no longer expected", 20 * SECOND, || a.cluster.view().absent.is_empty()).await;
+    });
+}

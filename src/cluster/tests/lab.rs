@@ -40,7 +40,7 @@ impl Records {
         self.held.lock().unwrap()
     }
 
-    fn encode(key: &str, version: u64, value: &[u8]) -> Bytes {
+    pub fn encode(key: &str, version: u64, value: &[u8]) -> Bytes {
         [&version.to_le_bytes()[..], &[u8::try_from(key.len()).unwrap()], key.as_bytes(), value].concat().into()
     }
 
@@ -72,8 +72,8 @@ impl State for Records {
         self.kinds.clone()
     }
 
-    fn name(&self, _: Kind) -> &'static str {
-        "test"
+    fn name(&self, kind: Kind) -> &'static str {
+        if kind == KIND { "sil" } else { "test" }
     }
 
     fn digest(&self, kind: Kind) -> Digest {

@@ -1,6 +1,7 @@
 //! Whole clusters in virtual time over the simulated network. Each test runs with several seeds; a failure names
 //! the seed.
 
+mod alertmanagers;
 mod delivery;
 mod discovery;
 mod figures;

@@ -93,6 +93,12 @@ impl Claims {
         self.keys.get(&key).map_or(0, |state| state.hand_overs(log_count, roster))
     }
 
+    /// Whether this node has failed to deliver what is due for this key.
+    #[must_use]
+    pub fn has_failed(&self, key: KeyId) -> bool {
+        self.keys.get(&key).and_then(|state| state.own.as_ref()).is_some_and(|own| own.failing.is_some())
+    }
+
     /// The longest time limit that a failing peer has announced.
     pub fn limit(&self, key: KeyId) -> Option<Duration> {
         self.keys

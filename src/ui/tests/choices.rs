@@ -98,6 +98,7 @@ async fn very_many_receivers_are_suggested_and_not_listed() {
 fn member(n: usize) -> MemberStatus {
     let is_self = n == 0;
     MemberStatus {
+        program: crate::cluster::Program::Carillon,
         name: format!("n{n}"),
         address: format!("10.0.0.{n}:9094"),
         version: "1.0.0".into(),
@@ -134,6 +135,26 @@ async fn nine_nodes_are_a_table_in_which_each_fact_has_its_column() {
     assert!(
         browser.page(&resolved("/silences/new", &made)).await.contains("Not known yet on <bdi>n5</bdi>: unreachable.")
     );
+}
+
+#[tokio::test]
+async fn the_cluster_page_shows_alertmanagers_and_a_configured_node_that_has_left() {
+    use crate::cluster::{Absent, Program};
+    let members = vec![member(0), MemberStatus { program: Program::Alertmanager, ..member(1) }];
+    let left = Some(("<n2>".to_owned(), std::time::Duration::from_secs(60)));
+    let absent = vec![Absent { address: "127.0.0.1:9413".parse().unwrap(), left }];
+    let cluster = ClusterStatus { name: Some("n0".into()), settled: true, members, absent, ..ClusterStatus::default() };
+    let page = Browser::of(clustered_api(CONFIG, cluster), &WebOptions::default(), "").page("/cluster").await;
+    for part in [
+        "2 of 3 nodes are alive",
+        "&lt;n2&gt;</bdi></b> left at",
+        "and 127.0.0.1:9413 does not answer",
+        "127.0.0.1:9413 is unreachable",
+        "1 node runs Alertmanager",
+        "<dt>program</dt><dd>Alertmanager</dd>",
+    ] {
+        assert!(page.contains(part), "{part}");
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,352 @@
+//! The member table of a memberlist cluster. Messages and the time go in, [`Output`]s come out. No I/O.
+//!
+//! A member is live while it answers this node, whatever others report. Carillon nodes do not probe each other here:
+//! foca does that.
+
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+
+use tokio::time::Instant;
+
+use super::wire::{Ack, Message, Node, NodeState, Part, Ping, Report, VERSIONS};
+
+/// Marks a Carillon node, in its meta data and in its acks.
+pub const META: &[u8] = b"carillon";
+
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// Without an answer for this long, a member is pinged over TCP too.
+const SILENT_AFTER: Duration = Duration::from_millis(2500);
+/// About as long as Alertmanager takes to declare a member dead.
+const DOWN_AFTER: Duration = Duration::from_secs(5);
+const FORGET_AFTER: Duration = Duration::from_secs(60);
+/// Less than the 500 ms for which the asking member waits.
+const NACK_AFTER: Duration = Duration::from_millis(400);
+const REFUTE_INTERVAL: Duration = Duration::from_millis(200);
+const MEMBERS_MAX: usize = 256;
+const PINGS_MAX: usize = 4096;
+
+/// This node as a member.
+#[derive(Debug)]
+pub struct Guest {
+    own: Node,
+    members: BTreeMap<String, Remote>,
+    /// Unanswered pings by number. An address does not identify the answer: a new process may have taken it.
+    pings: BTreeMap<u32, (Instant, Purpose)>,
+    seq: u32,
+    ping_at: Instant,
+    refute_at: Instant,
+    output: Vec<Output>,
+}
+
+/// Another member.
+#[derive(Debug)]
+pub struct Remote {
+    pub node: Node,
+    /// The round trip of the last ping that it answered in a packet, and when that was.
+    pub round_trip: Option<(Duration, Instant)>,
+    pub known_since: Instant,
+    /// When it last answered, or was announced with a new incarnation.
+    seen_at: Instant,
+    has_answered: bool,
+    /// It has left, or this node has its address. The entry stays, so that old gossip does not bring it back.
+    is_gone: bool,
+    /// The incarnation that others suspect.
+    suspected: Option<u32>,
+}
+
+/// What the driver has to do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Output {
+    Send(SocketAddr, Message),
+    /// Send the ping on a stream, and pass the answer to [`Guest::on_stream_ack`].
+    PingOverTcp(SocketAddr, Ping),
+    /// Exchange state with this address.
+    PushPull(SocketAddr),
+    /// Merge these records.
+    Records(Part),
+    /// The table of members or of pings is full.
+    LimitReached,
+}
+
+#[derive(Debug)]
+enum Purpose {
+    Probe(String),
+    /// Checks an announcement that contradicts the table without having a higher incarnation. A restarted Alertmanager
+    /// begins at 1 again.
+    Verify(Node),
+    Relay {
+        seq: u32,
+        to: SocketAddr,
+        nack_at: Option<Instant>,
+    },
+}
+
+impl Remote {
+    fn new(node: Node, is_gone: bool, now: Instant) -> Self {
+        Remote { node, round_trip: None, known_since: now, seen_at: now, has_answered: false, is_gone, suspected: None }
+    }
+
+    #[must_use]
+    pub fn is_live(&self, now: Instant) -> bool {
+        !self.is_gone && now < self.seen_at + DOWN_AFTER
+    }
+
+    /// Whether it is live by its own answers, and not only by another member's announcement.
+    #[must_use]
+    pub fn is_confirmed(&self, now: Instant) -> bool {
+        self.has_answered && self.is_live(now)
+    }
+
+    /// Whether it has missed the last pings.
+    #[must_use]
+    pub fn is_silent(&self, now: Instant) -> bool {
+        now > self.seen_at + SILENT_AFTER
+    }
+
+    #[must_use]
+    pub fn is_carillon(&self) -> bool {
+        self.node.meta.starts_with(META)
+    }
+}
+
+impl Guest {
+    /// `meta` is [`META`] for Carillon. With any other the guest probes all members, as an Alertmanager does.
+    #[must_use]
+    pub fn new(name: &str, address: SocketAddr, incarnation: u32, meta: &[u8], now: Instant) -> Self {
+        let own = Node { name: name.to_owned(), address, incarnation, meta: meta.to_vec(), versions: VERSIONS };
+        let (members, pings, output) = Default::default();
+        Guest { own, members, pings, seq: 0, ping_at: now, refute_at: now, output }
+    }
+
+    #[must_use]
+    pub fn own(&self) -> &Node {
+        &self.own
+    }
+
+    /// The other members that have not left, sorted by name.
+    pub fn members(&self) -> impl Iterator<Item = &Remote> {
+        self.members.values().filter(|member| !member.is_gone)
+    }
+
+    /// The members that this node probes: for Carillon, the Alertmanagers.
+    pub fn probed(&self) -> impl Iterator<Item = &Remote> {
+        self.members().filter(|member| self.probes(member))
+    }
+
+    /// The probed members that are live.
+    pub fn live(&self, now: Instant) -> impl Iterator<Item = &Remote> {
+        self.probed().filter(move |member| member.is_live(now))
+    }
+
+    /// The members to list in a push-pull: this node, and those that answer it.
+    #[must_use]
+    pub fn nodes(&self, now: Instant) -> Vec<(Node, NodeState)> {
+        let others = self.probed().filter(|member| member.is_confirmed(now)).map(|member| &member.node);
+        std::iter::once(&self.own).chain(others).map(|node| (node.clone(), NodeState::Alive)).collect()
+    }
+
+    /// Removes and returns what is to be done.
+    pub fn take_output(&mut self) -> Vec<Output> {
+        std::mem::take(&mut self.output)
+    }
+
+    /// When to call [`Guest::advance`]; `None` while there are no members and no open pings.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        let nacks = self.pings.values().filter_map(|(_, purpose)| match purpose {
+            Purpose::Relay { nack_at, .. } => *nack_at,
+            Purpose::Probe(_) | Purpose::Verify(_) => None,
+        });
+        (!self.members.is_empty() || !self.pings.is_empty()).then(|| nacks.fold(self.ping_at, Instant::min))
+    }
+
+    /// Sends the pings and nacks that are due, and forgets members that are long gone.
+    pub fn advance(&mut self, now: Instant) {
+        for (_, purpose) in self.pings.values_mut() {
+            if let Purpose::Relay { seq, to, nack_at } = purpose
+                && nack_at.take_if(|at| *at <= now).is_some()
+            {
+                self.output.push(Output::Send(*to, Message::Nack { seq: *seq }));
+            }
+        }
+        if now < self.ping_at {
+            return;
+        }
+        self.ping_at = now + PING_INTERVAL;
+        self.pings.retain(|_, (sent, _)| now < *sent + DOWN_AFTER);
+        self.members.retain(|_, member| now < member.seen_at + FORGET_AFTER);
+        let probed: Vec<_> = self.probed().map(|member| (member.node.clone(), member.is_silent(now))).collect();
+        for (node, is_silent) in probed {
+            self.ping(&node.name, node.address, Purpose::Probe(node.name.clone()), is_silent, now);
+        }
+        let silent = self.members.values().filter(|member| self.probes(member) && member.is_silent(now));
+        for name in silent.map(|member| member.node.name.clone()).collect::<Vec<_>>() {
+            self.confirm_suspicion(&name, now);
+        }
+    }
+
+    /// Discounts a time in which this process did not run.
+    pub fn postpone(&mut self, delay: Duration) {
+        self.members.values_mut().for_each(|member| member.seen_at += delay);
+    }
+
+    /// Agrees if others suspect this member. From four members on, an unconfirmed suspicion lasts 24 s instead of 4.
+    pub fn confirm_suspicion(&mut self, name: &str, now: Instant) {
+        let Some(incarnation) = self.members.get_mut(name).and_then(|member| member.suspected.take()) else { return };
+        let report = Report { node: name.to_owned(), incarnation, from: self.own.name.clone() };
+        let to: Vec<_> = self.live(now).map(|member| member.node.address).collect();
+        self.output.extend(to.into_iter().map(|to| Output::Send(to, Message::Suspect(report.clone()))));
+    }
+
+    /// Handles a message of a packet that came from `from`.
+    pub fn on_message(&mut self, message: Message, from: SocketAddr, now: Instant) {
+        match message {
+            Message::Ping(ping) => {
+                if let Some(ack) = self.on_ping(&ping, now) {
+                    self.output.push(Output::Send(ping.source.unwrap_or(from), Message::Ack(ack)));
+                }
+            }
+            Message::IndirectPing { ping, target, nack } => {
+                let (to, nack_at) = (ping.source.unwrap_or(from), nack.then_some(now + NACK_AFTER));
+                self.ping(&ping.node, target, Purpose::Relay { seq: ping.seq, to, nack_at }, false, now);
+            }
+            Message::Ack(ack) => self.on_ack(ack, true, now),
+            Message::Nack { .. } => {}
+            Message::Alive(node) => self.on_alive(node, Some(from), now),
+            Message::Suspect(report) => {
+                self.on_report(&report.node, report.incarnation, NodeState::Suspect, Some(from), now)
+            }
+            Message::Dead(report) => {
+                let state = if report.node == report.from { NodeState::Left } else { NodeState::Dead };
+                self.on_report(&report.node, report.incarnation, state, Some(from), now);
+            }
+            Message::User(part) => self.output.push(Output::Records(part)),
+        }
+    }
+
+    /// The answer to a ping. One for another name gets none, or the previous owner of this address would stay a member.
+    pub fn on_ping(&mut self, ping: &Ping, now: Instant) -> Option<Ack> {
+        let is_sender = |member: &Remote| member.node.name == ping.source_node;
+        if !self.probed().any(is_sender) {
+            self.output.extend(ping.source.filter(|source| *source != self.own.address).map(Output::PushPull));
+        } else if let Some(member) = self.members.get_mut(&ping.source_node) {
+            member.seen_at = now;
+        }
+        (ping.node.is_empty() || ping.node == self.own.name)
+            .then(|| Ack { seq: ping.seq, payload: self.own.meta.clone() })
+    }
+
+    /// Handles the answer to [`Output::PingOverTcp`].
+    pub fn on_stream_ack(&mut self, ack: Ack, now: Instant) {
+        self.on_ack(ack, false, now);
+    }
+
+    /// Handles the members of a push-pull. Call it before answering, so that the answer refutes what is wrong.
+    pub fn on_nodes(&mut self, nodes: Vec<(Node, NodeState)>, now: Instant) {
+        for (node, state) in nodes {
+            match state {
+                NodeState::Alive => self.on_alive(node, None, now),
+                _ => self.on_report(&node.name, node.incarnation, state, None, now),
+            }
+        }
+    }
+
+    fn probes(&self, member: &Remote) -> bool {
+        !member.is_carillon() || self.own.meta != META
+    }
+
+    fn on_ack(&mut self, ack: Ack, is_packet: bool, now: Instant) {
+        let Some((sent, purpose)) = self.pings.remove(&ack.seq) else { return };
+        let is_carillon = ack.payload.starts_with(META);
+        let member = match purpose {
+            Purpose::Relay { seq, to, .. } => {
+                return self.output.push(Output::Send(to, Message::Ack(Ack { seq, ..ack })));
+            }
+            Purpose::Probe(name) => self.members.get_mut(&name),
+            Purpose::Verify(node) if node.meta.starts_with(META) != is_carillon => None,
+            Purpose::Verify(node) => self.members.get_mut(&node.name).map(|member| {
+                // Keeps the higher number, which the member outbids when it finds it in the next push-pull.
+                let incarnation = node.incarnation.max(member.node.incarnation);
+                *member = Remote::new(Node { incarnation, ..node }, false, now);
+                member
+            }),
+        };
+        let Some(member) = member else { return };
+        (member.seen_at, member.has_answered, member.suspected) = (now, true, None);
+        if is_carillon {
+            member.node.meta = META.to_vec();
+        }
+        if is_packet {
+            member.round_trip = Some((now.saturating_duration_since(sent), now));
+        }
+    }
+
+    /// `from` is `None` for a push-pull.
+    fn on_alive(&mut self, node: Node, from: Option<SocketAddr>, now: Instant) {
+        if node.name == self.own.name {
+            if node.incarnation >= self.own.incarnation && node != self.own {
+                self.refute(node.incarnation, from, now);
+            }
+            return;
+        }
+        let is_predecessor = node.address == self.own.address;
+        let is_full = self.members.len() >= MEMBERS_MAX;
+        let is_probed = !node.meta.starts_with(META) || self.own.meta != META;
+        match self.members.get_mut(&node.name) {
+            Some(known) if !is_probed && !known.is_gone && known.node == node => known.seen_at = now,
+            None if is_full => self.output.push(Output::LimitReached),
+            Some(known) if node.incarnation <= known.node.incarnation => {
+                let has_moved = known.node.address != node.address && known.is_silent(now);
+                if !is_predecessor && (known.is_gone || has_moved || known.node.meta != node.meta) {
+                    self.ping(&node.name, node.address, Purpose::Verify(node.clone()), from.is_none(), now);
+                }
+            }
+            _ => {
+                let member = Remote::new(node.clone(), is_predecessor, now);
+                if !is_predecessor && is_probed {
+                    self.ping(&node.name, node.address, Purpose::Probe(node.name.clone()), false, now);
+                }
+                self.members.insert(node.name, member);
+            }
+        }
+    }
+
+    fn on_report(&mut self, name: &str, incarnation: u32, state: NodeState, from: Option<SocketAddr>, now: Instant) {
+        if name == self.own.name {
+            // Also for an old incarnation: then the last refutation was lost.
+            return self.refute(incarnation, from, now);
+        }
+        match (self.members.get_mut(name).filter(|member| incarnation >= member.node.incarnation), state) {
+            (Some(member), NodeState::Left) => (member.is_gone, member.node.incarnation) = (true, incarnation),
+            (Some(member), NodeState::Suspect) => member.suspected = Some(incarnation),
+            _ => {}
+        }
+    }
+
+    fn refute(&mut self, incarnation: u32, from: Option<SocketAddr>, now: Instant) {
+        self.own.incarnation = self.own.incarnation.max(incarnation.saturating_add(1));
+        if now < self.refute_at {
+            return;
+        }
+        self.refute_at = now + REFUTE_INTERVAL;
+        let mut to: Vec<_> = self.probed().map(|member| member.node.address).chain(from).collect();
+        to.sort_unstable();
+        to.dedup();
+        self.output.extend(to.into_iter().map(|to| Output::Send(to, Message::Alive(self.own.clone()))));
+    }
+
+    fn ping(&mut self, name: &str, to: SocketAddr, purpose: Purpose, also_tcp: bool, now: Instant) {
+        // Probes are bounded by the number of members, and must not be crowded out.
+        let is_probe = matches!(purpose, Purpose::Probe(_));
+        if self.pings.len() >= if is_probe { PINGS_MAX } else { PINGS_MAX / 4 } {
+            return self.output.push(Output::LimitReached);
+        }
+        self.seq = self.seq.wrapping_add(1);
+        self.pings.insert(self.seq, (now, purpose));
+        let (source_node, source) = (self.own.name.clone(), Some(self.own.address));
+        let ping = Ping { seq: self.seq, node: name.to_owned(), source_node, source };
+        if also_tcp {
+            self.output.push(Output::PingOverTcp(to, ping.clone()));
+        }
+        self.output.push(Output::Send(to, Message::Ping(ping)));
+    }
+}

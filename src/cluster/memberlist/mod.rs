@@ -1,0 +1,21 @@
+//! Alertmanager's cluster protocol (HashiCorp's memberlist), so that a cluster can be replaced node by node.
+//! docs/mixed-cluster.md has the rules.
+//!
+//! A Carillon node is a *guest* there: it answers pings, refutes reports of its death and exchanges state, which is all
+//! that Alertmanager requires of a member. It has no gossip queue and never starts a suspicion.
+//!
+//! [`wire`] is the format and [`Guest`] the member table, both without I/O. `streams` and `tls` carry the messages, and
+//! `node::alertmanagers` drives them from the node's task.
+
+mod guest;
+mod msgpack;
+pub(super) mod records;
+pub(super) mod streams;
+pub(super) mod tls;
+pub mod wire;
+
+#[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "tests need a moment to start from")]
+mod tests;
+
+pub use self::guest::{Guest, META, Output, Remote};

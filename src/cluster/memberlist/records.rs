@@ -1,0 +1,82 @@
+//! Maps the node's [`State`](crate::cluster::State) to Alertmanager's parts. Both programs encode records alike.
+
+use bytes::Bytes;
+
+use super::wire::{FullState, Part, STREAM_BYTES_MAX};
+use crate::cluster::{Digest, Kind, Merge, env::Env};
+
+/// The kinds that Alertmanager knows, by their names. It logs a warning for any other.
+const KEYS: [&str; 2] = ["sil", "nfl"];
+/// Leaves room in a stream message for the members.
+const STATE_BYTES_MAX: usize = STREAM_BYTES_MAX - (1 << 20);
+const LENGTH_BYTES_MAX: usize = 4;
+/// Records merged between yields.
+const MERGE_STEP: usize = 64;
+
+/// A record and the key of its part.
+pub(in crate::cluster) type Record = (&'static str, Bytes);
+
+/// `None` for a kind that stays between Carillon nodes.
+pub(in crate::cluster) fn key_of(env: &Env, kind: Kind) -> Option<&'static str> {
+    Some(env.state.name(kind)).filter(|name| KEYS.contains(name))
+}
+
+/// All shared records, as far as they fit in one message. Silences come first.
+pub(super) fn full_state(env: &Env) -> FullState {
+    let (mut parts, mut bytes) = (Vec::new(), 0);
+    for (kind, key) in KEYS.into_iter().filter_map(|key| kind_of(env, key)) {
+        let mut records = env.state.missing(kind, &Digest::default());
+        // The state has no order of its own, and a simulation must be repeatable.
+        records.sort_unstable();
+        let fitting = records.into_iter().take_while(|record| {
+            bytes += record.len() + LENGTH_BYTES_MAX;
+            bytes <= STATE_BYTES_MAX
+        });
+        parts.push(Part::new(key, fitting));
+    }
+    if bytes > STATE_BYTES_MAX {
+        env.limit_reached("memberlist_state");
+    }
+    FullState { parts }
+}
+
+/// Merges one record for each item, which is that record if it changed the state. `msg_type` labels the metrics.
+pub(in crate::cluster) fn merge<'a>(
+    env: &'a Env,
+    part: &'a Part,
+    msg_type: &str,
+) -> impl Iterator<Item = Option<Record>> + use<'a> {
+    env.metrics.messages_received_total.with_label_values(&[msg_type]).inc();
+    env.metrics.messages_received_size_total.with_label_values(&[msg_type]).inc_by(part.data.len() as u64);
+    let kind = kind_of(env, &part.key);
+    part.records().map_while(move |record| {
+        let (kind, key) = kind?;
+        match record.map(|record| (env.state.merge(kind, record, "Alertmanager"), record)) {
+            Ok((Merge::Changed, record)) => Some(Some((key, Bytes::copy_from_slice(record)))),
+            Ok((Merge::Known, _)) => Some(None),
+            // As in Alertmanager, the rest of the part is dropped.
+            Ok((Merge::Unreadable, _)) | Err(_) => {
+                env.metrics.malformed_total.inc();
+                None
+            }
+        }
+    })
+}
+
+/// Merges parts of any size, and returns the records that changed the state.
+pub(super) async fn merge_all(env: &Env, parts: &[Part], msg_type: &str) -> Vec<Record> {
+    let mut changed = Vec::new();
+    for part in parts {
+        for (count, record) in merge(env, part, msg_type).enumerate() {
+            changed.extend(record);
+            if count % MERGE_STEP == MERGE_STEP - 1 {
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+    changed
+}
+
+fn kind_of(env: &Env, key: &str) -> Option<(Kind, &'static str)> {
+    env.state.kinds().into_iter().find_map(|kind| Some((kind, key_of(env, kind).filter(|own| *own == key)?)))
+}

@@ -1,0 +1,249 @@
+//! memberlist's streams: one request per connection. These run in tasks of their own, and reach the member table
+//! through [`StreamEvent`]s.
+
+use std::{io, net::SocketAddr, sync::Arc};
+
+use prost::Message as _;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    sync::oneshot,
+    time::{Instant, timeout},
+};
+
+use super::{
+    META,
+    records::{self, Record},
+    tls,
+    wire::{Ack, FullState, Node, NodeState, Part, Ping, STREAM_BYTES_MAX, StreamMessage, WireError},
+};
+use crate::cluster::{
+    env::{Env, Event},
+    frames::StreamError,
+    handshake,
+    metrics::{FULL_STATE, UPDATE},
+    network::Stream,
+};
+
+const READ_STEP_BYTES: usize = 16 << 10;
+
+type Nodes = Vec<(Node, NodeState)>;
+
+/// What the tasks report to the node's task.
+#[derive(Debug)]
+pub(in crate::cluster) enum StreamEvent {
+    /// The members that the other side listed, if any. The reply has the members to send.
+    Members(Nodes, oneshot::Sender<Nodes>),
+    Ping(Ping, oneshot::Sender<Option<Ack>>),
+    Ack(Ack),
+    /// A packet that came over TLS.
+    Packet(Vec<u8>, SocketAddr),
+    /// Records that an Alertmanager has just broadcast, and that were new here.
+    Merged(Vec<Record>),
+    /// An Alertmanager answered at an address that the dialer tried.
+    Joined {
+        to: SocketAddr,
+        started: Instant,
+    },
+    Exchanged {
+        to: SocketAddr,
+        started: Instant,
+        succeeded: bool,
+    },
+    Sent {
+        to: SocketAddr,
+        succeeded: bool,
+    },
+    /// `bytes` is the size of the state; `None` if the read failed.
+    Read {
+        to: SocketAddr,
+        bytes: Option<usize>,
+    },
+}
+
+/// Exchanges members and records, which makes this node a member. Fails unless an Alertmanager answers.
+pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(), StreamError> {
+    let nodes = members(env, Vec::new()).await?;
+    let (nodes, state) = swap(env, to, || own_state(env, false, nodes)).await?;
+    let is_alertmanager = is_alertmanager_at(to, &nodes);
+    members(env, nodes).await?;
+    merge_state(env, &state).await;
+    if is_alertmanager { Ok(()) } else { Err(StreamError::NoPreface) }
+}
+
+/// Merges an Alertmanager's state without sending any. Returns its size in bytes.
+pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize, StreamError> {
+    let request = || StreamMessage::PushPull { join: false, nodes: Vec::new(), state: FullState::default() };
+    let (nodes, state) = swap(env, to, request).await?;
+    members(env, nodes).await?;
+    merge_state(env, &state).await;
+    Ok(state.encoded_len())
+}
+
+/// Reports that this node has left. Sends all records with it, since some may still be queued.
+pub(in crate::cluster) async fn leave(env: &Env, to: SocketAddr, own: Node) -> Result<(), StreamError> {
+    swap(env, to, || own_state(env, false, vec![(own, NodeState::Left)])).await.map(drop)
+}
+
+/// Sends records, and waits until the other side has closed the stream: there is no other acknowledgement.
+pub(in crate::cluster) async fn send(env: &Env, to: SocketAddr, part: Part) -> Result<(), StreamError> {
+    count_sent(env, UPDATE, part.data.len());
+    limited(env, async {
+        match request(env, to, || StreamMessage::User(part)).await?.read_u8().await {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
+            Err(error) => Err(error.into()),
+            Ok(_) => Err(StreamError::Malformed),
+        }
+    })
+    .await
+}
+
+pub(in crate::cluster) async fn ping(env: &Env, to: SocketAddr, ping: Ping) -> Result<Ack, StreamError> {
+    match call(env, to, || StreamMessage::Ping(ping)).await? {
+        StreamMessage::Ack(ack) => Ok(ack),
+        _ => Err(StreamError::Malformed),
+    }
+}
+
+/// Serves an accepted stream, of which `head` has been read.
+pub(in crate::cluster) async fn serve(
+    env: &Arc<Env>,
+    mut stream: Box<dyn Stream>,
+    head: [u8; 2],
+    from: SocketAddr,
+) -> Result<(), StreamError> {
+    let mut received = head.to_vec();
+    if env.config.tls.is_some() {
+        tls::receive_packets(env, &mut stream, head, from).await?;
+        received.clear();
+    }
+    let request = limited(env, receive(env, &mut stream, received, &env.config.label)).await?;
+    if env.seal.is_on() {
+        env.reject_alertmanager(from);
+        return Ok(());
+    }
+    match request {
+        StreamMessage::PushPull { join, nodes, state } => {
+            let answer = own_state(env, join, members(env, nodes).await?).encode("");
+            let written = limited(env, write(env, &mut stream, &answer)).await;
+            merge_state(env, &state).await;
+            written
+        }
+        StreamMessage::User(part) => {
+            let changed = records::merge_all(env, &[part], UPDATE).await;
+            env.report(Event::Memberlist(StreamEvent::Merged(changed))).await;
+            Ok(())
+        }
+        StreamMessage::Ping(ping) => match ask_node(env, |reply| StreamEvent::Ping(ping, reply)).await? {
+            Some(ack) => limited(env, write(env, &mut stream, &StreamMessage::Ack(ack).encode(""))).await,
+            None => Ok(()),
+        },
+        StreamMessage::Ack(_) | StreamMessage::Error(_) => Err(StreamError::Malformed),
+    }
+}
+
+/// An answer does not name its sender. If no member advertises the address (a NAT, a service), it may be any of them.
+fn is_alertmanager_at(address: SocketAddr, nodes: &Nodes) -> bool {
+    let alive = || nodes.iter().filter(|(_, state)| *state == NodeState::Alive).map(|(node, _)| node);
+    let is_alias = alive().all(|node| node.address != address);
+    alive().any(|node| !node.meta.starts_with(META) && (is_alias || node.address == address))
+}
+
+fn own_state(env: &Env, join: bool, nodes: Nodes) -> StreamMessage {
+    let state = records::full_state(env);
+    count_sent(env, FULL_STATE, state.encoded_len());
+    StreamMessage::PushPull { join, nodes, state }
+}
+
+async fn merge_state(env: &Env, state: &FullState) {
+    let changed = records::merge_all(env, &state.parts, FULL_STATE).await;
+    env.metrics.exchanged_records_total.inc_by(changed.len() as u64);
+}
+
+fn count_sent(env: &Env, msg_type: &str, bytes: usize) {
+    env.metrics.messages_sent_total.with_label_values(&[msg_type]).inc();
+    env.metrics.messages_sent_size_total.with_label_values(&[msg_type]).inc_by(bytes as u64);
+}
+
+async fn members(env: &Env, theirs: Nodes) -> Result<Nodes, StreamError> {
+    ask_node(env, |reply| StreamEvent::Members(theirs, reply)).await
+}
+
+async fn ask_node<T>(env: &Env, event: impl FnOnce(oneshot::Sender<T>) -> StreamEvent) -> Result<T, StreamError> {
+    let (reply, replied) = oneshot::channel();
+    env.report(Event::Memberlist(event(reply))).await;
+    replied.await.map_err(|_| io::Error::other("this node is not a member").into())
+}
+
+async fn swap(
+    env: &Env,
+    to: SocketAddr,
+    message: impl FnOnce() -> StreamMessage,
+) -> Result<(Nodes, FullState), StreamError> {
+    match call(env, to, message).await? {
+        StreamMessage::PushPull { nodes, state, .. } => Ok((nodes, state)),
+        StreamMessage::Error(text) => Err(io::Error::other(format!("Alertmanager answered {text:.200}")).into()),
+        _ => Err(StreamError::Malformed),
+    }
+}
+
+async fn call(
+    env: &Env,
+    to: SocketAddr,
+    message: impl FnOnce() -> StreamMessage,
+) -> Result<StreamMessage, StreamError> {
+    limited(env, async { receive(env, &mut request(env, to, message).await?, Vec::new(), "").await }).await
+}
+
+/// The message is built only once there is a connection, because it may hold the whole state.
+async fn request(
+    env: &Env,
+    to: SocketAddr,
+    message: impl FnOnce() -> StreamMessage,
+) -> Result<Box<dyn Stream>, StreamError> {
+    let mut stream = handshake::open_stream(env, to).await?;
+    if env.config.tls.is_some() {
+        write(env, &mut stream, &tls::stream_frame()).await?;
+    }
+    let bytes = message().encode(&env.config.label);
+    write(env, &mut stream, &bytes).await?;
+    Ok(stream)
+}
+
+pub(super) async fn limited<T>(
+    env: &Env,
+    work: impl Future<Output = Result<T, StreamError>>,
+) -> Result<T, StreamError> {
+    timeout(env.config.tcp_timeout, work).await.unwrap_or(Err(StreamError::Timeout))
+}
+
+/// Also flushes, which under TLS ends the record.
+pub(super) async fn write(env: &Env, stream: &mut Box<dyn Stream>, bytes: &[u8]) -> Result<(), StreamError> {
+    env.metrics.stream_sent_bytes_total.inc_by(bytes.len() as u64);
+    stream.write_all(bytes).await?;
+    Ok(stream.flush().await?)
+}
+
+async fn receive(
+    env: &Env,
+    stream: &mut Box<dyn Stream>,
+    mut received: Vec<u8>,
+    label: &str,
+) -> Result<StreamMessage, StreamError> {
+    loop {
+        match StreamMessage::decode(&received, label) {
+            Ok(message) => return Ok(message),
+            Err(WireError::Incomplete) if received.len() < STREAM_BYTES_MAX => {}
+            Err(WireError::Incomplete | WireError::TooLarge) => {
+                env.limit_reached("memberlist_state");
+                return Err(io::Error::other(WireError::TooLarge).into());
+            }
+            Err(WireError::Label) => return Err(env.stranger("label")),
+            Err(WireError::Malformed) => return Err(env.stranger("foreign")),
+        }
+        received.reserve(READ_STEP_BYTES);
+        match stream.read_buf(&mut received).await? {
+            0 => return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
+            length => env.metrics.stream_received_bytes_total.inc_by(length as u64),
+        }
+    }
+}

@@ -1,0 +1,475 @@
+//! memberlist's packets and stream messages, and the records that Alertmanager puts into them. Pure.
+//!
+//! ```text
+//! packet   [label] [checksum] [compression] [compound] message
+//! stream   [label] [compression] message         only the dialing side writes a label
+//! message  type 1 | MessagePack map | data
+//! ```
+//!
+//! Two messages crash Alertmanager up to 0.34: a member with one to five version bytes, and compressed data that is
+//! empty. Neither can be written: [`Node::versions`] has a fixed length, and the writer never compresses.
+
+use std::net::{IpAddr, SocketAddr};
+
+use bytes::Bytes;
+use prost::Message as _;
+use weezl::{BitOrder, LzwStatus, decode::Decoder};
+
+use super::msgpack::{Fields, MapWriter, number, prefixed, take};
+
+/// Alertmanager's protocol versions: lowest, highest and current, of memberlist and of its delegate.
+pub const VERSIONS: [u8; 6] = [1, 5, 2, 0, 0, 0];
+/// The largest packet to send.
+pub const PACKET_BYTES_MAX: usize = 1400;
+/// The largest packet to accept, before and after decompression.
+pub const RECEIVED_PACKET_BYTES_MAX: usize = 64 << 10;
+/// The largest stream message, as in memberlist. It may decompress to twice as much.
+pub const STREAM_BYTES_MAX: usize = 20 << 20;
+const NODES_MAX: usize = 1024;
+/// Of a member's name, and of its meta data.
+const NODE_FIELD_BYTES_MAX: usize = 512;
+const LAYERS_MAX: u32 = 4;
+
+const PING: u8 = 0;
+const INDIRECT_PING: u8 = 1;
+const ACK: u8 = 2;
+const SUSPECT: u8 = 3;
+const ALIVE: u8 = 4;
+const DEAD: u8 = 5;
+const PUSH_PULL: u8 = 6;
+const COMPOUND: u8 = 7;
+const USER: u8 = 8;
+const COMPRESSED: u8 = 9;
+const NACK: u8 = 11;
+const CHECKSUM: u8 = 12;
+const ERROR: u8 = 13;
+const LABEL: u8 = 244;
+
+static CRC_32: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISO_HDLC);
+
+/// Why bytes are not a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WireError {
+    /// On a stream: read more, and decode again.
+    #[error("incomplete message")]
+    Incomplete,
+    #[error("malformed message")]
+    Malformed,
+    #[error("message too large")]
+    TooLarge,
+    #[error("different --cluster.label")]
+    Label,
+}
+
+/// A member as the protocol describes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    pub name: String,
+    pub address: SocketAddr,
+    /// Orders statements about the member. It raises the number to refute one.
+    pub incarnation: u32,
+    /// Empty for Alertmanager, which passes it on unread.
+    pub meta: Vec<u8>,
+    pub versions: [u8; 6],
+}
+
+/// A member's state in a push-pull.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeState {
+    Alive = 0,
+    Suspect = 1,
+    Dead = 2,
+    Left = 3,
+}
+
+/// Asks the member `node` for an [`Ack`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ping {
+    pub seq: u32,
+    pub node: String,
+    pub source_node: String,
+    /// Where the answer goes; `None`: to the packet's sender.
+    pub source: Option<SocketAddr>,
+}
+
+/// The answer to the ping with this number.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ack {
+    pub seq: u32,
+    pub payload: Vec<u8>,
+}
+
+/// The member `from` reports that `node` does not answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub node: String,
+    pub incarnation: u32,
+    pub from: String,
+}
+
+/// A message in a packet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Message {
+    Ping(Ping),
+    /// Asks the receiver to ping `target` and to relay the answer, or with `nack` its absence.
+    IndirectPing {
+        ping: Ping,
+        target: SocketAddr,
+        nack: bool,
+    },
+    Ack(Ack),
+    Nack {
+        seq: u32,
+    },
+    Alive(Node),
+    Suspect(Report),
+    /// A member that reports itself has left.
+    Dead(Report),
+    User(Part),
+}
+
+/// A message on a stream. A connection carries one, and at most one answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StreamMessage {
+    /// Answered with the receiver's own. An empty one reads a node without joining it.
+    PushPull {
+        join: bool,
+        nodes: Vec<(Node, NodeState)>,
+        state: FullState,
+    },
+    /// Not answered: the receiver closes the stream.
+    User(Part),
+    Ping(Ping),
+    Ack(Ack),
+    Error(String),
+}
+
+/// Records of one kind.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct Part {
+    /// `sil` or `nfl`.
+    #[prost(string, tag = "1")]
+    pub key: String,
+    /// Length-delimited records.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub data: Bytes,
+}
+
+/// All records of a node.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct FullState {
+    #[prost(message, repeated, tag = "1")]
+    pub parts: Vec<Part>,
+}
+
+/// Whether a packet or stream that starts with this byte can be memberlist's. Carillon's own cannot.
+#[must_use]
+pub fn is_first_byte(byte: u8) -> bool {
+    byte <= ERROR || byte == LABEL
+}
+
+impl Part {
+    /// Concatenates encoded records.
+    #[must_use]
+    pub fn new(key: &str, records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
+        let mut data = Vec::new();
+        for record in records {
+            prost::encoding::encode_varint(record.as_ref().len() as u64, &mut data);
+            data.extend_from_slice(record.as_ref());
+        }
+        Part { key: key.to_owned(), data: data.into() }
+    }
+
+    /// The encoded records. A truncated one yields an error and ends the list.
+    pub fn records(&self) -> impl Iterator<Item = Result<&[u8], WireError>> {
+        let mut rest = &self.data[..];
+        std::iter::from_fn(move || {
+            rest.first()?;
+            let length = prost::encoding::decode_varint(&mut rest).map_err(|_| WireError::Malformed);
+            let record = length.and_then(|length| take(&mut rest, length));
+            Some(record.inspect_err(|_| rest = &[]))
+        })
+    }
+}
+
+impl Message {
+    /// A packet with this message.
+    #[must_use]
+    pub fn encode(&self, label: &str) -> Vec<u8> {
+        let mut out = label_header(label);
+        match self {
+            Message::Ping(ping) => ping.write(&mut begin(PING, &mut out)),
+            Message::IndirectPing { ping, target, nack } => {
+                let mut map = begin(INDIRECT_PING, &mut out);
+                ping.write(&mut map);
+                map.flag("Nack", *nack).number("Port", target.port()).bytes("Target", octets(*target));
+            }
+            Message::Ack(ack) => ack.write(&mut begin(ACK, &mut out)),
+            Message::Nack { seq } => _ = begin(NACK, &mut out).number("SeqNo", *seq),
+            Message::Alive(node) => node.write("Node", &mut begin(ALIVE, &mut out)),
+            Message::Suspect(report) => report.write(&mut begin(SUSPECT, &mut out)),
+            Message::Dead(report) => report.write(&mut begin(DEAD, &mut out)),
+            Message::User(part) => {
+                out.push(USER);
+                out.extend(part.encode_to_vec());
+            }
+        }
+        out
+    }
+
+    /// The messages of a packet. Members that could not be passed on safely are left out.
+    ///
+    /// # Errors
+    /// The packet has another label, is malformed, or decompresses to more than [`RECEIVED_PACKET_BYTES_MAX`].
+    pub fn decode(packet: &[u8], label: &str) -> Result<Vec<Message>, WireError> {
+        let (theirs, body) = split_label(packet)?;
+        let (mut messages, mut budget) = (Vec::new(), RECEIVED_PACKET_BYTES_MAX);
+        read_layer(body, LAYERS_MAX, &mut budget, &mut messages)?;
+        if theirs == label.as_bytes() { Ok(messages) } else { Err(WireError::Label) }
+    }
+
+    fn read(kind: u8, fields: &Fields<'_>) -> Result<Option<Message>, WireError> {
+        Ok(Some(match kind {
+            PING => Message::Ping(Ping::read(fields)?),
+            INDIRECT_PING => Message::IndirectPing {
+                ping: Ping::read(fields)?,
+                target: address(fields, "Target", "Port")?.ok_or(WireError::Malformed)?,
+                nack: fields.flag("Nack"),
+            },
+            ACK => Message::Ack(Ack::read(fields)?),
+            NACK => Message::Nack { seq: fields.number("SeqNo")? },
+            ALIVE => return Ok(Node::read("Node", fields)?.map(Message::Alive)),
+            SUSPECT => Message::Suspect(Report::read(fields)?),
+            DEAD => Message::Dead(Report::read(fields)?),
+            _ => return Err(WireError::Malformed),
+        }))
+    }
+}
+
+impl StreamMessage {
+    /// The bytes to write. `label` is empty for an answer.
+    #[must_use]
+    pub fn encode(&self, label: &str) -> Vec<u8> {
+        let mut out = label_header(label);
+        match self {
+            StreamMessage::PushPull { join, nodes, state } => {
+                begin(PUSH_PULL, &mut out)
+                    .flag("Join", *join)
+                    .number("Nodes", nodes.len() as u64)
+                    .number("UserStateLen", state.encoded_len() as u64);
+                for (node, state) in nodes {
+                    node.write("Name", MapWriter::new(&mut out).number("State", *state as u8));
+                }
+                out.extend(state.encode_to_vec());
+            }
+            StreamMessage::User(part) => {
+                begin(USER, &mut out).number("UserMsgLen", part.encoded_len() as u64);
+                out.extend(part.encode_to_vec());
+            }
+            StreamMessage::Ping(ping) => ping.write(&mut begin(PING, &mut out)),
+            StreamMessage::Ack(ack) => ack.write(&mut begin(ACK, &mut out)),
+            StreamMessage::Error(text) => _ = begin(ERROR, &mut out).bytes("Error", text),
+        }
+        out
+    }
+
+    /// Decodes the bytes received so far. `label` is empty for an answer.
+    ///
+    /// # Errors
+    /// [`WireError::Incomplete`] until the whole message is there: only its structure shows where it ends. The other
+    /// errors are final.
+    pub fn decode(bytes: &[u8], label: &str) -> Result<StreamMessage, WireError> {
+        let (theirs, body) = split_label(bytes)?;
+        let message = match body {
+            [COMPRESSED, compressed @ ..] => {
+                let plain = decompress(compressed, 2 * STREAM_BYTES_MAX)?;
+                Self::read(&plain).map_err(|_| WireError::Malformed)?
+            }
+            plain => Self::read(plain)?,
+        };
+        if theirs == label.as_bytes() { Ok(message) } else { Err(WireError::Label) }
+    }
+
+    fn read(mut input: &[u8]) -> Result<StreamMessage, WireError> {
+        let kind = *input.split_off_first().ok_or(WireError::Incomplete)?;
+        let fields = Fields::read(&mut input)?;
+        Ok(match kind {
+            PUSH_PULL => StreamMessage::PushPull {
+                join: fields.flag("Join"),
+                nodes: read_nodes(&mut input, fields.number("Nodes")?)?,
+                state: read_state(take(&mut input, fields.number("UserStateLen")?)?)?,
+            },
+            USER => StreamMessage::User(read_part(take(&mut input, fields.number("UserMsgLen")?)?)?),
+            PING => StreamMessage::Ping(Ping::read(&fields)?),
+            ACK => StreamMessage::Ack(Ack::read(&fields)?),
+            ERROR => StreamMessage::Error(fields.text("Error")?),
+            _ => return Err(WireError::Malformed),
+        })
+    }
+}
+
+impl Node {
+    fn write(&self, name_key: &str, map: &mut MapWriter<'_>) {
+        map.bytes("Addr", octets(self.address)).number("Incarnation", self.incarnation).bytes("Meta", &self.meta);
+        map.bytes(name_key, &self.name).number("Port", self.address.port()).bytes("Vsn", self.versions);
+    }
+
+    fn read(name_key: &str, fields: &Fields<'_>) -> Result<Option<Node>, WireError> {
+        let (name, meta, incarnation) = (fields.text(name_key)?, fields.bytes("Meta")?, fields.number("Incarnation")?);
+        let (Some(address), Ok(versions)) = (address(fields, "Addr", "Port")?, fields.bytes("Vsn")?.try_into()) else {
+            return Ok(None);
+        };
+        let is_valid = !name.is_empty() && name.len().max(meta.len()) <= NODE_FIELD_BYTES_MAX;
+        Ok(is_valid.then(|| Node { name, address, incarnation, meta: meta.to_vec(), versions }))
+    }
+}
+
+impl Ping {
+    fn write(&self, map: &mut MapWriter<'_>) {
+        map.bytes("Node", &self.node).number("SeqNo", self.seq).bytes("SourceNode", &self.source_node);
+        if let Some(source) = self.source {
+            map.bytes("SourceAddr", octets(source)).number("SourcePort", source.port());
+        }
+    }
+
+    fn read(fields: &Fields<'_>) -> Result<Ping, WireError> {
+        Ok(Ping {
+            seq: fields.number("SeqNo")?,
+            node: fields.text("Node")?,
+            source_node: fields.text("SourceNode")?,
+            source: address(fields, "SourceAddr", "SourcePort")?,
+        })
+    }
+}
+
+impl Ack {
+    fn write(&self, map: &mut MapWriter<'_>) {
+        map.bytes("Payload", &self.payload).number("SeqNo", self.seq);
+    }
+
+    fn read(fields: &Fields<'_>) -> Result<Ack, WireError> {
+        Ok(Ack { seq: fields.number("SeqNo")?, payload: fields.bytes("Payload")?.to_vec() })
+    }
+}
+
+impl Report {
+    fn write(&self, map: &mut MapWriter<'_>) {
+        map.bytes("From", &self.from).number("Incarnation", self.incarnation).bytes("Node", &self.node);
+    }
+
+    fn read(fields: &Fields<'_>) -> Result<Report, WireError> {
+        Ok(Report {
+            node: fields.text("Node")?,
+            incarnation: fields.number("Incarnation")?,
+            from: fields.text("From")?,
+        })
+    }
+}
+
+fn begin(kind: u8, out: &mut Vec<u8>) -> MapWriter<'_> {
+    out.push(kind);
+    MapWriter::new(out)
+}
+
+/// A label over 255 bytes is cut. Alertmanager does not start with one, so there is no cluster that it could match.
+fn label_header(label: &str) -> Vec<u8> {
+    match u8::try_from(label.len()).unwrap_or(u8::MAX) {
+        0 => Vec::new(),
+        length => [&[LABEL, length], &label.as_bytes()[..length.into()]].concat(),
+    }
+}
+
+fn split_label(bytes: &[u8]) -> Result<(&[u8], &[u8]), WireError> {
+    let Some(mut rest) = bytes.strip_prefix(&[LABEL]) else { return Ok((&[], bytes)) };
+    Ok((prefixed(&mut rest, 1)?, rest))
+}
+
+/// `budget` is what all compressed parts of the packet together may still decompress to.
+fn read_layer(mut input: &[u8], layers: u32, budget: &mut usize, out: &mut Vec<Message>) -> Result<(), WireError> {
+    let layers = layers.checked_sub(1).ok_or(WireError::Malformed)?;
+    match *input.split_off_first().ok_or(WireError::Incomplete)? {
+        CHECKSUM => {
+            if number(&mut input, 4)? != u64::from(CRC_32.checksum(input)) {
+                return Err(WireError::Malformed);
+            }
+            read_layer(input, layers, budget, out)?;
+        }
+        COMPRESSED => {
+            let plain = decompress(input, *budget)?;
+            *budget -= plain.len();
+            read_layer(&plain, layers, budget, out)?;
+        }
+        COMPOUND => {
+            let count = number(&mut input, 1)?;
+            let mut lengths = take(&mut input, 2 * count)?;
+            for _ in 0..count {
+                read_layer(take(&mut input, number(&mut lengths, 2)?)?, layers, budget, out)?;
+            }
+        }
+        USER => out.push(Message::User(read_part(input)?)),
+        kind => out.extend(Message::read(kind, &Fields::read(&mut input)?)?),
+    }
+    Ok(())
+}
+
+fn read_nodes(input: &mut &[u8], count: usize) -> Result<Vec<(Node, NodeState)>, WireError> {
+    if count > NODES_MAX {
+        return Err(WireError::TooLarge);
+    }
+    let mut nodes = Vec::new();
+    for _ in 0..count {
+        let fields = Fields::read(input)?;
+        let states = [NodeState::Alive, NodeState::Suspect, NodeState::Dead, NodeState::Left];
+        nodes.extend(Node::read("Name", &fields)?.zip(states.get(fields.number::<usize>("State")?).copied()));
+    }
+    Ok(nodes)
+}
+
+fn read_part(bytes: &[u8]) -> Result<Part, WireError> {
+    Part::decode(bytes).map_err(|_| WireError::Malformed)
+}
+
+/// Decodes part by part, because millions of empty parts would take 28 times their size in memory.
+fn read_state(mut input: &[u8]) -> Result<FullState, WireError> {
+    const PART_TAG: u8 = 0x0A;
+    const PARTS_MAX: usize = 16;
+    let mut parts = Vec::new();
+    while input.split_off_first() == Some(&PART_TAG) {
+        if parts.len() == PARTS_MAX {
+            return Err(WireError::TooLarge);
+        }
+        parts.push(Part::decode_length_delimited(&mut input).map_err(|_| WireError::Malformed)?);
+    }
+    Ok(FullState { parts })
+}
+
+/// The only algorithm is GIF's LZW.
+fn decompress(mut input: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
+    let mut compressed = Fields::read(&mut input)?.bytes("Buf")?;
+    let (mut decoder, mut plain, mut chunk) = (Decoder::new(BitOrder::Lsb, 8), Vec::new(), [0; 4096]);
+    loop {
+        let step = decoder.decode_bytes(compressed, &mut chunk);
+        compressed = &compressed[step.consumed_in..];
+        plain.extend_from_slice(&chunk[..step.consumed_out]);
+        match step.status {
+            _ if plain.len() > limit => return Err(WireError::TooLarge),
+            Ok(LzwStatus::Done) => return Ok(plain),
+            Ok(LzwStatus::Ok) => {}
+            Ok(LzwStatus::NoProgress) if step.consumed_in + step.consumed_out > 0 => {}
+            Ok(LzwStatus::NoProgress) | Err(_) => return Err(WireError::Malformed),
+        }
+    }
+}
+
+fn octets(address: SocketAddr) -> Vec<u8> {
+    match address.ip().to_canonical() {
+        IpAddr::V4(ip) => ip.octets().to_vec(),
+        IpAddr::V6(ip) => ip.octets().to_vec(),
+    }
+}
+
+fn address(fields: &Fields<'_>, ip_key: &str, port_key: &str) -> Result<Option<SocketAddr>, WireError> {
+    let (bytes, port) = (fields.bytes(ip_key)?, fields.number(port_key)?);
+    let ip = <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+    Ok(ip.ok().filter(|_| port != 0).map(|ip| SocketAddr::new(ip.to_canonical(), port)))
+}

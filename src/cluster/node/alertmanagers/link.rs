@@ -1,0 +1,155 @@
+//! What is pending for one live Alertmanager: records to send, and reads of its state. No I/O.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use bytes::Bytes;
+use tokio::{sync::mpsc, time::Instant};
+
+use crate::cluster::{
+    ReadReason,
+    memberlist::{records::Record, wire::Part},
+};
+
+const QUEUE_BYTES_MAX: usize = 8 << 20;
+/// The pause after a read or an exchange, as a multiple of its duration.
+pub(super) const PAUSE_FACTOR: u32 = 9;
+/// Routine reads average at most this, which costs an Alertmanager about a thousandth of a core.
+const ROUTINE_BYTES_PER_SECOND: f64 = 16_384.0;
+/// How far routine reads may run ahead of that average.
+const ROUTINE_BURST: Duration = Duration::from_secs(60);
+
+/// Dropped when a read has ended. Its receiver waits until all clones are.
+pub(in crate::cluster) type ReadGuard = mpsc::Sender<()>;
+
+pub(super) struct Link {
+    queue: BTreeMap<&'static str, Vec<Bytes>>,
+    queued_bytes: usize,
+    send_at: Option<Instant>,
+    /// The number of records in flight.
+    sending: usize,
+    /// When the running read began, and who waits for it.
+    reading: Option<(Instant, Vec<ReadGuard>)>,
+    read_at: Instant,
+    /// When the reads so far will have averaged out to the routine rate.
+    budget_at: Instant,
+    pub exchanged_at: Option<Instant>,
+    pub tcp_works: Option<bool>,
+}
+
+/// What became of a request to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Read {
+    Start,
+    Shared,
+    Skipped,
+}
+
+impl Link {
+    pub fn new(now: Instant) -> Self {
+        Link {
+            queue: BTreeMap::new(),
+            queued_bytes: 0,
+            send_at: None,
+            sending: 0,
+            reading: None,
+            read_at: now,
+            budget_at: now,
+            exchanged_at: None,
+            tcp_works: None,
+        }
+    }
+
+    /// Queues a record to be sent by `at`. Returns false if the queue is full.
+    pub fn push(&mut self, (key, record): &Record, at: Instant) -> bool {
+        let fits = self.queued_bytes + record.len() <= QUEUE_BYTES_MAX;
+        if fits {
+            self.queued_bytes += record.len();
+            self.queue.entry(*key).or_default().push(record.clone());
+            self.send_at = Some(self.send_at.map_or(at, |before| before.min(at)));
+        }
+        fits
+    }
+
+    /// The number of records that are queued or in flight.
+    pub fn lag(&self) -> usize {
+        self.sending + self.queue.values().map(Vec::len).sum::<usize>()
+    }
+
+    /// One batch is in flight at a time, so that a burst needs few connections.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.send_at.filter(|_| self.sending == 0)
+    }
+
+    pub fn take_batch(&mut self, now: Instant) -> Option<Vec<Part>> {
+        self.deadline().filter(|at| *at <= now)?;
+        (self.sending, self.queued_bytes, self.send_at) = (self.lag(), 0, None);
+        Some(std::mem::take(&mut self.queue).into_iter().map(|(key, records)| Part::new(key, records)).collect())
+    }
+
+    pub fn on_sent(&mut self, succeeded: bool) {
+        (self.sending, self.tcp_works) = (0, Some(succeeded));
+    }
+
+    /// An Alertmanager can only send its whole state, so reads are rationed.
+    pub fn read(&mut self, reason: ReadReason, guard: &ReadGuard, now: Instant) -> Read {
+        if reason == ReadReason::Routine && self.budget_at > now + ROUTINE_BURST {
+            return Read::Skipped;
+        }
+        match &mut self.reading {
+            // Once somebody has given up on this read, the Alertmanager is too slow to wait for.
+            Some((_, guards)) if guards.iter().any(ReadGuard::is_closed) => Read::Skipped,
+            Some((_, guards)) => {
+                guards.push(guard.clone());
+                Read::Shared
+            }
+            None if now < self.read_at => Read::Skipped,
+            None => {
+                self.reading = Some((now, vec![guard.clone()]));
+                Read::Start
+            }
+        }
+    }
+
+    /// `bytes` is `None` if the read failed.
+    pub fn on_read(&mut self, bytes: Option<usize>, now: Instant) {
+        let Some((began, _)) = self.reading.take() else { return };
+        self.read_at = now + now.saturating_duration_since(began) * PAUSE_FACTOR;
+        self.tcp_works = Some(bytes.is_some());
+        if self.budget_at <= now + ROUTINE_BURST {
+            let cost = Duration::from_secs_f64(bytes.unwrap_or(0) as f64 / ROUTINE_BYTES_PER_SECOND);
+            self.budget_at = self.budget_at.max(now) + cost;
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "tests need a moment to start from")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_are_shared_and_rationed_by_time_and_size() {
+        let (start, (guard, _waiting)) = (Instant::now(), mpsc::channel(1));
+        let (mut link, at) = (Link::new(start), |ms| start + Duration::from_millis(ms));
+        assert_eq!(link.read(ReadReason::Routine, &guard, at(0)), Read::Start);
+        assert_eq!(link.read(ReadReason::Routine, &guard, at(50)), Read::Shared);
+        link.on_read(Some(2 << 20), at(100));
+        assert_eq!(guard.strong_count(), 1);
+        assert_eq!(link.read(ReadReason::Takeover, &guard, at(999)), Read::Skipped);
+        assert_eq!(link.read(ReadReason::Routine, &guard, at(1000)), Read::Skipped);
+        assert_eq!(link.read(ReadReason::Takeover, &guard, at(1000)), Read::Start);
+        link.on_read(Some(2 << 20), at(1100));
+        assert_eq!(link.read(ReadReason::Routine, &guard, at(69_000)), Read::Start);
+    }
+
+    #[test]
+    fn the_queue_is_bounded_and_one_batch_is_in_flight() {
+        let now = Instant::now();
+        let (mut link, record) = (Link::new(now), ("sil", Bytes::from(vec![0; 3 << 20])));
+        assert_eq!([(); 3].map(|()| link.push(&record, now)), [true, true, false]);
+        assert_eq!(link.take_batch(now).unwrap()[0].records().count(), 2);
+        assert!(link.push(&record, now) && link.take_batch(now).is_none() && link.lag() == 3);
+        link.on_sent(true);
+        assert!(link.take_batch(now).is_some());
+    }
+}

@@ -1,0 +1,389 @@
+//! This node's membership among Alertmanagers: drives the [`Guest`], sends it records, and starts its streams. While no
+//! Alertmanager is known it has no timers and sends nothing.
+
+mod exchanges;
+mod link;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::future::{join_all, try_join_all};
+use tokio::{sync::Semaphore, time::Instant};
+
+pub(in crate::cluster) use self::link::ReadGuard;
+use self::{
+    exchanges::Exchanges,
+    link::{Link, Read},
+};
+use super::{deltas::Change, transport::Transport};
+use crate::cluster::{
+    Member, MemberState, ReadReason, Urgency,
+    env::{Env, Event},
+    identity::Identity,
+    memberlist::{
+        Guest, META, Output, Remote,
+        records::{self, Record},
+        streams::{self, StreamEvent},
+        wire::{Message, PACKET_BYTES_MAX, Part, Ping, WireError},
+    },
+    metrics::UPDATE,
+    peers::{Peer, Peers, Status},
+};
+
+/// How long records of one Alertmanager wait for more before they go to all, whose gossip may have missed some.
+const FORWARD_WAIT: Duration = Duration::from_millis(100);
+/// How long an address that no member advertises counts as reached after an Alertmanager answered there.
+const ALIAS_REACHED_FOR: Duration = Duration::from_secs(60);
+/// UDP counts as broken after this long without an ack.
+const UDP_TIMEOUT: Duration = Duration::from_secs(10);
+const TCP_PINGS_MAX: usize = 64;
+
+pub(super) struct Alertmanagers {
+    env: Arc<Env>,
+    guest: Guest,
+    /// By the addresses of the live Alertmanagers.
+    links: BTreeMap<SocketAddr, Link>,
+    exchanges: Exchanges,
+    /// The next periodic exchange.
+    exchange_at: Instant,
+    /// When an Alertmanager answered at an address that none advertises.
+    aliases: BTreeMap<SocketAddr, Instant>,
+    tcp_pings: Arc<Semaphore>,
+    /// This node's incarnation, and the live Alertmanagers, at the last [`Alertmanagers::advance`].
+    incarnation: u32,
+    live: BTreeSet<(String, SocketAddr)>,
+    is_mixed: bool,
+}
+
+impl Alertmanagers {
+    pub fn new(env: Arc<Env>, own: &Identity, now: Instant) -> Self {
+        // In seconds, so that a restart outbids the previous process, and any Alertmanager of the same name.
+        let incarnation = u32::try_from(own.generation / 1000).unwrap_or(1);
+        Alertmanagers {
+            guest: Guest::new(&own.name, own.address, incarnation, META, now),
+            links: BTreeMap::new(),
+            exchanges: Exchanges::default(),
+            exchange_at: now + env.config.push_pull_interval,
+            aliases: BTreeMap::new(),
+            tcp_pings: Arc::new(Semaphore::new(TCP_PINGS_MAX)),
+            incarnation,
+            live: BTreeSet::new(),
+            is_mixed: false,
+            env,
+        }
+    }
+
+    pub fn live_addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.links.keys().copied()
+    }
+
+    /// Whether the address leads to a live Alertmanager.
+    pub fn is_at(&self, address: SocketAddr) -> bool {
+        self.links.contains_key(&address) || self.aliases.contains_key(&address)
+    }
+
+    /// The addresses of Carillon nodes that only the Alertmanagers know.
+    pub fn unknown_peers(&self, peers: &Peers) -> Vec<SocketAddr> {
+        let unknown =
+            self.guest.members().filter(|member| member.is_carillon() && peers.get(&member.node.name).is_none());
+        unknown.map(|member| member.node.address).filter(|address| peers.at(*address).is_none()).collect()
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.links.values().filter_map(Link::deadline).chain(self.guest.deadline()).min()
+    }
+
+    /// Does everything that is due. Returns whether the live Alertmanagers have changed.
+    pub fn advance(&mut self, transport: &mut Transport, now: Instant) -> bool {
+        self.guest.advance(now);
+        let changed = self.follow_members(now);
+        for output in self.guest.take_output() {
+            self.on_output(output, transport, now);
+        }
+        self.start_exchanges(now);
+        for (&to, link) in &mut self.links {
+            let Some(parts) = link.take_batch(now) else { continue };
+            spawn(&self.env, move |env| async move {
+                let sends: Vec<_> = parts.into_iter().map(|part| streams::send(&env, to, part)).collect();
+                Some(StreamEvent::Sent { to, succeeded: try_join_all(sends).await.is_ok() })
+            });
+        }
+        changed
+    }
+
+    /// This process did not run for `delay`.
+    pub fn on_pause(&mut self, delay: Duration, now: Instant) {
+        self.guest.postpone(delay);
+        self.exchange_with_all(now);
+    }
+
+    /// Sends a local change to every live Alertmanager.
+    pub fn send(&mut self, change: &Change, transport: &mut Transport, now: Instant) {
+        let Some(key) = records::key_of(&self.env, change.kind).filter(|_| !self.links.is_empty()) else { return };
+        if change.urgency == Urgency::AtOnce && change.record.len() < PACKET_BYTES_MAX {
+            // A packet needs no new connection, and does not wait behind a stalled batch.
+            let packet = Message::User(Part::new(key, [&change.record])).encode(&self.env.config.label);
+            if packet.len() <= PACKET_BYTES_MAX {
+                self.links.keys().for_each(|to| transport.send_memberlist(*to, &packet));
+            }
+        }
+        self.queue(&[(key, change.record.clone())], now);
+    }
+
+    /// Merges the state of each Alertmanager that may be read now.
+    pub fn read(&mut self, reason: ReadReason, guard: &ReadGuard, now: Instant) {
+        for (&to, link) in &mut self.links {
+            match link.read(reason, guard, now) {
+                Read::Start => spawn(&self.env, move |env| async move {
+                    Some(StreamEvent::Read { to, bytes: streams::read(&env, to).await.ok() })
+                }),
+                Read::Skipped => count_read(&self.env, "skipped"),
+                Read::Shared => {}
+            }
+        }
+    }
+
+    /// Informs the Alertmanagers. One that misses it finds out by probing.
+    pub async fn leave(&self) {
+        let leaves: Vec<_> =
+            self.links.keys().map(|to| streams::leave(&self.env, *to, self.guest.own().clone())).collect();
+        join_all(leaves).await;
+    }
+
+    pub fn on_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) {
+        match Message::decode(packet, &self.env.config.label) {
+            Ok(_) if self.env.seal.is_on() => self.env.reject_alertmanager(from),
+            Ok(_) if !self.env.shared().open => {}
+            Ok(messages) => messages.into_iter().for_each(|message| self.guest.on_message(message, from, now)),
+            Err(error) => {
+                let reason = if error == WireError::Label { "label" } else { "foreign" };
+                self.env.stranger(reason);
+                self.env.strangers.log(reason, from, now);
+            }
+        }
+    }
+
+    pub fn on_event(&mut self, event: StreamEvent, now: Instant) {
+        match event {
+            // Another node has this node's name.
+            StreamEvent::Members(..) | StreamEvent::Ping(..) if !self.env.shared().open => {}
+            // Sending a reply fails only if its stream has ended.
+            StreamEvent::Members(theirs, reply) => {
+                self.guest.on_nodes(theirs, now);
+                let _ = reply.send(self.guest.nodes(now));
+            }
+            StreamEvent::Ping(ping, reply) => _ = reply.send(self.guest.on_ping(&ping, now)),
+            StreamEvent::Ack(ack) => self.guest.on_stream_ack(ack, now),
+            StreamEvent::Packet(packet, from) => self.on_packet(&packet, from, now),
+            StreamEvent::Merged(records) => self.forward(&records, now),
+            StreamEvent::Joined { to, .. } => _ = self.aliases.insert(to, now),
+            StreamEvent::Exchanged { to, started, succeeded } => self.on_exchanged(to, started, succeeded, now),
+            StreamEvent::Sent { to, succeeded } => {
+                let Some(link) = self.links.get_mut(&to) else { return };
+                link.on_sent(succeeded);
+                if !succeeded {
+                    self.env.metrics.oversized_failure_total.with_label_values(&["stream"]).inc();
+                    self.exchanges.request(to, now);
+                }
+            }
+            StreamEvent::Read { to, bytes } => {
+                count_read(&self.env, if bytes.is_some() { "success" } else { "failure" });
+                if let Some(link) = self.links.get_mut(&to) {
+                    link.on_read(bytes, now);
+                }
+            }
+        }
+    }
+
+    /// Lets the two member tables learn from each other.
+    pub fn reconcile(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
+        for member in self.guest.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
+            peers.on_replaced(&member.node.name, member.node.address, now);
+            // A guest does not gossip, so peers would not learn of an Alertmanager that joined through this node.
+            let packet = Message::Alive(member.node.clone()).encode(&self.env.config.label);
+            for peer in peers.live().filter(|peer| peer.speaks_memberlist()) {
+                transport.send_memberlist(peer.identity.address, &packet);
+            }
+        }
+        for peer in peers.iter().filter(|peer| !peer.is_live()) {
+            if self.live.iter().all(|(name, _)| **name != *peer.identity.name) {
+                self.guest.confirm_suspicion(&peer.identity.name, now);
+            }
+        }
+        let first = self.current(peers, now).next().map(|member| member.node.clone());
+        match (std::mem::replace(&mut self.is_mixed, first.is_some()), first) {
+            (false, Some(node)) => tracing::info!(
+                peer = node.name,
+                address = %node.address,
+                "found an Alertmanager in the cluster; sharing silences and the notification log with it"
+            ),
+            (true, None) => tracing::info!("the last Alertmanager is gone from the cluster"),
+            _ => {}
+        }
+    }
+
+    /// The Alertmanagers for the view, sorted by name.
+    pub fn members(&self, peers: &Peers, now: Instant) -> Vec<Member> {
+        self.current(peers, now).map(|remote| self.member(remote, now)).collect()
+    }
+
+    /// The Alertmanagers whose name or address has not passed to another process.
+    fn current(&self, peers: &Peers, now: Instant) -> impl Iterator<Item = &Remote> {
+        self.guest.probed().filter(move |member| {
+            let (name, address) = (&member.node.name, member.node.address);
+            let is_peer = peers.get(name).is_some_and(|peer| !matches!(peer.status(), Status::Left(_)))
+                || peers.at(address).is_some_and(Peer::is_live);
+            !is_peer && (member.is_live(now) || !self.links.contains_key(&address))
+        })
+    }
+
+    fn member(&self, remote: &Remote, now: Instant) -> Member {
+        let link = self.links.get(&remote.node.address);
+        let (round_trip, acked_at) = remote.round_trip.unzip();
+        let udp = if now < acked_at.unwrap_or(remote.known_since) + UDP_TIMEOUT {
+            acked_at.map(|_| true)
+        } else {
+            Some(false)
+        };
+        let has_udp = self.env.config.tls.is_none();
+        Member {
+            generation: remote.node.incarnation.into(),
+            state: match (remote.is_live(now), remote.is_silent(now)) {
+                (false, _) => MemberState::Down,
+                // Without UDP it is pinged only when it has become silent.
+                (true, true) if udp != Some(false) => MemberState::Suspect,
+                (true, _) => MemberState::Alive,
+            },
+            last_exchange: link.and_then(|link| link.exchanged_at).map(|at| now.saturating_duration_since(at)),
+            round_trip,
+            udp: udp.filter(|_| has_udp),
+            tcp: link.and_then(|link| link.tcp_works),
+            udp_took: round_trip.filter(|_| has_udp),
+            tcp_took: round_trip.filter(|_| !has_udp),
+            lag: link.map_or(0, Link::lag),
+            ..Member::new(remote.node.name.clone(), remote.node.address)
+        }
+    }
+
+    /// Keeps a link for each live Alertmanager. Returns whether they have changed.
+    fn follow_members(&mut self, now: Instant) -> bool {
+        let current = || self.guest.live(now).map(|member| (&member.node.name, member.node.address));
+        let changed = !current().eq(self.live.iter().map(|(name, address)| (name, *address)));
+        if changed {
+            let live: BTreeSet<_> = current().map(|(name, address)| (name.clone(), address)).collect();
+            for (peer, address) in self.live.difference(&live) {
+                tracing::debug!(peer, %address, "Alertmanager left or is down");
+                self.env.metrics.peers_left_total.inc();
+                self.aliases.clear();
+            }
+            for (peer, address) in live.difference(&self.live) {
+                tracing::debug!(peer, %address, "Alertmanager joined");
+                self.env.metrics.peers_joined_total.inc();
+                self.links.entry(*address).or_insert_with(|| Link::new(now));
+                self.exchanges.request(*address, now);
+            }
+            self.links.retain(|linked, _| live.iter().any(|(_, address)| address == linked));
+            self.live = live;
+        }
+        self.aliases.retain(|address, at| now < *at + ALIAS_REACHED_FOR && !self.links.contains_key(address));
+        changed
+    }
+
+    fn on_output(&mut self, output: Output, transport: &mut Transport, now: Instant) {
+        match output {
+            Output::Send(to, message) => transport.send_memberlist(to, &message.encode(&self.env.config.label)),
+            Output::PingOverTcp(to, ping) => self.ping_over_tcp(to, ping),
+            Output::PushPull(to) => self.exchanges.request(to, now),
+            Output::Records(part) => {
+                let changed: Vec<_> = records::merge(&self.env, &part, UPDATE).flatten().collect();
+                self.forward(&changed, now);
+            }
+            Output::LimitReached => self.env.limit_reached("memberlist_table"),
+        }
+    }
+
+    fn ping_over_tcp(&self, to: SocketAddr, ping: Ping) {
+        let Ok(permit) = Arc::clone(&self.tcp_pings).try_acquire_owned() else {
+            return self.env.limit_reached("memberlist_table");
+        };
+        spawn(&self.env, move |env| async move {
+            let _permit = permit;
+            streams::ping(&env, to, ping).await.ok().map(StreamEvent::Ack)
+        });
+    }
+
+    fn forward(&mut self, records: &[Record], now: Instant) {
+        if self.links.len() > 1 {
+            self.queue(records, now + FORWARD_WAIT);
+        }
+    }
+
+    fn queue(&mut self, records: &[Record], send_at: Instant) {
+        for (to, link) in &mut self.links {
+            if !records.iter().all(|record| link.push(record, send_at)) {
+                self.env.limit_reached("memberlist_queue");
+                self.exchanges.request(*to, send_at);
+            }
+        }
+    }
+
+    fn exchange_with_all(&mut self, now: Instant) {
+        self.links.keys().for_each(|to| self.exchanges.request(*to, now));
+    }
+
+    fn start_exchanges(&mut self, now: Instant) {
+        // The packets of a refutation may be lost, and Alertmanagers send no records to a member that they think dead.
+        if self.incarnation != self.guest.own().incarnation {
+            self.incarnation = self.guest.own().incarnation;
+            self.exchange_with_all(now);
+        }
+        if self.exchange_at <= now {
+            self.exchange_at = now + self.env.config.push_pull_interval;
+            if let Some((to, _)) = self.links.iter().min_by_key(|(_, link)| link.exchanged_at) {
+                self.exchanges.request(*to, now);
+            }
+        }
+        for to in self.exchanges.take_due(now) {
+            spawn(&self.env, move |env| async move {
+                let result = streams::push_pull(&env, to).await;
+                if let Err(error) = &result {
+                    tracing::debug!(address = %to, %error, "cannot exchange state with Alertmanager");
+                }
+                Some(StreamEvent::Exchanged { to, started: now, succeeded: result.is_ok() })
+            });
+        }
+    }
+
+    fn on_exchanged(&mut self, to: SocketAddr, started: Instant, succeeded: bool, now: Instant) {
+        self.exchanges.on_ended(to, started, now);
+        let Some(link) = self.links.get_mut(&to) else { return };
+        link.tcp_works = Some(succeeded);
+        if succeeded {
+            link.exchanged_at = Some(now);
+            self.env.metrics.exchanges_total.inc();
+        } else {
+            self.exchanges.request(to, now);
+        }
+    }
+}
+
+fn count_read(env: &Env, result: &str) {
+    env.metrics.alertmanager_reads_total.with_label_values(&[result]).inc();
+}
+
+/// Runs a stream in a task of its own, and reports its result.
+fn spawn<F>(env: &Arc<Env>, stream: impl FnOnce(Arc<Env>) -> F)
+where
+    F: Future<Output = Option<StreamEvent>> + Send + 'static,
+{
+    let (stream, env) = (stream(Arc::clone(env)), Arc::clone(env));
+    tokio::spawn(async move {
+        if let Some(event) = stream.await {
+            env.report(Event::Memberlist(event)).await;
+        }
+    });
+}

@@ -1,0 +1,63 @@
+"""Counts duplicate, stale and missing notifications. Those with a cause that docs/migrate.md lists are counted apart."""
+import collections
+
+from .cluster import GROUP_INTERVAL, stamp
+
+# Alertmanager gossips a log entry within 200 ms; the rest allows for a busy machine.
+GOSSIP_SECONDS = 0.4
+# An Alertmanager settles for 10 s, and has all alerts within another 10.
+STARTING_SECONDS = 20
+
+
+def judge(cluster, alerts):
+    """Returns the counts, and writes each finding to the file `findings`."""
+    status, history, findings, useful = {}, collections.defaultdict(list), [], collections.Counter()
+    for one in sorted(cluster.notifications, key=lambda one: one.at):
+        changes = {(status.get((one.group, alert)), now) for alert, now in one.alerts.items()}
+        status.update({(one.group, alert): now for alert, now in one.alerts.items()})
+        program = one.sender.program
+        if ("resolved", "firing") in changes:
+            cause = "read its alerts before it waited" if program == "alertmanager" else None
+            findings.append((f"stale by {program}", cause, one.group, one.at))
+        elif changes & {(None, "firing"), ("firing", "resolved")}:
+            useful[program] += 1
+        else:
+            findings.append((f"duplicate by {program}", duplicate_cause(one, history[one.group], cluster), one.group, one.at))
+        history[one.group].append(one)
+    for key, (start, end) in alerts.items():
+        if key not in status or (end and status[key] == "firing"):
+            # Carillon has to make up for what an Alertmanager drops, as long as one of its nodes runs.
+            has_carillon = any(process.program == "carillon" and process.stopped > (end or start) + 2 * GROUP_INTERVAL
+                               for process in cluster.processes)
+            kind = "resolution missing" if key in status else "never notified"
+            findings.append((kind, None if has_carillon else "no Carillon node left", key[0], end or start))
+    lines = (f"{group} {stamp(at)} {kind}: {cause or 'FAULT'}\n" for kind, cause, group, at in findings)
+    (cluster.directory / "findings").write_text("".join(lines))
+    return {"notifications": useful,
+            "faults": collections.Counter(kind for kind, cause, *_ in findings if not cause),
+            "known": collections.Counter(f"{kind}: {cause}" for kind, cause, *_ in findings if cause)}
+
+
+def duplicate_cause(one, earlier, cluster):
+    if not earlier:
+        return None
+    options, last = cluster.options, earlier[-1]
+    logged = last.at + options.delay + GOSSIP_SECONDS
+    alertmanagers = [sender for sender in (last.sender, one.sender) if sender.program == "alertmanager"]
+    if last.sender.stopped < logged and (options.kill or last.sender.program == "alertmanager"):
+        return "first sender stopped during its request"
+    if one.at < logged and alertmanagers and options.delay + GOSSIP_SECONDS > options.peer_timeout:
+        return "receiver slower than the peer timeout"
+    if one.at < logged and any(sender.is_replacement for sender in alertmanagers):
+        return "restarted Alertmanager has its own flush times"
+    if one.sender.program == "alertmanager" and any(is_from_starting_alertmanager(sent, options) for sent in (last, one)):
+        return "Alertmanager notified while starting"
+    if len(alertmanagers) == 2 and all(process.program == "alertmanager" or not process.started < last.at < process.stopped
+                                       for process in cluster.processes):
+        return "no Carillon node in the cluster"
+    return None
+
+
+def is_from_starting_alertmanager(one, options):
+    sender, seconds = one.sender, STARTING_SECONDS + 2 * options.peer_timeout
+    return sender.program == "alertmanager" and sender.is_replacement and one.at < sender.started + seconds
