@@ -43,7 +43,7 @@ mod views;
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -110,6 +110,7 @@ struct Inner {
     inspector: Inspector,
     runner: Arc<Runner>,
     started: AtomicBool,
+    change_count: AtomicU64,
 }
 
 impl Dispatcher {
@@ -132,6 +133,7 @@ impl Dispatcher {
             deliveries,
             reporter,
             started: AtomicBool::new(false),
+            change_count: AtomicU64::new(0),
         }))
     }
 
@@ -164,6 +166,7 @@ impl Dispatcher {
             placed += 1;
         }
         if placed > 0 {
+            self.0.change_count.fetch_add(placed, Ordering::Relaxed);
             span.set("alerting.alerts.count", usize::try_from(placed).unwrap_or(usize::MAX));
             let took = self.0.clock.monotonic().saturating_duration_since(began);
             self.0.metrics.dispatcher_alert_processing_duration_seconds.observe_many(placed, took);
@@ -266,6 +269,18 @@ impl Dispatcher {
         let groups = self.0.groups.all();
         drop(epoch);
         groups.into_iter().filter_map(|group| GroupSnapshot::of(group, now)).collect()
+    }
+
+    /// Grows when an alert is added, changed or resolved by a post or a peer. A refresh does not count.
+    #[must_use]
+    pub fn change_count(&self) -> u64 {
+        self.0.change_count.load(Ordering::Relaxed)
+    }
+
+    /// Notifications whose last attempt on this node failed, and those that are queued behind them.
+    #[must_use]
+    pub fn failing_deliveries(&self) -> Vec<(LogKey, DeliveryStatus)> {
+        self.0.deliveries.failing()
     }
 
     /// The status of each integration of the group's receiver, in the order of the configuration.

@@ -1,7 +1,7 @@
 //! The Alerts page: firing alerts, their notifications, and suppressed alerts with the reason.
 //!
-//! Alerts are grouped by route or by labels that the user chooses, or shown as one table. A page has 50 groups or rows;
-//! the counts cover all pages. Suppressed groups are folded at the bottom.
+//! A page has 50 groups or rows (`grouping`); the counts (`overview`) cover all pages. Acknowledged and suppressed
+//! groups are folded at the bottom.
 
 use askama::Template;
 use http::StatusCode;
@@ -9,138 +9,134 @@ use http::StatusCode;
 use super::{
     context::Context,
     empty_lists,
-    html::{self, Html, Icon, Shown, count, cut_link, number, shown_text, tinted},
+    grouping::{self, GroupPage, ListGroup, Member, Section},
+    html::{self, Html, count, cut_link, number, shown_text},
     layout::{Layout, Tab},
-    list_query::{ListQuery, Sort, SortKey, View, page_of},
+    list_query::{ListQuery, Sort, SortKey, View},
+    overview::Overview,
     receivers::Receivers,
-    request::PageRequest,
     response::{plain, render},
-    rows::{GroupView, Members, RowView, RowWriter},
-    severities::SEVERITY_FILTERS,
-    snapshot::{AlertState, Snapshot},
+    rows::{GroupView, RowView, RowWriter},
+    severities::Severity,
+    snapshot::AlertState,
     title::Title,
 };
-use crate::{
-    alert::{Fingerprint, Labels},
-    api::Answer,
-    clock::Time,
-    dispatch::Dispatcher,
-};
+use crate::{alert::Fingerprint, api::Answer, clock::Time, dispatch::Dispatcher};
 
-/// Groups of a page, and rows of the table.
-const PAGE: usize = 50;
-/// Rows that are opened from the start.
-const OPEN_ROWS: usize = 50;
-/// Suppressed groups at the bottom of the page.
-const SUPPRESSED_GROUPS: usize = 20;
-
-/// The counts above the list.
-pub struct Totals {
-    pub title: String,
-    /// Link, icon, number, word.
-    pub severities: Vec<(String, Html, String, &'static str)>,
-    pub suppressed: Vec<(String, Html, String, &'static str)>,
-    pub suppressed_total: usize,
-}
-
-/// The filter bar.
-pub struct Bar {
-    /// Each filter, and the URL of the list without it.
-    pub chips: Vec<(String, String)>,
-    pub receivers: Receivers,
-    /// Hidden fields of the form.
-    pub kept: Vec<(&'static str, String)>,
-    pub views: Vec<(&'static str, String, bool)>,
-    pub silence: Option<String>,
-    /// Where suggestions come from.
-    pub suggest: String,
-    pub custom: Option<String>,
-}
+/// With up to this many alerts, all groups are open.
+const SHORT_LIST_MAX: usize = 50;
+/// A longer list opens only groups in which all alerts are critical, and only this many rows, so that the first screen
+/// shows many groups.
+const CRITICAL_ROWS_MAX: usize = 10;
+/// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
+const TABLE_LABELS_WIDTH: usize = 34;
 
 #[derive(Template)]
 #[template(path = "alerts.html")]
-struct AlertsPage {
+struct AlertsPage<'a> {
     layout: Layout,
-    sum: Totals,
+    overview: Overview,
     bar: Bar,
     notes: Vec<Html>,
-    verdict: Option<Html>,
-    groups: Vec<GroupView>,
-    suppressed: Vec<GroupView>,
-    suppressed_more: Option<(String, String)>,
-    flat: Option<FlatView>,
-    foot: String,
+    list: List,
     next: Option<String>,
     first: Option<String>,
+    /// The URL of this list, without page and wall-screen mode.
+    view_url: String,
+    /// `--web.external-url`, if it was given.
+    external_url: Option<&'a str>,
     live: String,
-    may_write: bool,
+    is_wall: bool,
+    wall_toggle: String,
 }
 
-/// The table.
-pub struct FlatView {
-    pub rows: Vec<FlatRow>,
-    pub by_name: (String, bool),
-    pub by_since: (String, bool),
+/// The filter bar.
+struct Bar {
+    /// Each filter, and the URL of the list without it.
+    chips: Vec<(String, String)>,
+    receivers: Receivers,
+    /// Hidden fields of the form.
+    kept: Vec<(&'static str, String)>,
+    /// Name, URL, and whether it is the current one.
+    views: Vec<(&'static str, String, bool)>,
+    silence: Option<String>,
+    /// Why the filter cannot become a silence.
+    no_silence: Option<&'static str>,
+    suggest: String,
+    /// The labels of the custom grouping.
+    custom: Option<String>,
 }
 
-pub struct FlatRow {
-    pub row: RowView,
-    pub name: Html,
-    pub number: usize,
-    pub delivery: Html,
-    pub more: usize,
+#[derive(Default)]
+struct List {
+    groups: Vec<GroupView>,
+    folded: Vec<Folded>,
+    table: Option<Table>,
+    foot: String,
+    next: Option<SortKey>,
+}
+
+/// A section of groups without active alerts.
+struct Folded {
+    id: &'static str,
+    title: &'static str,
+    subtitle: &'static str,
+    groups: Vec<GroupView>,
+    /// URL and text of the link to the groups that were left out.
+    more: Option<(String, String)>,
+}
+
+struct Table {
+    /// Each row with its cell for notifications.
+    rows: Vec<(RowView, Html)>,
+    sort: Sort,
+    by_name: String,
+    by_since: String,
 }
 
 #[derive(Template)]
 #[template(path = "group_rows.html")]
 struct RowsFragment {
-    rows: Vec<RowView>,
-    more: Option<(String, String)>,
+    group: GroupView,
 }
 
-pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Option<Time>) -> Answer {
+pub fn page(
+    cx: &Context<'_>,
+    dispatcher: &Dispatcher,
+    last_received_at: Option<Time>,
+    external_url: Option<&str>,
+) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
-    let custom = (query.view == View::Custom).then(|| regrouped(snapshot, &query.group_by));
-    let shown = custom.as_ref().unwrap_or(snapshot);
-    let writer =
-        RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot: shown, nodes: cx.node_names() };
+    let writer = RowWriter::new(cx, dispatcher, &query);
+    let matching = grouping::matching(&query.filter, snapshot);
+
     let mut notes = empty_lists::mistakes(&query);
     notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
-    let counted = Counts::of(shown, &query);
-    let mut page = AlertsPage {
-        sum: counted.sum(request, &query),
+    notes.extend(empty_lists::unknown_labels(&query, &matching));
+    let list = if query.view == View::Flat { table(&writer, &matching) } else { groups(&writer, &matching) };
+    if list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter)) {
+        notes.push(empty_lists::nothing(last_received_at, &writer, external_url.unwrap_or(&request.base_url)));
+    } else if snapshot.firing() == 0 && query.filter.is_empty() && query.view != View::Flat {
+        notes.push(empty_lists::all_suppressed(&writer, matching.len()));
+    }
+
+    let overview = Overview::of(cx, &query, &matching);
+    let live = query.after.iter().fold(query.fragment(request, "ui/live"), |to, key| to.with("after", &key.text()));
+    let page = AlertsPage {
+        layout: cx.layout(Tab::Alerts, overview.title.clone()),
+        overview,
         bar: filter_bar(cx, &query),
-        layout: cx.layout(Tab::Alerts, format!("{} firing", number(counted.active()))),
-        verdict: None,
-        groups: Vec::new(),
-        suppressed: Vec::new(),
-        suppressed_more: None,
-        flat: None,
-        foot: String::new(),
-        next: None,
+        notes,
+        next: list.next.as_ref().map(|key| query.here(request).with("after", &key.text()).done()),
+        list,
         first: query.after.is_some().then(|| query.here(request).done()),
-        live: match &query.after {
-            Some(after) => query.fragment(request, "ui/live").with("after", &after.text()).done(),
-            None => query.fragment(request, "ui/live").done(),
-        },
-        may_write: request.may_write(),
-        notes: Vec::new(),
+        view_url: query.on_wall(request, false),
+        external_url,
+        live: live.done(),
+        is_wall: query.is_wall,
+        wall_toggle: query.on_wall(request, !query.is_wall),
     };
-    if query.view == View::Flat {
-        fill_table(&mut page, &writer);
-    } else {
-        fill_groups(&mut page, &writer, &counted, &mut notes);
-    }
-    if counted.shown == 0 {
-        match empty_lists::nothing(last_received_at, &writer) {
-            empty_lists::Nothing::Verdict(html) => page.verdict = Some(html),
-            empty_lists::Nothing::Note(html) => notes.push(html),
-        }
-    } else if counted.active() == 0 && query.filter.is_empty() && query.view != View::Flat {
-        page.verdict = Some(empty_lists::all_suppressed(&writer, counted.suppressed.iter().sum()));
-    }
-    page.notes = notes;
     render(StatusCode::OK, &page)
 }
 
@@ -148,275 +144,109 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Option<
 pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
-    let custom = (query.view == View::Custom).then(|| regrouped(snapshot, &query.group_by));
-    let shown = custom.as_ref().unwrap_or(snapshot);
-    let writer =
-        RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot: shown, nodes: Vec::new() };
     let id = request.query.text("g").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
-    let members = id.and_then(|id| shown.group(id)).and_then(|group| Members::of(&query, shown, group));
-    match members {
-        Some(members) => {
-            let view = writer.group(members, true);
-            render(StatusCode::OK, &RowsFragment { rows: view.rows, more: view.more })
-        }
-        None => plain(StatusCode::NOT_FOUND, "The group is gone."),
-    }
+    let groups = grouping::groups(&query, snapshot, &grouping::matching(&query.filter, snapshot));
+    let Some(mut group) = groups.into_iter().find(|group| Some(group.id) == id) else {
+        return plain(StatusCode::NOT_FOUND, "The group is gone.");
+    };
+    group.sort();
+    render(StatusCode::OK, &RowsFragment { group: RowWriter::new(cx, dispatcher, &query).group(&group, true) })
 }
 
 fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
-    let request = cx.request;
-    let receiver = query.filter.receiver.as_ref().map(|(text, _)| text.clone()).unwrap_or_default();
-    let chips = query.filter.items.iter().enumerate();
-    let chips = chips.map(|(index, (text, _))| (shown_text(text), query.without_filter(request, index))).collect();
-    let mut kept: Vec<(&'static str, String)> =
-        query.filter.items.iter().map(|(text, _)| ("filter", text.clone())).collect();
-    kept.extend(query.filter.states.iter().map(|state| ("state", state.id().to_owned())));
-    match query.view {
-        View::Groups => {}
-        View::Flat => kept.push(("view", "flat".into())),
-        View::Custom => kept.extend([("view", "custom".to_owned())]),
-    }
-    match query.sort {
-        Sort::Severity => {}
-        Sort::Since => kept.push(("sort", "since".into())),
-        Sort::Name => kept.push(("sort", "name".into())),
-    }
-    let views = [("Groups", View::Groups), ("Flat", View::Flat), ("Custom", View::Custom)];
-    let silence = (request.may_write() && query.filter.matchers().next().is_some()).then(|| {
-        let matchers = query.filter.matchers();
-        matchers.fold(request.to("silences/new"), |to, matcher| to.with("filter", &matcher.to_string())).done()
-    });
+    let (request, filter) = (cx.request, &query.filter);
+    let chips = filter.items.iter().enumerate();
+    let chips = chips.map(|(index, (text, _))| (shown_text(text), query.without_filter(request, index)));
+    let mut kept = query.parameters();
+    kept.retain(|(name, _)| !matches!(*name, "receiver" | "group"));
+    let views = [("Groups", View::Groups), ("By route", View::Routes), ("Flat", View::Flat), ("Custom", View::Custom)];
+
+    let offers_silence = request.may_write() && !filter.items.is_empty();
+    // A silence with only the other items would match more than the list shows.
+    let has_text = filter.matchers().count() < filter.items.len();
+    let silence = filter.matchers().fold(request.to("silences/new"), |to, m| to.with("filter", &m.to_string()));
     Bar {
-        chips,
-        receivers: Receivers::of(cx.config, request, &receiver),
+        chips: chips.collect(),
+        receivers: Receivers::of(cx.config, request, filter.receiver.as_ref().map_or("", |(text, _)| text)),
         kept,
-        views: views.into_iter().map(|(word, view)| (word, query.in_view(request, view), query.view == view)).collect(),
-        silence,
+        views: views.into_iter().map(|(name, view)| (name, query.in_view(request, view), query.view == view)).collect(),
+        silence: (offers_silence && !has_text).then(|| silence.done()),
+        no_silence: (offers_silence && has_text).then_some("A silence needs matchers, not words."),
         suggest: query.fragment(request, "ui/suggest").done(),
         custom: (query.view == View::Custom).then(|| query.group_by.join(",")),
     }
 }
 
-/// Counts of the alerts that match the filter, over all pages.
-pub struct Counts {
-    by_severity: [usize; 4],
-    /// Silenced, inhibited, muted by time; each alert once.
-    suppressed: [usize; 3],
-    /// Alerts in the requested states.
-    pub shown: usize,
-}
-
-impl Counts {
-    pub fn of(snapshot: &Snapshot, query: &ListQuery) -> Self {
-        let mut counted = Counts { by_severity: [0; 4], suppressed: [0; 3], shown: 0 };
-        let receiver_matches: Vec<bool> =
-            snapshot.groups.iter().map(|group| query.filter.matches_group(group)).collect();
-        let mut by_receiver = vec![false; snapshot.alerts.len()];
-        if query.filter.receiver.is_some() {
-            for (group, _) in snapshot.groups.iter().zip(&receiver_matches).filter(|(_, matches)| **matches) {
-                group.members.iter().for_each(|at| by_receiver[*at] = true);
-            }
+fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
+    let (query, snapshot) = (writer.query, writer.snapshot);
+    let page = GroupPage::of(query, snapshot, grouping::groups(query, snapshot, matching));
+    let mut list = List::default();
+    let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
+    let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
+    let mut room = CRITICAL_ROWS_MAX;
+    for group in &page.main.items {
+        let is_critical = |member: &Member<'_>| member.alert.severity == Severity::Critical;
+        let fits = group.members.len() <= room && group.members.iter().all(is_critical);
+        if fits {
+            room -= group.members.len();
         }
-        for (at, alert) in snapshot.alerts.iter().enumerate() {
-            if (query.filter.receiver.is_some() && !by_receiver[at]) || !query.filter.matches(alert) {
-                continue;
-            }
-            counted.shown += usize::from(query.filter.wants(alert, !alert.is_unmuted));
-            match alert.state() {
-                AlertState::Active => counted.by_severity[usize::from(alert.severity.rank())] += 1,
-                AlertState::Silenced => counted.suppressed[0] += 1,
-                AlertState::Inhibited => counted.suppressed[1] += 1,
-                AlertState::Muted => counted.suppressed[2] += 1,
-            }
-        }
-        counted
+        list.groups.push(writer.group(group, is_short || fits || query.open.contains(&group.id)));
     }
 
-    pub fn active(&self) -> usize {
-        self.by_severity.iter().sum()
-    }
+    let folded = |section: &Section<ListGroup<'_>>, id, title, subtitle, states: &[AlertState]| Folded {
+        id,
+        title,
+        subtitle,
+        groups: section.items.iter().map(|group| writer.group(group, query.open.contains(&group.id))).collect(),
+        more: section.next.is_some().then(|| {
+            let more = count(section.total - section.items.len(), "more group", "more groups");
+            (query.in_states(writer.request, states), more)
+        }),
+    };
+    let (acknowledged, others) = AlertState::SUPPRESSED.split_at(1);
+    list.folded = vec![
+        folded(&page.acknowledged, "acknowledged", "Acknowledged", "somebody is on it; oldest first", acknowledged),
+        folded(&page.suppressed, "suppressed", "Suppressed", "firing, but nobody is notified", others),
+    ];
+    list.folded.retain(|section| !section.groups.is_empty());
 
-    pub fn sum(&self, request: &PageRequest, query: &ListQuery) -> Totals {
-        let marks =
-            [tinted("crit", "f crit"), tinted("warn", "f warn"), tinted("info", "f info"), tinted("none", "dim")];
-        let words = ["critical", "warning", "info", "other"];
-        // Where no alert has a severity, "1 other" beside "1 firing" would read as two.
-        let has_severities = self.by_severity[..3].iter().any(|n| *n > 0);
-        let severities = self
-            .by_severity
-            .iter()
-            .zip(marks)
-            .zip(words)
-            .zip(SEVERITY_FILTERS)
-            .filter(|(((n, _), _), _)| **n > 0 && has_severities);
-        let severities = severities
-            .map(|(((n, mark), word), filter)| (query.with_filter(request, filter), Html::of(mark), number(*n), word))
-            .collect();
-        let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
-        let suppressed = self.suppressed.iter().zip(states).filter(|(n, _)| **n > 0);
-        let suppressed = suppressed
-            .map(|(n, state)| {
-                (query.in_states(request, &[state]), Html::of(Icon(state.id(), "suppressed")), number(*n), state.word())
-            })
-            .collect();
-        let title = match *query.filter.states {
-            [] | [AlertState::Active] => format!("{} firing", number(self.active())),
-            [state] => format!("{} {}", number(self.shown), state.word()),
-            _ => count(self.shown, "alert", "alerts"),
-        };
-        Totals { title, severities, suppressed, suppressed_total: self.suppressed.iter().sum() }
-    }
-}
-
-/// The groups of a page.
-pub struct Listed<'s> {
-    pub active: KeyedGroups<'s>,
-    pub suppressed: KeyedGroups<'s>,
-    /// Of all pages.
-    active_total: usize,
-    suppressed_total: usize,
-    has_more: bool,
-}
-
-/// The groups of the requested page. Only the first page has suppressed groups.
-pub fn page_groups<'s>(writer: &RowWriter<'s>) -> Listed<'s> {
-    let query = writer.query;
-    let (mut active, mut suppressed) = chosen(query, writer.snapshot);
-    let (active_total, suppressed_total) = (active.len(), suppressed.len());
-    let has_more = page_of(&mut active, query.after.as_ref(), PAGE);
-    page_of(&mut suppressed, None, if query.after.is_some() { 0 } else { SUPPRESSED_GROUPS });
-    Listed { active, suppressed, active_total, suppressed_total, has_more }
-}
-
-fn fill_groups(page: &mut AlertsPage, writer: &RowWriter<'_>, counted: &Counts, notes: &mut Vec<Html>) {
-    let (query, request) = (writer.query, writer.request);
-    let listed = page_groups(writer);
-    let total = listed.active_total;
-    if listed.has_more && query.after.is_none() {
-        notes.push(empty_lists::too_many(writer, counted.active(), total, listed.active.len()));
-    }
-    let last = listed.active.last().filter(|_| listed.has_more);
-    page.next = last.map(|(key, _)| query.here(request).with("after", &key.text()).done());
-    let shown = listed.active.len();
-    let mut room = OPEN_ROWS;
-    for (_, members) in listed.active {
-        let wanted = query.open.contains(&members.group.id);
-        let open = wanted || members.alerts.len() <= room || (room == OPEN_ROWS && total == 1);
-        // After the first closed group, only requested groups are opened, so that the open ones stay together.
-        room = if open { room.saturating_sub(members.alerts.len()) } else { 0 };
-        page.groups.push(writer.group(members, open));
-    }
-    page.suppressed_more =
-        (!listed.suppressed.is_empty() && listed.suppressed_total > listed.suppressed.len()).then(|| {
-            let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
-            let words = format!("{} more suppressed groups", number(listed.suppressed_total - listed.suppressed.len()));
-            (query.in_states(request, &states), words)
-        });
-    for (_, members) in listed.suppressed {
-        let open = query.open.contains(&members.group.id);
-        page.suppressed.push(writer.group(members, open));
-    }
     let order = match query.sort {
         Sort::Severity => "most severe first, then newest",
         Sort::Since => "newest first",
         Sort::Name => "by name",
     };
-    page.foot = format!("{} of {}, {order}.", number(shown), count(total, "group", "groups"));
-}
-
-pub type KeyedGroups<'s> = Vec<(SortKey, Members<'s>)>;
-
-/// The matching groups: those with active alerts, and the others. With a state filter, all are in the first list.
-pub fn chosen<'s>(query: &'s ListQuery, snapshot: &'s Snapshot) -> (KeyedGroups<'s>, KeyedGroups<'s>) {
-    let (mut active, mut suppressed) = (Vec::new(), Vec::new());
-    for group in &snapshot.groups {
-        let Some(members) = Members::of(query, snapshot, group) else { continue };
-        let name = group.name().unwrap_or_default();
-        let key = SortKey::new(query.sort, members.worst.rank(), members.newest, name, group.id);
-        let list = if members.active > 0 || !query.filter.states.is_empty() { &mut active } else { &mut suppressed };
-        list.push((key, members));
+    if page.main.total > 0 {
+        list.foot = format!("{} of {}, {order}.", number(list.groups.len()), count(page.main.total, "group", "groups"));
     }
-    (active, suppressed)
+    list.next = page.main.next;
+    list
 }
 
-/// The rows of a page of the table: indices of alerts.
-pub struct ListedRows {
-    pub items: Vec<(SortKey, usize)>,
-    total: usize,
-    has_more: bool,
-}
-
-/// The rows of the requested page.
-pub fn page_rows(writer: &RowWriter<'_>) -> ListedRows {
-    let (query, snapshot) = (writer.query, writer.snapshot);
-    let matches: Vec<bool> = snapshot.groups.iter().map(|group| query.filter.matches_group(group)).collect();
-    let is_wanted = |index: usize| matches.get(index) == Some(&true);
-    let mut taken = vec![false; snapshot.alerts.len()];
-    let mut items: Vec<(SortKey, usize)> = Vec::new();
-    for (_, group) in snapshot.groups.iter().enumerate().filter(|(index, _)| is_wanted(*index)) {
-        for at in &group.members {
-            // An alert of several groups is one row.
-            let (Some(alert), Some(taken)) = (snapshot.alerts.get(*at), taken.get_mut(*at)) else { continue };
-            if *taken || !query.filter.matches(alert) || !query.filter.wants(alert, !alert.is_unmuted) {
-                continue;
-            }
-            *taken = true;
-            let suppressed = alert.state() != AlertState::Active && query.filter.states.is_empty();
-            let rank = alert.severity.rank() + if suppressed { 10 } else { 0 };
-            let since = alert.starts_at.timestamp_millis();
-            items.push((SortKey::new(query.sort, rank, since, alert.name(), alert.entry.fingerprint()), *at));
-        }
+fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
+    let (query, request) = (writer.query, writer.request);
+    let page = grouping::table(query, matching);
+    if page.items.is_empty() {
+        return List::default();
     }
-    let total = items.len();
-    let has_more = page_of(&mut items, query.after.as_ref(), PAGE);
-    ListedRows { items, total, has_more }
-}
-
-fn fill_table(page: &mut AlertsPage, writer: &RowWriter<'_>) {
-    let (query, snapshot, request) = (writer.query, writer.snapshot, writer.request);
-    let ListedRows { items, total, has_more } = page_rows(writer);
-    page.next = items.last().filter(|_| has_more).map(|(key, _)| query.here(request).with("after", &key.text()).done());
-    page.foot = format!("{} of {}.", number(items.len()), count(total, "alert", "alerts"));
-    let rows: Vec<_> = items.iter().filter_map(|(_, at)| snapshot.alerts.get(*at)).collect();
-    let title = Title::without(&["alertname", "severity"]);
-    let mut view = FlatView {
-        rows: Vec::new(),
-        by_name: (query.sorted(request, Sort::Name), query.sort == Sort::Name),
-        by_since: (query.sorted(request, Sort::Since), query.sort == Sort::Since),
+    let title = Title::among(&page.items);
+    let rows = page.items.iter().map(|member| {
+        let mut row = writer.row(member.alert, member.group, member.state(), &title);
+        let mut width = 0;
+        let labels = title.labels(member.alert.labels()).into_iter().take_while(|(name, value)| {
+            let is_first = width == 0;
+            width += name.len() + value.len() + 2;
+            is_first || width <= TABLE_LABELS_WIDTH
+        });
+        row.title =
+            labels.map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
+        (row, writer.status_cell(*member))
+    });
+    let table = Table {
+        rows: rows.collect(),
+        sort: query.sort,
+        by_name: query.sorted(request, Sort::Name),
+        by_since: query.sorted(request, Sort::Since),
     };
-    for (index, alert) in rows.iter().enumerate() {
-        let Some(group) = snapshot.groups.get(alert.group) else { continue };
-        let mut row = writer.row(alert, group, alert.state(), &title);
-        let rare =
-            |name: &str, value: &str| rows.iter().filter(|other| other.labels().get(name) == Some(value)).count();
-        let mut pairs: Vec<(usize, &str, &str)> = alert
-            .labels()
-            .iter()
-            .filter(|(name, _)| !matches!(*name, "alertname" | "severity"))
-            .map(|(name, value)| (rare(name, value), name, value))
-            .collect();
-        // Rare labels first, because they identify the alert.
-        pairs.sort_unstable();
-        let more = pairs.len().saturating_sub(4);
-        row.labels = pairs
-            .iter()
-            .take(4)
-            .map(|(_, name, value)| cut_link(name, value, &query.with_label(request, name, value)))
-            .collect();
-        let name =
-            Html(format!("<bdi>{}</bdi>", Shown(if alert.name().is_empty() { "no name" } else { alert.name() })));
-        view.rows.push(FlatRow { row, name, number: index + 1, delivery: writer.status_cell(alert, group), more });
-    }
-    page.flat = Some(view);
-}
-
-/// The same alerts in groups of the user's choice.
-pub fn regrouped(snapshot: &Snapshot, by: &[String]) -> Snapshot {
-    snapshot.regrouped(|labels: &Labels| labels.restricted(|name| by.iter().any(|by| by == name)))
-}
-
-impl FlatView {
-    fn aria(sorted: &bool, word: &'static str) -> &'static str {
-        if *sorted { word } else { "none" }
-    }
+    let foot = format!("{} of {}.", number(page.items.len()), count(page.total, "alert", "alerts"));
+    List { table: Some(table), foot, next: page.next, ..List::default() }
 }

@@ -4,6 +4,7 @@ use askama::Template;
 use http::StatusCode;
 
 use super::{
+    failing,
     html::{self, number},
     layout::{Health, Layout, Tab},
     request::PageRequest,
@@ -50,6 +51,7 @@ impl<'a> Context<'a> {
             root: request.root,
             tab,
             assets: assets_version(),
+            failing: failing::badge(&snapshot.failing),
             firing: number(snapshot.firing()),
             silences: number(self.handles.silences.counts(snapshot.now).active),
             health: Health::of(&cluster, self.store_is_degraded()),

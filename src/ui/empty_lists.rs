@@ -1,11 +1,14 @@
-//! Notes for a list of alerts that is empty, too long or has an invalid filter. Each suggests what to do.
+//! Notes for a list of alerts that is empty or has an invalid filter. Each suggests what to do.
 
-use std::{collections::HashMap, fmt::Write as _};
+use std::fmt::Write as _;
+
+use askama::Template;
 
 use super::{
     filter::Item,
+    grouping::Member,
     html::{Html, Icon, Label, LabelLink, Plain, Shown, count, number},
-    list_query::ListQuery,
+    list_query::{ListQuery, View},
     ready::settles_by,
     rows::RowWriter,
     snapshot::{AlertState, ShownAlert},
@@ -13,16 +16,29 @@ use super::{
 };
 use crate::{alert::matcher::MatchOp, api::ClusterStatus, clock::Time};
 
-/// Alerts sampled to find labels that narrow a long list.
-const SAMPLE: usize = 4_000;
 /// Values compared to correct a typo.
 const VALUES_MAX: usize = 2_000;
 
-/// Shown instead of an empty list.
-pub enum Nothing {
-    /// The page's headline.
-    Verdict(Html),
-    Note(Html),
+#[derive(Template)]
+#[template(path = "first_alert.html")]
+struct FirstAlertHelp<'a> {
+    url: &'a str,
+    scheme: &'a str,
+    target: &'a str,
+    prefix: &'a str,
+}
+
+/// A note for each label of the custom grouping that none of the alerts has.
+pub fn unknown_labels(query: &ListQuery, alerts: &[Member<'_>]) -> Vec<Html> {
+    if query.view != View::Custom || alerts.is_empty() {
+        return Vec::new();
+    }
+    let unknown = query.group_by.iter().filter(|name| alerts.iter().all(|m| m.alert.labels().get(name).is_none()));
+    let icon = Icon("info", "f");
+    let note = |name: &String| {
+        Html(format!("<div class=\"note\">{icon}<div>No alert has the label <code>{}</code>.</div></div>", Shown(name)))
+    };
+    unknown.take(3).map(note).collect()
 }
 
 /// A note for each invalid filter. The other filters still apply.
@@ -70,11 +86,11 @@ fn verdict(class: &str, icon: Icon, title: &str, body: &str) -> Html {
     Html(format!("<div class=\"verdict{class}\">{icon}<h2 class=\"big\">{title}</h2><div>{body}</div></div>"))
 }
 
-/// No alert is to be shown.
-pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>) -> Nothing {
+/// Shown instead of an empty list. `url` is this server's.
+pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, url: &str) -> Html {
     let (query, snapshot) = (writer.query, writer.snapshot);
     if !query.filter.is_empty() {
-        return Nothing::Note(nothing_matches(writer));
+        return nothing_matches(writer);
     }
     if !snapshot.alerts.is_empty() || last_received_at.is_some() {
         let time = &writer.request.time;
@@ -82,20 +98,17 @@ pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>) -> Nothin
             format!("Alerts were received last {} ago, at {}; all have ended.", time.ago(at), time.clock(at))
         });
         let received = received.unwrap_or_default();
-        return Nothing::Verdict(verdict(
+        return verdict(
             "",
             Icon("ok", "good"),
             "Nothing is firing.",
             &format!("<p>Nothing is silenced, inhibited or muted. {received}</p>"),
-        ));
+        );
     }
-    Nothing::Verdict(verdict(
-        " w",
-        Icon("wait", "warn"),
-        "No alert has reached this node yet.",
-        "<p>Point Prometheus here: <code>alerting: {alertmanagers: [{static_configs: [{targets: ['HOST:9093']}]}]}</code>. Or send one: \
-         <code>amtool alert add Test severity=info --alertmanager.url=http://HOST:9093</code></p>",
-    ))
+    let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
+    let (target, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let help = FirstAlertHelp { url, scheme, target, prefix };
+    verdict(" w", Icon("wait", "warn"), "No alert has reached this node yet.", &help.to_string())
 }
 
 fn nothing_matches(writer: &RowWriter<'_>) -> Html {
@@ -184,78 +197,6 @@ fn distance(a: &str, b: &str) -> usize {
         before = std::mem::replace(&mut row, next);
     }
     row.last().copied().unwrap_or(0)
-}
-
-/// The note for a list of several pages: the most frequent alert names, and labels to filter by.
-pub fn too_many(writer: &RowWriter<'_>, active: usize, groups: usize, shown: usize) -> Html {
-    let (query, request) = (writer.query, writer.request);
-    let wanted: Vec<&ShownAlert> = writer
-        .snapshot
-        .alerts
-        .iter()
-        .filter(|alert| alert.state() == AlertState::Active && query.filter.matches(alert))
-        .collect();
-    let mut names: HashMap<&str, usize> = HashMap::new();
-    for alert in &wanted {
-        *names.entry(alert.name()).or_default() += 1;
-    }
-    let mut names: Vec<(usize, &str)> = names.into_iter().map(|(name, n)| (n, name)).collect();
-    names.sort_unstable_by(|a, b| b.cmp(a));
-    let mut out = format!(
-        "<div class=\"note w\">{}<div><b>{} firing in {} groups</b>, most of them ",
-        Icon("warn", "f"),
-        number(active),
-        number(groups)
-    );
-    let most: Vec<String> = names
-        .iter()
-        .take(2)
-        .map(|(n, name)| {
-            format!(
-                "<a href=\"{}\">{}, {}</a>",
-                Plain(&query.with_label(request, "alertname", name)),
-                Shown(name),
-                number(*n)
-            )
-        })
-        .collect();
-    let _ = write!(out, "{}. The first {} groups are shown.", most.join(" and "), shown);
-    let narrowing = narrowing(&wanted);
-    if !narrowing.is_empty() {
-        out.push_str(" Narrow by ");
-        let links: Vec<String> = narrowing
-            .iter()
-            .map(|(name, value, percent)| {
-                format!("{} ({percent} %)", LabelLink { name, value, href: &query.with_label(request, name, value) })
-            })
-            .collect();
-        out.push_str(&links.join(", "));
-        out.push('.');
-    }
-    out.push_str("</div></div>");
-    Html(out)
-}
-
-/// Labels that many of the alerts have, but not nearly all: name, value, percent.
-fn narrowing<'s>(wanted: &[&'s ShownAlert]) -> Vec<(&'s str, &'s str, usize)> {
-    let step = wanted.len().div_ceil(SAMPLE).max(1);
-    let sample: Vec<&&ShownAlert> = wanted.iter().step_by(step).collect();
-    let mut pairs: HashMap<(&str, &str), usize> = HashMap::new();
-    for alert in &sample {
-        for pair in alert.labels().iter().filter(|(name, _)| *name != "alertname") {
-            *pairs.entry(pair).or_default() += 1;
-        }
-    }
-    let share = |n: usize| n * 100 / sample.len().max(1);
-    let mut best: Vec<_> = pairs.into_iter().filter(|(_, n)| (5..=95).contains(&share(*n))).collect();
-    best.sort_unstable_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-    let mut found: Vec<(&str, &str, usize)> = Vec::new();
-    for ((name, value), n) in best {
-        if found.len() < 3 && !found.iter().any(|(known, ..)| *known == name) {
-            found.push((name, value, share(n)));
-        }
-    }
-    found
 }
 
 #[cfg(test)]

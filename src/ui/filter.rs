@@ -1,6 +1,6 @@
 //! Which alerts are wanted: matchers, plain words, a receiver, states.
 
-use super::snapshot::{AlertState, Group, ShownAlert, Snapshot};
+use super::snapshot::{AlertState, Group, ShownAlert};
 use crate::alert::{
     Labels,
     matcher::{Matcher, ParseMode, parse_matcher, parse_matchers},
@@ -45,9 +45,8 @@ impl Filter {
             }
             items.push((text.to_owned(), Item::parse(text, mode)));
         }
-        let all = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
-        let states: Vec<AlertState> =
-            states.filter_map(|word| all.into_iter().find(|state| state.id() == word)).collect();
+        let all = || AlertState::SUPPRESSED.into_iter().chain([AlertState::Active]);
+        let states: Vec<AlertState> = states.filter_map(|word| all().find(|state| state.id() == word)).collect();
         let receiver = receiver.map(|text| (text.to_owned(), Anchored::new(text).map_err(|error| error.to_string())));
         Filter { items, receiver, states }
     }
@@ -103,17 +102,11 @@ impl Filter {
         self.states.is_empty()
             || self.states.iter().any(|state| match state {
                 AlertState::Active => alert.state_in(muted) == AlertState::Active,
+                AlertState::Acknowledged => alert.is_acknowledged,
                 AlertState::Silenced => !alert.silenced_by.is_empty(),
                 AlertState::Inhibited => alert.inhibited_by.is_some(),
                 AlertState::Muted => muted,
             })
-    }
-
-    /// The members of a group that are wanted.
-    pub fn members<'s>(&'s self, snapshot: &'s Snapshot, group: &'s Group) -> impl Iterator<Item = &'s ShownAlert> {
-        let wanted = self.matches_group(group);
-        let members = group.members.iter().filter(move |_| wanted).filter_map(|at| snapshot.alerts.get(*at));
-        members.filter(move |alert| self.matches(alert) && self.wants(alert, group.mutes(alert)))
     }
 }
 

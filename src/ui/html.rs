@@ -66,6 +66,25 @@ impl Display for Shown<'_> {
     }
 }
 
+/// As [`Shown`]. A long name may wrap before a capital or after an underscore.
+pub struct Breakable<'a>(pub &'a str);
+
+impl HtmlSafe for Breakable<'_> {}
+
+impl Display for Breakable<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const SHORT_MAX: usize = 20;
+        let (text, mut start) = (self.0, 0);
+        for (before, (at, c)) in text.chars().zip(text.char_indices().skip(1)) {
+            if text.len() > SHORT_MAX && (before == '_' || (before.is_lowercase() && c.is_uppercase())) {
+                write!(f, "{}<wbr>", Shown(text.get(start..at).unwrap_or_default()))?;
+                start = at;
+            }
+        }
+        Shown(text.get(start..).unwrap_or_default()).fmt(f)
+    }
+}
+
 /// Prose: lines and joined emoji are left as they are.
 pub struct Prose<'a>(pub &'a str);
 
@@ -292,13 +311,10 @@ pub fn cut(text: &str, chars: usize) -> String {
     }
 }
 
-/// Numbers over 9,999 get separators.
+/// With thousands separators.
 #[must_use]
 pub fn number(n: usize) -> String {
     let digits = n.to_string();
-    if n < 10_000 {
-        return digits;
-    }
     let mut out = String::with_capacity(digits.len() + 4);
     for (index, digit) in digits.chars().enumerate() {
         if index > 0 && (digits.len() - index).is_multiple_of(3) {
@@ -361,8 +377,8 @@ mod tests {
     }
 
     #[test]
-    fn numbers_have_separators_from_ten_thousand_on() {
-        assert_eq!(["9999", "10,000", "1,234,567"], [9_999, 10_000, 1_234_567].map(number));
+    fn numbers_have_thousands_separators() {
+        assert_eq!(["999", "1,000", "1,234,567"], [999, 1_000, 1_234_567].map(number));
         assert_eq!((count(1, "alert", "alerts"), count(0, "alert", "alerts")), ("1 alert".into(), "0 alerts".into()));
         assert_eq!((cut("abcdef", 3), cut("abc", 3)), ("abc…".into(), "abc".into()));
     }

@@ -22,6 +22,8 @@ pub struct Layout {
     pub assets: &'static str,
     pub firing: String,
     pub silences: String,
+    /// Empty if all receivers work.
+    pub failing: String,
     pub health: Health,
     pub login: Option<String>,
     pub read_only: bool,

@@ -16,8 +16,10 @@ use crate::alert::{
 /// How the list is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View {
-    /// As routed.
+    /// By the labels of the routes, each alert once.
     Groups,
+    /// The routing groups.
+    Routes,
     /// One table.
     Flat,
     /// Grouped by labels of the user's choice.
@@ -42,6 +44,8 @@ pub struct ListQuery {
     /// Groups to be opened.
     pub open: Vec<Fingerprint>,
     pub after: Option<SortKey>,
+    /// The list replaces itself when it changes.
+    pub is_wall: bool,
 }
 
 /// A position in a sorted list. The last key of a page is the cursor of the next.
@@ -52,6 +56,29 @@ pub struct SortKey {
     age: i64,
     name: String,
     id: u64,
+}
+
+impl View {
+    /// The value in URLs; `None` for the default.
+    fn id(self) -> Option<&'static str> {
+        match self {
+            View::Groups => None,
+            View::Routes => Some("routes"),
+            View::Flat => Some("flat"),
+            View::Custom => Some("custom"),
+        }
+    }
+}
+
+impl Sort {
+    /// The value in URLs; `None` for the default.
+    fn id(self) -> Option<&'static str> {
+        match self {
+            Sort::Severity => None,
+            Sort::Since => Some("since"),
+            Sort::Name => Some("name"),
+        }
+    }
 }
 
 impl SortKey {
@@ -98,6 +125,7 @@ impl ListQuery {
         let filter =
             Filter::parse(parameters.all("filter"), parameters.text("receiver"), parameters.all("state"), mode);
         let view = match parameters.text("view") {
+            Some("routes") => View::Routes,
             Some("flat") => View::Flat,
             Some("custom") => View::Custom,
             _ => View::Groups,
@@ -116,53 +144,46 @@ impl ListQuery {
             group_by: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
             open: parameters.all("open").filter_map(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint).collect(),
             after: parameters.text("after").and_then(SortKey::parse),
+            is_wall: parameters.text("wall") == Some("1"),
         }
     }
 
-    /// The list with these filters and states in place of its own; the first page.
-    fn address(&self, request: &PageRequest, path: &str, filters: &[&str], states: &[AlertState]) -> Address {
-        let mut address = request.to(path);
-        for filter in filters {
-            address = address.with("filter", filter);
-        }
-        if let Some((receiver, _)) = &self.filter.receiver {
-            address = address.with("receiver", receiver);
-        }
-        for state in states {
-            address = address.with("state", state.id());
-        }
-        match self.view {
-            View::Groups => {}
-            View::Flat => address = address.with("view", "flat"),
-            View::Custom => address = address.with("view", "custom").with("group", &self.group_by.join(",")),
-        }
-        match self.sort {
-            Sort::Severity => address,
-            Sort::Since => address.with("sort", "since"),
-            Sort::Name => address.with("sort", "name"),
-        }
+    /// The query parameters of the list's first page.
+    pub fn parameters(&self) -> Vec<(&'static str, String)> {
+        let mut all: Vec<_> = self.filters().map(|text| ("filter", text.to_owned())).collect();
+        all.extend(self.filter.receiver.iter().map(|(text, _)| ("receiver", text.clone())));
+        all.extend(self.filter.states.iter().map(|state| ("state", state.id().to_owned())));
+        all.extend(self.view.id().map(|id| ("view", id.to_owned())));
+        all.extend((self.view == View::Custom).then(|| ("group", self.group_by.join(","))));
+        all.extend(self.sort.id().map(|id| ("sort", id.to_owned())));
+        all.extend(self.is_wall.then(|| ("wall", "1".to_owned())));
+        all
     }
 
-    fn filters(&self) -> Vec<&str> {
-        self.filter.items.iter().map(|(text, _)| text.as_str()).collect()
+    fn filters(&self) -> impl Iterator<Item = &str> {
+        self.filter.items.iter().map(|(text, _)| text.as_str())
+    }
+
+    /// The first page of this list, with `values` for the parameter `name`.
+    fn replacing<'v>(&self, request: &PageRequest, name: &str, values: impl IntoIterator<Item = &'v str>) -> String {
+        let others = self.parameters().into_iter().filter(|(other, _)| *other != name);
+        let address = others.fold(request.to("alerts"), |to, (other, value)| to.with(other, &value));
+        values.into_iter().fold(address, |to, value| to.with(name, value)).done()
     }
 
     /// The first page of this list.
     pub fn here(&self, request: &PageRequest) -> Address {
-        self.address(request, "alerts", &self.filters(), &self.filter.states)
+        self.fragment(request, "alerts")
     }
 
     /// The URL of a fragment with the same query.
     pub fn fragment(&self, request: &PageRequest, path: &str) -> Address {
-        self.address(request, path, &self.filters(), &self.filter.states)
+        self.parameters().iter().fold(request.to(path), |to, (name, value)| to.with(name, value))
     }
 
     /// The list with `text` as its last filter, without a duplicate.
     pub fn with_filter(&self, request: &PageRequest, text: &str) -> String {
-        let mut filters = self.filters();
-        filters.retain(|filter| *filter != text);
-        filters.push(text);
-        self.address(request, "alerts", &filters, &self.filter.states).done()
+        self.replacing(request, "filter", self.filters().filter(|filter| *filter != text).chain([text]))
     }
 
     pub fn with_label(&self, request: &PageRequest, name: &str, value: &str) -> String {
@@ -171,46 +192,23 @@ impl ListQuery {
 
     /// The list without its filter number `index`.
     pub fn without_filter(&self, request: &PageRequest, index: usize) -> String {
-        let mut filters = self.filters();
-        if index < filters.len() {
-            filters.remove(index);
-        }
-        self.address(request, "alerts", &filters, &self.filter.states).done()
+        self.replacing(request, "filter", self.filters().take(index).chain(self.filters().skip(index + 1)))
     }
 
-    /// The list in these states.
     pub fn in_states(&self, request: &PageRequest, states: &[AlertState]) -> String {
-        self.address(request, "alerts", &self.filters(), states).done()
+        self.replacing(request, "state", states.iter().map(|state| state.id()))
     }
 
     pub fn in_view(&self, request: &PageRequest, view: View) -> String {
-        ListQuery {
-            filter: Filter::default(),
-            group_by: self.group_by.clone(),
-            open: vec![],
-            after: None,
-            view,
-            sort: self.sort,
-        }
-        .like(self, request)
+        self.replacing(request, "view", view.id())
     }
 
     pub fn sorted(&self, request: &PageRequest, sort: Sort) -> String {
-        ListQuery {
-            filter: Filter::default(),
-            group_by: self.group_by.clone(),
-            open: vec![],
-            after: None,
-            view: self.view,
-            sort,
-        }
-        .like(self, request)
+        self.replacing(request, "sort", sort.id())
     }
 
-    /// This layout with the filter of `other`.
-    fn like(mut self, other: &ListQuery, request: &PageRequest) -> String {
-        self.filter.receiver = other.filter.receiver.as_ref().map(|(text, pattern)| (text.clone(), pattern.clone()));
-        self.address(request, "alerts", &other.filters(), &other.filter.states).done()
+    pub fn on_wall(&self, request: &PageRequest, is_wall: bool) -> String {
+        self.replacing(request, "wall", is_wall.then_some("1"))
     }
 }
 

@@ -10,14 +10,16 @@ use http::{Response, StatusCode};
 use xxhash_rust::xxh64::xxh64;
 
 use super::{
-    alerts::{Counts, Totals, page_groups, page_rows, regrouped},
+    actions,
     context::Context,
+    failing,
+    grouping::{self, GroupPage, ListGroup, Member, ROWS_MAX},
     html::{self, Html, number},
     list_query::{ListQuery, View},
+    overview::Overview,
     request::PageRequest,
     response::{add_page_headers, html_answer, plain},
-    rows::{Members, ROWS_MAX, RowWriter},
-    snapshot::ShownAlert,
+    rows::RowWriter,
 };
 use crate::{
     alert::Fingerprint,
@@ -31,7 +33,8 @@ const NAMED_MAX: usize = 400;
 #[derive(Template)]
 #[template(path = "live.html")]
 struct LiveFragment {
-    sum: Totals,
+    overview: Overview,
+    failing: String,
     firing: String,
     groups: Vec<LiveGroup>,
     /// Of the table.
@@ -42,7 +45,9 @@ struct LiveGroup {
     id: String,
     /// False if the group still exists but has moved to another page.
     is_listed: bool,
+    mark: Html,
     meta: Html,
+    actions: Html,
     alerts: Vec<LiveAlert>,
     /// Alerts that came since its rows were sent.
     new: usize,
@@ -51,9 +56,9 @@ struct LiveGroup {
 struct LiveAlert {
     id: String,
     is_listed: bool,
-    mark: Html,
     /// Why the alert is suppressed; in the table, also its delivery state.
-    by: Option<Html>,
+    by: Html,
+    actions: Html,
 }
 
 /// The groups and alerts that the browser shows.
@@ -76,24 +81,17 @@ impl Shown {
 pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
-    let custom = (query.view == View::Custom).then(|| regrouped(snapshot, &query.group_by));
-    let regrouped_snapshot = custom.as_ref().unwrap_or(snapshot);
-    let writer = RowWriter {
-        dispatcher,
-        config: cx.config,
-        request,
-        query: &query,
-        snapshot: regrouped_snapshot,
-        nodes: cx.node_names(),
-    };
-    let sum = Counts::of(regrouped_snapshot, &query).sum(request, &query);
+    let writer = RowWriter::new(cx, dispatcher, &query);
+    let matching = grouping::matching(&query.filter, snapshot);
     let shown = Shown::read(request);
-    let (groups, rows) = if query.view == View::Flat {
-        (Vec::new(), table(&writer, &shown))
-    } else {
-        (groups(&writer, &shown), Vec::new())
+    let is_table = query.view == View::Flat;
+    let fragment = LiveFragment {
+        overview: Overview::of(cx, &query, &matching),
+        failing: failing::badge(&snapshot.failing),
+        firing: number(snapshot.firing()),
+        groups: if is_table { Vec::new() } else { groups(&writer, &shown, &matching) },
+        rows: if is_table { table(&writer, &shown, &matching) } else { Vec::new() },
     };
-    let fragment = LiveFragment { sum, firing: number(snapshot.firing()), groups, rows };
     let Ok(text) = fragment.render() else { return plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
     let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
     if request.query.text("have") == Some(&version) {
@@ -106,57 +104,53 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 }
 
 /// The groups of the page, and those that have moved off it.
-fn groups(writer: &RowWriter<'_>, shown: &Shown) -> Vec<LiveGroup> {
-    let listed = page_groups(writer);
-    let listed: Vec<Members<'_>> =
-        listed.active.into_iter().chain(listed.suppressed).map(|(_, members)| members).collect();
-    let on_page: HashSet<Fingerprint> = listed.iter().map(|members| members.group.id).collect();
-    let snapshot = writer.snapshot;
-    let off_page =
-        snapshot.groups.iter().filter(|group| shown.groups.contains(&group.id) && !on_page.contains(&group.id));
-    let off_page = off_page.filter_map(|group| Members::of(writer.query, snapshot, group));
-    let mut all: Vec<LiveGroup> = listed.iter().map(|members| group(writer, shown, members, true)).collect();
-    all.extend(off_page.map(|members| group(writer, shown, &members, false)));
-    all
+fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> Vec<LiveGroup> {
+    let all = grouping::groups(writer.query, writer.snapshot, matching);
+    let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
+    let page = GroupPage::of(writer.query, writer.snapshot, all);
+    off_page.retain(|group| page.iter().all(|listed| listed.id != group.id));
+    off_page.iter_mut().for_each(ListGroup::sort);
+    let listed = page.iter().map(|listed| group(writer, shown, listed, true));
+    listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect()
 }
 
-fn group(writer: &RowWriter<'_>, shown: &Shown, members: &Members<'_>, is_listed: bool) -> LiveGroup {
-    let is_shown = |id| shown.alerts.contains(&id);
-    let on_page = members.alerts.iter().filter(|alert| is_shown(alert.entry.fingerprint()));
-    let current = |alert: &&ShownAlert| {
-        let (mark, by) = writer.state_of(alert, members.group, members.group.state(alert));
-        LiveAlert { id: alert.entry.fingerprint().to_string(), is_listed: true, mark, by }
-    };
-    let alerts: Vec<LiveAlert> = on_page.map(current).collect();
+fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed: bool) -> LiveGroup {
+    let on_page = group.members.iter().filter(|member| shown.alerts.contains(&member.id()));
+    let alerts: Vec<LiveAlert> = on_page.map(|member| alert(writer, *member, true)).collect();
     // New alerts can be counted only if the browser has all rows of the group.
-    let is_open = !alerts.is_empty() && members.alerts.len() <= ROWS_MAX;
+    let is_open = !alerts.is_empty() && group.members.len() <= ROWS_MAX;
     LiveGroup {
-        id: members.group.id.to_string(),
+        id: group.id.to_string(),
         is_listed,
-        meta: writer.meta(members),
-        new: if is_open { members.alerts.len() - alerts.len() } else { 0 },
+        mark: group.members.first().map(|first| first.alert.severity.mark()).unwrap_or_default(),
+        meta: writer.meta(group),
+        actions: actions::of_group(writer, group).unwrap_or_default(),
+        new: if is_open { group.members.len() - alerts.len() } else { 0 },
         alerts,
     }
 }
 
 /// The rows of the page, and those that have moved off it.
-fn table(writer: &RowWriter<'_>, shown: &Shown) -> Vec<LiveAlert> {
-    let (query, snapshot) = (writer.query, writer.snapshot);
-    let listed: Vec<usize> = page_rows(writer).items.into_iter().map(|(_, at)| at).collect();
-    let of = |at: &usize, is_listed| {
-        let alert = snapshot.alerts.get(*at)?;
-        let group = snapshot.groups.get(alert.group)?;
-        let ((mark, _), by) = (writer.state_of(alert, group, alert.state()), Some(writer.status_cell(alert, group)));
-        Some(LiveAlert { id: alert.entry.fingerprint().to_string(), is_listed, mark, by })
-    };
-    let on_page: HashSet<Fingerprint> =
-        listed.iter().filter_map(|at| snapshot.alerts.get(*at)).map(|alert| alert.entry.fingerprint()).collect();
-    let off_page = snapshot.alerts.iter().enumerate().filter(|(_, alert)| {
-        let id = alert.entry.fingerprint();
-        shown.alerts.contains(&id) && !on_page.contains(&id)
+fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Vec<LiveAlert> {
+    let listed = grouping::table(writer.query, matching).items;
+    let off_page = matching.iter().filter(|member| {
+        shown.alerts.contains(&member.id())
+            && member.is_wanted(&writer.query.filter)
+            && listed.iter().all(|other| other.id() != member.id())
     });
-    let off_page =
-        off_page.filter(|(_, alert)| query.filter.matches(alert) && query.filter.wants(alert, !alert.is_unmuted));
-    let off_page: Vec<usize> = off_page.map(|(at, _)| at).collect();
-    listed.iter().filter_map(|at| of(at, true)).chain(off_page.iter().filter_map(|at| of(at, false))).collect()
+    let rows = listed.iter().map(|member| alert(writer, *member, true));
+    rows.chain(off_page.map(|member| alert(writer, *member, false))).collect()
+}
+
+fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAlert {
+    LiveAlert {
+        id: member.id().to_string(),
+        is_listed,
+        by: if writer.query.view == View::Flat {
+            writer.status_cell(member)
+        } else {
+            writer.reason(member).unwrap_or_default()
+        },
+        actions: actions::of_alert(writer, member).unwrap_or_default(),
+    }
 }

@@ -5,24 +5,28 @@
 //! `cluster`, `routes`, `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is
 //! silenced, inhibited or muted; the pages call a flush a *check*.
 //!
-//! Every page works without a script. `assets/script.js` adds live updates (`stream`, `live`), suggestions (`suggest`)
+//! Every page works without a script. The one in `assets` adds live updates (`stream`, `live`), suggestions (`suggest`)
 //! and shortcuts. Links are relative, so that they work below any prefix and behind proxies. Sockets and authentication
 //! belong to `web`.
 //!
 //! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
 //! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
 
+mod actions;
 mod alerts;
 mod cluster;
 mod context;
 mod csrf;
 mod decision_text;
+mod deliveries;
 mod editor;
 mod empty_lists;
 mod expire;
+mod failing;
 mod filter;
 mod forecast;
 mod form_body;
+mod grouping;
 mod help;
 mod html;
 mod last_silenced;
@@ -30,6 +34,7 @@ mod layout;
 mod lines;
 mod list_query;
 mod live;
+mod overview;
 mod paths;
 mod preview;
 mod reachability;
@@ -101,6 +106,8 @@ pub struct Ui {
     random: Random,
     /// Scheme, host and port of the external URL.
     origin: String,
+    /// `None` if the flag was not given. Its default, the host name, is often not reachable for users.
+    external_url: Option<String>,
     cache: SnapshotCache,
     listeners: Listeners,
     forms: FormReader,
@@ -113,10 +120,12 @@ impl Ui {
         let origin = url::Url::parse(&parts.external_url).map(|url| url.origin().ascii_serialization());
         let cache = SnapshotCache::new(&parts.api);
         let listeners = Listeners::new(cache.clone(), parts.api.dispatcher.clone(), &parts.api.metrics);
+        let is_default = parts.flags.iter().any(|flag| flag.name == "web.external-url" && flag.is_default);
         Arc::new(Ui {
             api: parts.api,
             random: parts.random,
             origin: origin.unwrap_or_default(),
+            external_url: (!is_default).then(|| parts.external_url.trim_end_matches('/').to_owned()),
             cache,
             listeners,
             forms: FormReader::default(),
@@ -149,6 +158,7 @@ impl Ui {
         let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
         let zone = zone(&form, &query, &parts.headers);
         let request = PageRequest {
+            base_url: base_url(&parts, endpoint, &self.origin),
             query,
             form,
             time: LocalTime::new(self.api.clock.now(), zone.as_deref()),
@@ -196,7 +206,9 @@ impl Ui {
         let cx = &Context::new(&self.api, &loaded.config, request, &snapshot);
         let ids = || if trusted.is_some() { &request.form } else { &request.query }.all("id").collect::<Vec<_>>();
         match (endpoint, trusted) {
-            (Endpoint::Alerts, None) => alerts::page(cx, dispatcher, self.api.last_received_at()),
+            (Endpoint::Alerts, None) => {
+                alerts::page(cx, dispatcher, self.api.last_received_at(), self.external_url.as_deref())
+            }
             (Endpoint::Group, None) => alerts::group_rows(cx, dispatcher),
             (Endpoint::Live, None) => live::fragment(cx, dispatcher),
             (Endpoint::Suggest, None) => suggest::fragment(cx),
@@ -231,6 +243,16 @@ impl Ui {
             _ => not_allowed(endpoint),
         }
     }
+}
+
+/// See [`PageRequest::base_url`]. `origin` supplies what the request does not say.
+fn base_url(parts: &http::request::Parts, endpoint: Endpoint<'_>, origin: &str) -> String {
+    let (scheme, default_host) = origin.split_once("://").unwrap_or(("http", "localhost:9093"));
+    let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
+    let host = host.or(parts.uri.authority().map(http::uri::Authority::as_str)).unwrap_or(default_host);
+    let page = url::Url::parse(&format!("{}://{host}{}", parts.uri.scheme_str().unwrap_or(scheme), parts.uri.path()));
+    let root = page.and_then(|page| page.join(endpoint.root()));
+    root.map_or_else(|_| origin.to_owned(), |root| root.as_str().trim_end_matches('/').to_owned())
 }
 
 /// A form's times are in the zone in which it was written, whatever was chosen since.

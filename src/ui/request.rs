@@ -105,6 +105,8 @@ pub struct Visitor {
 
 /// A parsed request.
 pub struct PageRequest {
+    /// The URL of the start page as the browser addressed it, without a trailing slash.
+    pub base_url: String,
     pub query: Pairs,
     /// The body of a form.
     pub form: Pairs,

@@ -9,8 +9,13 @@ use xxhash_rust::xxh64::xxh64;
 use super::paths::Endpoint;
 use crate::api::{Answer, Body};
 
-pub const STYLE: &str = include_str!("assets/style.css");
-pub const SCRIPT: &str = include_str!("assets/script.js");
+pub const STYLE: &str = concat!(include_str!("assets/style.css"), include_str!("assets/alerts.css"));
+pub const SCRIPT: &str = concat!(
+    include_str!("assets/script.js"),
+    include_str!("assets/views.js"),
+    include_str!("assets/wall.js"),
+    include_str!("assets/live.js")
+);
 
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \

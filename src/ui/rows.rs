@@ -3,19 +3,24 @@
 use std::fmt::Write as _;
 
 use super::{
+    actions,
+    context::Context,
+    deliveries,
+    grouping::{ListGroup, Member, ROWS_MAX},
     html::{
-        Html, Icon, Label, LabelLink, Linked, NamedIcon, Plain, Prose, Shown, count, cut, is_web_url, label,
+        Breakable, Html, Icon, Label, LabelLink, Linked, Plain, Prose, Shown, count, cut, is_web_url, label,
         matcher_text, number, shown_text,
     },
-    list_query::{ListQuery, View},
+    list_query::ListQuery,
+    overview::Counts,
     request::{PageRequest, escaped},
     severities::Severity,
-    snapshot::{AlertState, Delivery, DeliveryState, Group, ShownAlert, Snapshot},
+    snapshot::{AlertState, Group, ShownAlert, Snapshot},
     times::{LocalTime, Moment},
     title::{self, Title},
 };
 use crate::{
-    alert::{Labels, matcher::MatchOp},
+    alert::{Fingerprint, Labels, matcher::MatchOp},
     clock::Time,
     config::Config,
     dispatch::Dispatcher,
@@ -24,8 +29,12 @@ use crate::{
     timeinterval::TimeInterval,
 };
 
-/// Rows of one group that are sent at once.
-pub const ROWS_MAX: usize = 50;
+/// Labels in a closed row.
+const ROW_LABELS: usize = 3;
+/// Characters of the summary in a closed row.
+const SUMMARY_MAX: usize = 400;
+/// An annotation becomes a button if it is a URL and its name contains one of these words.
+const LINK_BUTTONS: [(&str, &str); 3] = [("runbook", "Runbook"), ("playbook", "Playbook"), ("dashboard", "Dashboard")];
 
 /// Builds the groups and rows of one list.
 pub struct RowWriter<'s> {
@@ -55,9 +64,9 @@ pub struct GroupView {
     pub more: Option<(String, String)>,
     /// URL and text of the link that opens a closed group.
     pub closed: (String, String),
-    pub silence: Option<String>,
+    pub actions: Option<Html>,
     pub why: Option<String>,
-    /// If all alerts are suppressed, the reason, with links.
+    /// If all alerts are suppressed, the reason for the first, with links.
     pub suppressed: Option<Html>,
     /// Where its rows come from, for the script.
     pub fragment: String,
@@ -67,7 +76,9 @@ pub struct GroupView {
 pub struct RowView {
     pub id: String,
     pub mark: Html,
-    pub is_suppressed: bool,
+    /// The alert name, unless the group shows it.
+    pub name: Option<Html>,
+    /// The labels that distinguish it.
     pub title: Vec<Html>,
     /// Without tags.
     pub plain_title: String,
@@ -79,116 +90,59 @@ pub struct RowView {
     pub by_linked: Option<Html>,
     pub annotations: Vec<(Html, Html)>,
     pub labels: Vec<Html>,
-    pub silence: Option<String>,
+    /// The buttons that change something. Without them, the row cannot be selected either.
+    pub actions: Option<Html>,
     pub why: String,
-    pub source: Option<String>,
+    /// Text and URL of the runbook, the dashboard and the source.
+    pub links: Vec<(&'static str, String)>,
 }
 
-/// The members of a group that are shown, in their order.
-pub struct Members<'s> {
-    pub group: &'s Group,
-    /// Active alerts first, then by severity, then the newest.
-    pub alerts: Vec<&'s ShownAlert>,
-    pub active: usize,
-    pub worst: Severity,
-    pub newest: i64,
-}
-
-impl<'s> Members<'s> {
-    pub fn of(query: &'s ListQuery, snapshot: &'s Snapshot, group: &'s Group) -> Option<Self> {
-        let alerts: Vec<&ShownAlert> = query.filter.members(snapshot, group).collect();
-        let active = alerts.iter().filter(|alert| group.state(alert) == AlertState::Active);
-        let (mut count, mut worst, mut newest) = (0, None::<&Severity>, i64::MIN);
-        for alert in active {
-            count += 1;
-            worst = Some(worst.map_or(&alert.severity, |worst| worst.min(&alert.severity)));
-            newest = newest.max(alert.starts_at.timestamp_millis());
-        }
-        let first = alerts.first()?;
-        let worst = worst
-            .unwrap_or_else(|| alerts.iter().map(|alert| &alert.severity).min().unwrap_or(&first.severity))
-            .clone();
-        if newest == i64::MIN {
-            newest = alerts.iter().map(|alert| alert.starts_at.timestamp_millis()).max().unwrap_or_default();
-        }
-        Some(Members { group, alerts, active: count, worst, newest })
+impl<'s> RowWriter<'s> {
+    pub fn new(cx: &Context<'s>, dispatcher: &'s Dispatcher, query: &'s ListQuery) -> Self {
+        let Context { config, request, snapshot, .. } = *cx;
+        RowWriter { dispatcher, config, request, query, snapshot, nodes: cx.node_names() }
     }
 
-    /// Puts the first [`ROWS_MAX`] in order.
-    fn sort(&mut self) {
-        let group = self.group;
-        let key = |alert: &&ShownAlert| {
-            let state = group.state(alert) != AlertState::Active;
-            (state, alert.severity.rank(), -alert.starts_at.timestamp_millis(), alert.entry.fingerprint())
-        };
-        if self.alerts.len() > ROWS_MAX {
-            self.alerts.select_nth_unstable_by_key(ROWS_MAX, key);
-            if let Some(first) = self.alerts.get_mut(..ROWS_MAX) {
-                first.sort_unstable_by_key(key);
-            }
-        } else {
-            self.alerts.sort_unstable_by_key(key);
-        }
-    }
-}
-
-impl RowWriter<'_> {
     fn time(&self) -> &LocalTime {
         &self.request.time
     }
 
-    /// `open`: with its rows.
-    pub fn group(&self, mut members: Members<'_>, open: bool) -> GroupView {
-        members.sort();
-        let group = members.group;
-        let id = group.id.to_string();
-        let title = Title::of(&members, group);
-        let rows = if open {
-            let shown = members.alerts.iter().take(ROWS_MAX);
-            shown.map(|alert| self.row(alert, group, group.state(alert), &title)).collect()
-        } else {
-            Vec::new()
-        };
-        let total = members.alerts.len();
-        let here = self.query.here(self.request).done();
+    /// The members must be in order. `open`: with its rows.
+    pub fn group(&self, group: &ListGroup<'_>, open: bool) -> GroupView {
+        let (id, first, total) = (group.id.to_string(), group.members.first(), group.members.len());
+        let mut rows = Vec::new();
+        if open {
+            let (title, shown) = (Title::of(group), group.members.iter().take(ROWS_MAX));
+            rows.extend(shown.map(|member| self.row(member.alert, member.group, member.state(), &title)));
+        }
         let more = (open && total > ROWS_MAX).then(|| {
             let mut address = self.query.here(self.request).with("view", "flat");
-            for (name, value) in group.info.labels.iter() {
+            for (name, value) in group.labels.iter() {
                 address = address.with("filter", &matcher_text(MatchOp::Equal, name, value));
             }
             (address.done(), format!("and {} more, as a table", number(total - ROWS_MAX)))
         });
-        let to_open =
-            if total == 1 { "Show the alert".to_owned() } else { format!("Show the {} alerts", number(total)) };
-        let join = if here.contains('?') { '&' } else { '?' };
+        let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
+        let (name, plain_name) = title::group_name(group);
+        let labels = group.labels.iter().filter(|(name, _)| *name != "alertname");
         GroupView {
-            is_critical: members.active > 0 && members.worst == Severity::Critical,
+            is_critical: first.is_some_and(|first| first.is_active() && first.alert.severity == Severity::Critical),
             is_open: open,
-            mark: self.group_mark(&members),
-            name: title.name(),
-            plain_name: title.plain_name(),
-            labels: group
-                .info
-                .labels
-                .iter()
-                .filter(|(name, _)| *name != "alertname")
-                .map(|(n, v)| Html::of(label(n, &cut(v, 56))))
-                .collect(),
-            hint: members.alerts.first().map(|alert| self.hint(alert, &title)).unwrap_or_default(),
-            meta: self.meta(&members),
+            mark: first.map(|first| first.alert.severity.mark()).unwrap_or_default(),
+            name,
+            plain_name,
+            labels: labels.map(|(name, value)| Html::of(label(name, &cut(value, 56)))).collect(),
+            hint: first.map(|first| cut(&summary(&first.alert.entry.lock().annotations), 200)).unwrap_or_default(),
+            meta: self.meta(group),
             rows,
             more,
-            closed: (format!("{here}{join}open={id}#g-{id}"), to_open),
-            silence: self
-                .request
-                .may_write()
-                .then(|| self.request.to("silences/new").with("from", &format!("g-{id}")).done()),
-            why: members.alerts.first().map(|alert| self.why(alert)),
-            suppressed: members
-                .alerts
-                .first()
-                .filter(|_| members.active == 0)
-                .map(|alert| Html(format!("{} {}", group.state(alert).word(), self.suppressed_by(alert, group)))),
+            closed: (
+                format!("{}#g-{id}", here.with("open", &id).done()),
+                format!("Show {}", count(total, "alert", "alerts")),
+            ),
+            actions: actions::of_group(self, group),
+            why: first.map(|first| self.why(first.alert)),
+            suppressed: first.filter(|_| !open).and_then(|first| self.reason(*first)),
             fragment: self.query.fragment(self.request, "ui/group").with("g", &id).done(),
             id,
         }
@@ -198,126 +152,60 @@ impl RowWriter<'_> {
         self.request.to(&format!("why/{}", alert.entry.fingerprint())).done()
     }
 
-    fn group_mark(&self, members: &Members<'_>) -> Html {
-        if members.active > 0 {
-            return members.worst.mark();
-        }
-        let state = members.alerts.iter().map(|alert| members.group.state(alert)).min().unwrap_or(AlertState::Silenced);
-        Html::of(NamedIcon(state.id(), "suppressed", state.word().to_owned()))
-    }
-
-    fn hint(&self, alert: &ShownAlert, title: &Title) -> String {
-        let text = summary(&alert.entry.lock().annotations);
-        let value = title.labels(alert.labels()).next().map(|(_, value)| cut(value, 40));
-        match (value, text.is_empty()) {
-            (Some(value), false) => format!("{value}: {text}"),
-            (Some(value), true) => value,
-            (None, _) => text,
-        }
-    }
-
-    /// The group's counts and delivery state.
-    pub fn meta(&self, members: &Members<'_>) -> Html {
+    /// The group's counts, and its receivers or why it is suppressed.
+    pub fn meta(&self, group: &ListGroup<'_>) -> Html {
+        let counts = Counts::of(&group.members);
         let mut out = String::from("<span class=\"cnt\">");
-        let mut by_rank = [0usize; 4];
-        let mut by_state = [0usize; 3];
-        for alert in &members.alerts {
-            let slot = match members.group.state(alert) {
-                AlertState::Active => by_rank.get_mut(usize::from(alert.severity.rank())),
-                AlertState::Silenced => by_state.get_mut(0),
-                AlertState::Inhibited => by_state.get_mut(1),
-                AlertState::Muted => by_state.get_mut(2),
-            };
-            if let Some(slot) = slot {
-                *slot += 1;
-            }
+        for (_, name, n) in counts.severities() {
+            let _ = write!(out, "<span>{} {name}</span> ", number(n));
         }
-        for (n, word) in by_rank.into_iter().zip(["critical", "warning", "info", "other"]) {
-            if n > 0 {
-                let _ = write!(out, "<span>{} {word}</span>", number(n));
-            }
+        for (state, n) in counts.states() {
+            let _ = write!(out, "<span class=\"suppressed\">{} {}</span> ", number(n), state.word());
         }
-        for (n, word) in by_state.into_iter().zip(["silenced", "inhibited", "muted by time"]) {
-            if n > 0 {
-                let _ = write!(out, "<span class=\"suppressed\">{} {word}</span>", number(n));
-            }
-        }
-        out.push_str("</span>");
-        if members.active == 0 {
-            let by = members.alerts.first().map(|alert| self.suppressed_by_unlinked(alert, members.group));
-            let _ = write!(out, "<span class=\"delivery\">{}</span>", by.unwrap_or_default());
-        } else if self.query.view != View::Custom {
-            self.push_delivery(
-                &mut out,
-                &Delivery::of(self.dispatcher, &members.group.info, self.snapshot.now, &self.nodes),
-            );
-        }
-        Html(out)
-    }
-
-    fn push_delivery(&self, out: &mut String, delivery: &Delivery) {
-        let time = self.time();
-        let (class, words) = match &delivery.kind {
-            DeliveryState::Notified { at, by } => {
-                let by = by.as_ref().map(|by| format!("<span class=\"byn\"> by {}</span>", Shown(by)));
-                let icon = Icon("ok", "good");
-                let next = time.clock(delivery.next_flush);
-                (
-                    " ok",
-                    format!(
-                        "{icon} notified {}{} <span class=\"dim nx\">· next check {next}</span>",
-                        time.clock(*at),
-                        by.unwrap_or_default()
-                    ),
-                )
-            }
-            DeliveryState::Failing { since, error, tries, next } => {
-                let next = next.map(|next| format!(" <span class=\"dim nx\">· next try {}</span>", time.clock(next)));
-                let (icon, tries) = (Icon("fail", "crit"), count(*tries as usize, "try", "tries"));
-                let error = cut(error, 90);
-                (
-                    " fail",
-                    format!(
-                        "{icon} not delivered since {} ({tries}): {}{}",
-                        time.short(*since),
-                        Shown(&error),
-                        next.unwrap_or_default()
-                    ),
-                )
-            }
-            DeliveryState::Sending => ("", format!("{} sending now", Icon("wait", "info"))),
-            DeliveryState::Waiting => (
-                "",
-                format!("{} not sent yet; first check at {}", Icon("wait", "info"), time.clock(delivery.next_flush)),
-            ),
-            DeliveryState::NoIntegration => {
-                ("", format!("{} notifies nobody: it has no integration", Icon("none", "dim")))
-            }
-            DeliveryState::NotSent => (
-                "",
-                format!(
-                    "{} not sent yet <span class=\"dim nx\">· next check {}</span>",
-                    Icon("wait", "info"),
-                    time.clock(delivery.next_flush)
-                ),
-            ),
+        let status = match group.members.first().and_then(|first| self.reason(*first)) {
+            Some(reason) => format!("<span class=\"delivery\">{}</span>", without_links(&reason)),
+            None => deliveries::of(self, &group.members).0,
         };
-        let _ = write!(
-            out,
-            "<span class=\"delivery{class}\"><span class=\"rcv\">{}</span> {words}</span>",
-            Shown(&delivery.receiver)
-        );
+        Html(format!("{out}</span><span class=\"deliveries\">{status}</span>"))
     }
 
-    /// [`Self::suppressed_by`] without links, for use inside clickable elements.
-    pub fn suppressed_by_unlinked(&self, alert: &ShownAlert, group: &Group) -> Html {
-        let linked = self.suppressed_by(alert, group).0;
-        let mut parts = linked.split("<a href=\"");
-        let mut out = parts.next().unwrap_or_default().to_owned();
-        for part in parts {
-            out.push_str(part.split_once("\">").map_or(part, |(_, words)| words));
-        }
-        Html(out.replace("</a>", ""))
+    /// The state of a suppressed alert and its cause, with a link.
+    pub fn reason(&self, member: Member<'_>) -> Option<Html> {
+        let state = Some(member.state()).filter(|state| *state != AlertState::Active)?;
+        let text = match self.snapshot.acknowledgement(member.alert) {
+            Some(silence) => self.acknowledged_by(silence),
+            None => format!("{} {}", state.word(), self.suppressed_by(member.alert, member.group)),
+        };
+        Some(Html(format!("{} {text}", Icon(state.id(), "suppressed"))))
+    }
+
+    fn acknowledged_by(&self, silence: &Silence) -> String {
+        let href = self.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done();
+        let name = if silence.created_by.is_empty() { "somebody" } else { &*silence.created_by };
+        let note = silence.acknowledgement().filter(|note| !matches!(*note, "" | "acknowledged"));
+        format!(
+            "<a href=\"{}\"><b><bdi>{}</bdi> is on it</b></a> since {}{}",
+            Plain(&href),
+            Shown(&cut(name, 40)),
+            self.time().short(silence.starts_at),
+            note.map(|note| format!(" · {}", Shown(&cut(note, 80)))).unwrap_or_default()
+        )
+    }
+
+    /// Names the source by the labels that the rule compares, and the rule by its name if it has one.
+    fn inhibited_by(&self, source: Fingerprint, rule_index: usize) -> String {
+        let rule = self.config.inhibit_rules.get(rule_index);
+        let is_compared = |name: &str| rule.is_some_and(|rule| rule.equal.iter().any(|equal| equal == name));
+        let text = self.snapshot.find(source).map(ShownAlert::labels).map_or("an alert".to_owned(), |labels| {
+            let compared = labels.restricted(|name| name == "alertname" || is_compared(name));
+            alert_summary(if compared.len() > 1 { &compared } else { labels })
+        });
+        let rule = match rule.filter(|rule| !rule.name.is_empty()) {
+            Some(rule) => format!("“{}”", Shown(&cut(&rule.name, 60))),
+            None => (rule_index + 1).to_string(),
+        };
+        let href = self.request.to(&format!("why/{source}")).done();
+        format!("by <a href=\"{}\">{}</a>, rule {rule}", Plain(&href), Shown(&text))
     }
 
     /// The silence, alert or interval that suppresses an alert, with a link; empty if there is none.
@@ -339,10 +227,7 @@ impl RowWriter<'_> {
                 let _ = write!(out, " and {} more", alert.silenced_by.len() - 1);
             }
         } else if let Some((source, rule)) = alert.inhibited_by {
-            let href = self.request.to(&format!("why/{source}")).done();
-            let name =
-                self.snapshot.find(source).map_or_else(|| "an alert".to_owned(), |alert| alert_summary(alert.labels()));
-            let _ = write!(out, "by <a href=\"{}\">{}</a>, rule {}", Plain(&href), Shown(&name), rule + 1);
+            out = self.inhibited_by(source, rule);
         } else if let Some((suppression, names)) = &group.info.muted_by {
             let href = self.request.to("routes").done();
             let named = names.iter().map(|name| Shown(name).to_string()).collect::<Vec<_>>().join(", ");
@@ -363,72 +248,34 @@ impl RowWriter<'_> {
     }
 
     /// For the table: why the alert is suppressed, or else the delivery state of each receiver.
-    pub fn status_cell(&self, alert: &ShownAlert, group: &Group) -> Html {
-        let state = alert.state();
-        if state != AlertState::Active {
-            return Html(format!(
-                "<span class=\"suppressed\">{} {}</span>",
-                state.word(),
-                self.suppressed_by(alert, group)
-            ));
+    pub fn status_cell(&self, member: Member<'_>) -> Html {
+        match self.reason(member) {
+            Some(reason) => Html(format!("<span class=\"suppressed\">{reason}</span>")),
+            None => deliveries::of(self, &[member]),
         }
-        let mut groups = self.snapshot.groups_of(alert);
-        if groups.iter().any(|group| group.has_integrations()) {
-            groups.retain(|group| group.has_integrations());
-        }
-        Html(groups.into_iter().map(|group| self.short_delivery(group).0).collect::<Vec<_>>().join("<br>"))
     }
 
-    fn short_delivery(&self, group: &Group) -> Html {
-        let delivery = Delivery::of(self.dispatcher, &group.info, self.snapshot.now, &self.nodes);
-        let (icon, word) = match delivery.kind {
-            _ if group.info.muted_by.is_some() => (Icon("muted", "suppressed"), "muted by time"),
-            DeliveryState::Notified { .. } => (Icon("ok", "good"), "notified"),
-            DeliveryState::Failing { .. } => (Icon("fail", "crit"), "not delivered"),
-            DeliveryState::Sending => (Icon("wait", "info"), "sending"),
-            DeliveryState::Waiting => (Icon("wait", "info"), "not sent yet"),
-            DeliveryState::NotSent => (Icon("wait", "info"), "not sent"),
-            DeliveryState::NoIntegration => (Icon("none", "dim"), "notifies nobody"),
-        };
-        Html(format!(
-            "<span class=\"two\">{}</span> {icon} <span class=\"dim\">{word}</span>",
-            Shown(&delivery.receiver)
-        ))
-    }
-
-    /// The alert's icon, and why it is suppressed, without links.
-    pub fn state_of(&self, alert: &ShownAlert, group: &Group, state: AlertState) -> (Html, Option<Html>) {
-        if state == AlertState::Active {
-            return (alert.severity.mark(), None);
-        }
-        let mark = NamedIcon(state.id(), "suppressed", state.word().to_owned());
-        (Html::of(mark), Some(Html(format!("{} {}", state.word(), self.suppressed_by_unlinked(alert, group)))))
-    }
-
-    pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title) -> RowView {
-        let content = alert.entry.alert();
-        let fingerprint = alert.entry.fingerprint();
-        let (pairs, more) = title.shown(alert.labels());
-        let (mark, by) = self.state_of(alert, group, state);
-        // Two values, because many alerts share a name.
-        let plain_title = pairs.iter().take(2).map(|(_, value)| cut(value, 80)).collect::<Vec<_>>().join(" ");
-        let mut words: Vec<Html> = pairs.iter().map(|(name, value)| title::word(name, value)).collect();
-        if more > 0 {
-            words.push(Html(format!("<span class=\"dim\">and {more} more</span>")));
-        }
+    pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
+        let (content, member) = (alert.entry.alert(), Member { alert, group });
+        let (text, pairs) = (cut(&summary(&content.annotations), SUMMARY_MAX), title.labels(alert.labels()));
+        // A row is never empty.
+        let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
+        let plain_title = format!("{} {}", alert.name(), pairs.first().map_or("", |(_, value)| value));
+        let reason = self.reason(member).filter(|_| state != AlertState::Active);
+        let (mut links, others) = split_annotations(&content.annotations, &text);
+        links.extend(is_web_url(&content.generator_url).then(|| ("Source", content.generator_url.to_string())));
         RowView {
-            id: fingerprint.to_string(),
-            mark,
-            is_suppressed: state != AlertState::Active,
-            title: words,
-            plain_title: shown_text(&plain_title),
+            id: member.id().to_string(),
+            mark: alert.severity.mark(),
+            name: name.map(|name| Html(format!("<bdi>{}</bdi>", Breakable(name)))),
+            title: pairs.iter().take(ROW_LABELS).map(|(name, value)| Html::of(label(name, &cut(value, 120)))).collect(),
+            plain_title: shown_text(&cut(plain_title.trim(), 120)),
             since: self.time().short(alert.starts_at),
             ago: self.time().ago(alert.starts_at),
-            text: Html::of(Prose(&cut(&summary(&content.annotations), 400))),
-            by,
-            by_linked: (state != AlertState::Active)
-                .then(|| Html(format!("{} {}", state.word(), self.suppressed_by(alert, group)))),
-            annotations: annotations(&content.annotations),
+            text: Html::of(Prose(&text)),
+            by: reason.as_ref().map(without_links),
+            by_linked: reason,
+            annotations: annotations(&others),
             labels: alert
                 .labels()
                 .iter()
@@ -436,14 +283,36 @@ impl RowWriter<'_> {
                     Html::of(LabelLink { name, value, href: &self.query.with_label(self.request, name, value) })
                 })
                 .collect(),
-            silence: self
-                .request
-                .may_write()
-                .then(|| self.request.to("silences/new").with("from", &fingerprint.to_string()).done()),
+            actions: actions::of_alert(self, member),
             why: self.why(alert),
-            source: Some(&*content.generator_url).filter(|url| is_web_url(url)).map(str::to_owned),
+            links,
         }
     }
+}
+
+/// For use inside clickable elements.
+fn without_links(html: &Html) -> Html {
+    let mut parts = html.0.split("<a href=\"");
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        out.push_str(part.split_once("\">").map_or(part, |(_, text)| text));
+    }
+    Html(out.replace("</a>", ""))
+}
+
+/// The annotations that become buttons, and the rest. The summary is repeated only if it has links.
+fn split_annotations(annotations: &Labels, summary: &str) -> (Vec<(&'static str, String)>, Labels) {
+    let (mut links, mut others) = (Vec::new(), Vec::new());
+    for (name, value) in annotations.iter() {
+        let button = LINK_BUTTONS.into_iter().find(|(word, _)| name.to_ascii_lowercase().contains(word));
+        let button = button.filter(|(_, text)| links.iter().all(|(used, _)| used != text));
+        match button {
+            Some((_, text)) if !value.contains(' ') && is_web_url(value) => links.push((text, value.to_owned())),
+            _ if value.trim() == summary && !value.contains("://") => {}
+            _ => others.push((name, value)),
+        }
+    }
+    (links, Labels::from_pairs(others))
 }
 
 /// A silence's comment and author.
@@ -460,11 +329,7 @@ pub fn silence_summary(silence: &Silence) -> Html {
 /// An alert's name and one identifying label.
 pub fn alert_summary(labels: &Labels) -> String {
     let name = labels.get("alertname").unwrap_or("an alert");
-    match labels
-        .get("instance")
-        .map(|value| ("instance", value))
-        .or_else(|| labels.iter().find(|(n, _)| !matches!(*n, "alertname" | "severity")))
-    {
+    match title::identifying(labels).first() {
         Some((label, value)) => format!("{} {label}={}", cut(name, 60), cut(value, 60)),
         None => cut(name, 60),
     }

@@ -333,7 +333,7 @@ pub async fn detail_page(
         let mut row = writer.row(alert, group, alert.state(), &title);
         if alert.silenced_by == [silence.id.clone()] {
             // Do not repeat the page's own silence in each row.
-            (row.by, row.by_linked, row.silence) = (None, None, None);
+            (row.by, row.by_linked, row.actions) = (None, None, None);
         }
         Some(row)
     });

@@ -7,13 +7,16 @@ use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{task::JoinHandle, time::Instant};
 
-use super::severities::Severity;
+use super::{
+    failing::{self, FailingReceiver},
+    severities::Severity,
+};
 use crate::{
     alert::{Entry, Fingerprint, FingerprintMap, Labels},
     alert_store::Alerts,
     api::Handles,
     clock::{Clock, Time},
-    dispatch::{Dispatcher, GroupSnapshot},
+    dispatch::{DeliveryStatus, Dispatcher, GroupSnapshot},
     silence::{Silence, SilenceId, Silences},
 };
 
@@ -31,6 +34,9 @@ pub struct Snapshot {
     by_fingerprint: FingerprintMap<usize>,
     /// The silences that match an alert.
     pub silences: HashMap<SilenceId, Arc<Silence>>,
+    /// How many alerts each of them matches.
+    pub silenced_counts: HashMap<SilenceId, usize>,
+    pub failing: Vec<FailingReceiver>,
     /// When any alert was last posted or refreshed.
     pub last_update: Option<Time>,
     firing: usize,
@@ -43,6 +49,8 @@ pub struct ShownAlert {
     pub severity: Severity,
     pub starts_at: Time,
     pub silenced_by: Vec<SilenceId>,
+    /// One of its silences is an acknowledgement.
+    pub is_acknowledged: bool,
     /// The source, and the index of the rule.
     pub inhibited_by: Option<(Fingerprint, usize)>,
     /// It is in a group that is not muted by time.
@@ -59,24 +67,31 @@ pub struct Group {
     pub id: Fingerprint,
     /// Indices of [`Snapshot::alerts`], in no order.
     pub members: Vec<usize>,
-    /// Made by the user, not by a route.
-    pub is_custom: bool,
+    /// The id of the group in the default view, which merges routing groups with the same labels.
+    pub merged_id: Fingerprint,
+    /// Its oldest notification that cannot be delivered.
+    pub failure: Option<Box<DeliveryStatus>>,
 }
 
 /// Whether an alert is suppressed, and by what.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
     Active,
+    /// A kind of `Silenced` that only lists tell apart: see [`super::grouping::Member::state`].
+    Acknowledged,
     Silenced,
     Inhibited,
     Muted,
 }
 
 impl AlertState {
+    pub const SUPPRESSED: [Self; 4] = [Self::Acknowledged, Self::Silenced, Self::Inhibited, Self::Muted];
+
     /// The icon's name and the value in URLs.
     pub fn id(self) -> &'static str {
         match self {
             AlertState::Active => "active",
+            AlertState::Acknowledged => "acknowledged",
             AlertState::Silenced => "silenced",
             AlertState::Inhibited => "inhibited",
             AlertState::Muted => "muted",
@@ -86,6 +101,7 @@ impl AlertState {
     pub fn word(self) -> &'static str {
         match self {
             AlertState::Active => "firing",
+            AlertState::Acknowledged => "acknowledged",
             AlertState::Silenced => "silenced",
             AlertState::Inhibited => "inhibited",
             AlertState::Muted => "muted by time",
@@ -94,7 +110,7 @@ impl AlertState {
 }
 
 impl ShownAlert {
-    /// Indices of [`Snapshot::groups`]; not valid in a regrouped snapshot.
+    /// Indices of [`Snapshot::groups`].
     pub fn group_indices(&self) -> impl Iterator<Item = usize> {
         std::iter::once(self.group).chain(self.more_groups.iter().copied())
     }
@@ -133,12 +149,12 @@ impl Group {
 
     /// The alert's state in this group.
     pub fn state(&self, alert: &ShownAlert) -> AlertState {
-        alert.state_in(self.mutes(alert))
+        alert.state_in(self.is_muted())
     }
 
     /// Whether it is muted by time.
-    pub fn mutes(&self, alert: &ShownAlert) -> bool {
-        if self.is_custom { !alert.is_unmuted } else { self.info.muted_by.is_some() }
+    pub fn is_muted(&self) -> bool {
+        self.info.muted_by.is_some()
     }
 
     /// The `alertname`, if the group has that label.
@@ -157,6 +173,8 @@ impl Snapshot {
             groups: Vec::new(),
             by_fingerprint: FingerprintMap::with_capacity_and_hasher(sources.alerts.len(), Default::default()),
             silences: HashMap::new(),
+            silenced_counts: HashMap::new(),
+            failing: Vec::new(),
             last_update: None,
             firing: 0,
         };
@@ -188,6 +206,7 @@ impl Snapshot {
                     severity: Severity::of(entry.labels()),
                     starts_at,
                     silenced_by: sources.silences.silenced_by(fingerprint, entry.labels(), now),
+                    is_acknowledged: false,
                     inhibited_by: inhibitor.inhibited_by(entry.labels(), now),
                     is_unmuted: unmuted,
                     group: index,
@@ -196,50 +215,41 @@ impl Snapshot {
                 });
             }
             if !members.is_empty() {
-                snapshot.groups.push(Group { id: info.id(), info, members, is_custom: false });
+                let id = info.id();
+                // Without labels, only the route says what the alerts have in common.
+                let merged_id = if info.labels.is_empty() { id } else { info.labels.fingerprint() };
+                snapshot.groups.push(Group { id, info, members, merged_id, failure: None });
             }
         }
         snapshot.find_silences(&sources.silences);
+        snapshot.failing = failing::find(&sources.dispatcher, &mut snapshot.groups, &snapshot.alerts);
         snapshot.firing = snapshot.alerts.iter().filter(|alert| alert.state() == AlertState::Active).count();
         snapshot
     }
 
-    /// The same alerts in groups of those with equal `labels`.
-    pub fn regrouped(&self, labels: impl Fn(&Labels) -> Labels) -> Snapshot {
-        let mut indices: HashMap<Labels, usize> = HashMap::new();
-        let mut groups: Vec<Group> = Vec::new();
-        for (at, alert) in self.alerts.iter().enumerate() {
-            let Some(routed) = self.groups.get(alert.group) else { continue };
-            let labels = labels(alert.labels());
-            let index = *indices.entry(labels.clone()).or_insert_with(|| {
-                let mut info = routed.info.clone();
-                (info.muted_by, info.labels) = (None, labels.clone());
-                groups.push(Group { info, id: labels.fingerprint(), members: Vec::new(), is_custom: true });
-                groups.len() - 1
-            });
-            if let Some(group) = groups.get_mut(index) {
-                group.members.push(at);
+    fn find_silences(&mut self, silences: &Silences) {
+        for alert in &mut self.alerts {
+            for id in &alert.silenced_by {
+                if !self.silences.contains_key(id)
+                    && let Some((silence, _)) = silences.get(id.as_str())
+                {
+                    self.silences.insert(id.clone(), silence);
+                }
+                *self.silenced_counts.entry(id.clone()).or_default() += 1;
+                alert.is_acknowledged |= self.silences.get(id).is_some_and(|s| s.acknowledgement().is_some());
             }
-        }
-        Snapshot {
-            now: self.now,
-            alerts: self.alerts.clone(),
-            groups,
-            by_fingerprint: self.by_fingerprint.clone(),
-            silences: self.silences.clone(),
-            last_update: self.last_update,
-            firing: self.firing,
         }
     }
 
-    fn find_silences(&mut self, silences: &Silences) {
-        for id in self.alerts.iter().flat_map(|alert| &alert.silenced_by) {
-            if !self.silences.contains_key(id)
-                && let Some((silence, _)) = silences.get(id.as_str())
-            {
-                self.silences.insert(id.clone(), silence);
-            }
-        }
+    pub fn silences_of<'s>(&'s self, alert: &'s ShownAlert) -> impl Iterator<Item = &'s Silence> {
+        alert.silenced_by.iter().filter_map(|id| self.silences.get(id).map(Arc::as_ref))
+    }
+
+    /// The alert's oldest acknowledgement.
+    pub fn acknowledgement<'s>(&'s self, alert: &'s ShownAlert) -> Option<&'s Silence> {
+        self.silences_of(alert)
+            .filter(|silence| silence.acknowledgement().is_some())
+            .min_by_key(|silence| silence.starts_at)
     }
 
     pub fn find(&self, fingerprint: Fingerprint) -> Option<&ShownAlert> {
@@ -281,7 +291,7 @@ struct Sources {
 #[derive(Default)]
 struct CacheState {
     cached: Option<Cached>,
-    /// Incremented by [`SnapshotCache::clear`], so that a snapshot begun earlier is not cached.
+    /// Incremented after a change, so that a snapshot begun earlier is not cached.
     generation: u64,
     /// A background refresh is running.
     is_refreshing: bool,
@@ -317,6 +327,15 @@ impl SnapshotCache {
             Some((snapshot, _)) => snapshot,
             None => self.refresh(self.generation()).await,
         }
+    }
+
+    /// A snapshot of this moment. It replaces the cached one and any that is being taken.
+    pub async fn fresh_snapshot(&self) -> Arc<Snapshot> {
+        if !self.is_large() {
+            return Arc::new(Snapshot::of(&self.sources));
+        }
+        self.lock().generation += 1;
+        self.refresh(self.generation()).await
     }
 
     /// For suggestions, which must be fast: may return a snapshot that is minutes old, and then refreshes it in the
@@ -387,7 +406,6 @@ pub struct Delivery {
 }
 
 /// See [`Delivery`].
-#[derive(Hash)]
 pub enum DeliveryState {
     /// When, and by which node if that is known.
     Notified { at: Time, by: Option<String> },
@@ -399,25 +417,24 @@ pub enum DeliveryState {
     Waiting,
     /// Flushed without a notification: all alerts were suppressed, or another node sends.
     NotSent,
+    /// By a time interval.
+    Muted,
     /// Its receiver has no integration.
     NoIntegration,
 }
 
 impl Delivery {
     /// `nodes`: the names by which writers of the log are known.
-    pub fn of(dispatcher: &Dispatcher, info: &GroupSnapshot, now: Time, nodes: &[String]) -> Self {
+    pub fn of(dispatcher: &Dispatcher, group: &Group, now: Time, nodes: &[String]) -> Self {
+        let info = &group.info;
         let integrations = dispatcher.integration_statuses(info);
-        let failing = integrations.iter().find_map(|integration| {
-            let delivery = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0)?;
-            let error = delivery.error.clone().unwrap_or_else(|| "no answer".to_owned());
-            let error = format!("{} {error}", integration.kind);
-            Some(DeliveryState::Failing {
-                since: delivery.since,
-                error,
-                tries: delivery.failures,
-                next: delivery.next_try,
-            })
+        let failing = group.failure.as_ref().map(|failure| DeliveryState::Failing {
+            since: failure.since,
+            error: failure.error.clone().unwrap_or_default(),
+            tries: failure.failures,
+            next: failure.next_try,
         });
+        let muted = group.is_muted().then_some(DeliveryState::Muted);
         let notified = integrations
             .iter()
             .filter_map(|integration| integration.last_notified.filter(|_| integration.is_open))
@@ -429,7 +446,7 @@ impl Delivery {
         let is_sending = integrations
             .iter()
             .any(|integration| integration.delivery.as_ref().is_some_and(|delivery| delivery.is_running));
-        let kind = failing.or(notified).unwrap_or(if integrations.is_empty() {
+        let kind = muted.or(failing).or(notified).unwrap_or(if integrations.is_empty() {
             DeliveryState::NoIntegration
         } else if is_sending {
             DeliveryState::Sending

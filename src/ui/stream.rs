@@ -5,6 +5,7 @@
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
+    mem::discriminant,
     sync::Arc,
     time::Duration,
 };
@@ -17,7 +18,7 @@ use tokio::{sync::mpsc, task::AbortHandle, time::sleep};
 
 use super::{
     response::add_page_headers,
-    snapshot::{Delivery, Snapshot, SnapshotCache},
+    snapshot::{Delivery, DeliveryState, Snapshot, SnapshotCache},
 };
 use crate::{
     api::{Answer, Body},
@@ -25,11 +26,16 @@ use crate::{
     metrics::Metrics,
 };
 
-/// Concurrent streams. Hidden browser tabs close theirs.
+/// Concurrent streams. Hidden browser tabs close theirs, except in wall-screen mode.
 const LISTENERS_MAX: usize = 256;
 /// Time between checks for changes; longer with many alerts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_LARGE: Duration = Duration::from_secs(5);
+/// A new or resolved alert brings the next check forward. The dispatcher's counter is read this often.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The shortest time between such checks. It grows with the number of alerts, which bounds the CPU time of checks.
+const EARLY_GAP_MIN: Duration = Duration::from_millis(500);
+const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
 /// Checks without a change before a keep-alive is sent.
 const IDLE_CHECKS_MAX: u32 = 5;
 
@@ -131,9 +137,14 @@ async fn watch(listeners: Listeners) {
     // The first check always reports a change, to cover the time between loading a page and opening its stream.
     let mut known = None;
     let mut idle_checks = 0;
+    let (mut change_count, mut gap) = (None, Duration::ZERO);
     loop {
-        sleep(if listeners.cache.is_large() { CHECK_INTERVAL_LARGE } else { CHECK_INTERVAL }).await;
-        let now = Some(state_hash(&*listeners.cache.snapshot().await, &listeners.dispatcher));
+        let is_early = wait_for_check(&listeners, change_count, gap).await;
+        change_count = Some(listeners.dispatcher.change_count());
+        let snapshot = listeners.cache.fresh_snapshot().await;
+        let alerts = u32::try_from(snapshot.alerts.len()).unwrap_or(u32::MAX);
+        gap = if is_early { EARLY_GAP_MIN.max(EARLY_GAP_PER_ALERT * alerts) } else { Duration::ZERO };
+        let now = Some(state_hash(&snapshot, &listeners.dispatcher));
         let event = if now != known {
             Some(CHANGED)
         } else if idle_checks + 1 >= IDLE_CHECKS_MAX {
@@ -149,20 +160,40 @@ async fn watch(listeners: Listeners) {
     }
 }
 
+/// Waits for the next check. Returns true if alerts have changed, which ends the wait as soon as `gap` has passed.
+async fn wait_for_check(listeners: &Listeners, change_count: Option<u64>, gap: Duration) -> bool {
+    let interval = if listeners.cache.is_large() { CHECK_INTERVAL_LARGE } else { CHECK_INTERVAL };
+    let mut waited = Duration::ZERO;
+    loop {
+        sleep(POLL_INTERVAL).await;
+        waited += POLL_INTERVAL;
+        let has_changed = Some(listeners.dispatcher.change_count()) != change_count;
+        if waited >= interval || (has_changed && waited >= gap) {
+            return has_changed;
+        }
+    }
+}
+
 /// An order-independent hash of the states of all alerts and deliveries.
 fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
-        (alert.entry.fingerprint().0, alert.state().id(), alert.silenced_by.first().map(|id| id.as_str()))
-            .hash(&mut hasher);
+        (alert.entry.fingerprint().0, alert.state().id(), &alert.silenced_by).hash(&mut hasher);
         hasher.finish()
     });
     let groups = snapshot.groups.iter().map(|group| {
         let mut hasher = DefaultHasher::new();
-        (group.id.0, Delivery::of(dispatcher, &group.info, snapshot.now, &[]).kind).hash(&mut hasher);
+        let state = Delivery::of(dispatcher, group, snapshot.now, &[]).kind;
+        (group.id.0, discriminant(&state)).hash(&mut hasher);
+        // The times of a failure are converted from the monotonic clock, and differ slightly each time.
+        match state {
+            DeliveryState::Notified { at, .. } => at.hash(&mut hasher),
+            DeliveryState::Failing { tries, .. } => tries.hash(&mut hasher),
+            _ => {}
+        }
         hasher.finish()
     });
-    alerts.chain(groups).fold(0, u64::wrapping_add)
+    alerts.chain(groups).fold(snapshot.failing.len() as u64, u64::wrapping_add)
 }
 
 #[cfg(test)]
@@ -190,6 +221,21 @@ mod tests {
             post_many(&api, "a", n).await;
             assert_eq!(stream.recv().await.unwrap(), CHANGED);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_more_among_many_alerts_is_announced_within_half_a_second() {
+        let api = api(CONFIG);
+        post_many(&api, "a", 5_000).await;
+        let cache = SnapshotCache::new(&api);
+        let mut stream = Listeners::new(cache.clone(), api.dispatcher.clone(), &api.metrics).add().unwrap();
+        assert_eq!([stream.recv().await.unwrap(), stream.recv().await.unwrap()], [HELLO, CHANGED]);
+        let posted_at = api.clock.monotonic();
+        post_many(&api, "b", 1).await;
+        assert_eq!(stream.recv().await.unwrap(), CHANGED);
+        assert!((500..520).contains(&(api.clock.monotonic() - posted_at).as_millis()));
+        assert!(cache.is_large());
+        assert_eq!(cache.snapshot().await.alerts.len(), 5_001);
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use http::StatusCode;
 use super::{
     context::Context,
     filter::{contains, may_have_value},
-    html::{cut, matcher_text, number},
+    html::{cut, matcher_text, number, shown_text},
     list_query::ListQuery,
     receivers,
     response::render,
@@ -55,10 +55,30 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
         let offered = receivers::offered(snapshot, &receivers::sorted_names(cx.config), text);
         return render(StatusCode::OK, &SuggestFragment { offered, wrong: None });
     }
+    if request.query.text("what") == Some("label") {
+        return render(StatusCode::OK, &SuggestFragment { offered: label_names(snapshot, text), wrong: None });
+    }
     let query = ListQuery::read(request, cx.mode);
     let typed = Typed::of(text);
     let offered = offered(snapshot, &query, &typed);
     render(StatusCode::OK, &SuggestFragment { offered, wrong: mistake(text, &typed, cx.mode) })
+}
+
+/// Completes the last of a comma-separated list of label names.
+fn label_names(snapshot: &Snapshot, text: &str) -> Vec<(String, String, String)> {
+    let (chosen, typed) = text.split_at(text.rfind(',').map_or(0, |comma| comma + 1));
+    let typed = typed.trim().to_lowercase();
+    let step = snapshot.alerts.len().div_ceil(SAMPLE).max(1);
+    let mut counts: HashMap<&str, usize> = HashMap::new();
+    for name in snapshot.alerts.iter().step_by(step).flat_map(|alert| alert.labels().names()) {
+        *counts.entry(name).or_default() += step;
+    }
+    counts.retain(|name, _| contains(name, &typed) && !chosen.split(',').any(|other| other.trim() == *name));
+    let mut names: Vec<_> = counts.into_iter().collect();
+    names.sort_unstable_by_key(|(name, n)| (!name.starts_with(&typed), std::cmp::Reverse(*n), *name));
+    let about = if step == 1 { "" } else { "about " };
+    let names = names.into_iter().take(OFFERED);
+    names.map(|(name, n)| (format!("{chosen}{name}"), shown_text(name), format!("{about}{}", number(n)))).collect()
 }
 
 impl<'t> Typed<'t> {
@@ -104,7 +124,7 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
     texts
         .filter(|(text, _)| !chosen.contains(&text))
         .take(OFFERED)
-        .map(|(text, n)| (text.clone(), cut(&super::html::shown_text(&text), 80), count(n)))
+        .map(|(text, n)| (text.clone(), cut(&shown_text(&text), 80), count(n)))
         .collect()
 }
 
@@ -249,7 +269,7 @@ fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let error = error.to_string();
     Some(match error.split_once("missing closing ").and_then(|(_, rest)| rest.chars().next()) {
         Some(bracket @ (')' | ']')) => format!("Pattern not finished: a {bracket} is missing"),
-        _ => format!("Cannot be read yet: {}", super::html::shown_text(&error)),
+        _ => format!("Cannot be read yet: {}", shown_text(&error)),
     })
 }
 

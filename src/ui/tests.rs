@@ -1,6 +1,7 @@
 //! Pages as their users see them, through the server: without a script, as every browser can.
 
 mod choices;
+mod list;
 mod live;
 mod selection;
 
@@ -48,6 +49,7 @@ async fn hostile_labels_are_text_on_every_page() {
     let filter = escaped(&super::html::matcher_text(crate::alert::matcher::MatchOp::Equal, "dc", evil));
     for path in [
         "/".to_owned(),
+        "/alerts?view=routes&state=silenced".to_owned(),
         format!("/alerts?filter={filter}"),
         format!("/alerts?filter={}", escaped(evil)),
         format!("/alerts?view=flat&receiver={}", escaped(evil)),
@@ -161,7 +163,7 @@ async fn every_group_is_on_exactly_one_page() {
         }
         assert_eq!((pages, ids.len(), ids.iter().collect::<BTreeSet<_>>().len()), (3, 120, 120), "{first}");
     }
-    assert!(browser.page("/alerts").await.contains("firing in 120 groups"));
+    assert!(browser.page("/alerts").await.contains("50 of 120 groups"));
 }
 
 #[tokio::test]
@@ -438,7 +440,13 @@ async fn the_login_is_the_author_and_read_only_users_change_nothing() {
     browser.login = Some("bob".into());
     for path in ["/alerts", "/silences", "/alerts?view=flat"] {
         let page = browser.page(path).await;
-        assert!(!page.contains("silences/new") && !page.contains("/expire") && page.contains("You may read"), "{path}");
+        assert!(
+            !page.contains("silences/new")
+                && !page.contains("/expire")
+                && !page.contains("formaction")
+                && page.contains("You may read"),
+            "{path}"
+        );
     }
     let id = browser.api.silences.all()[0].id.to_string();
     assert_eq!(browser.post(&format!("/silences/{id}/expire"), &form).await.status, 403);

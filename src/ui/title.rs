@@ -3,110 +3,116 @@
 //! The title is the alert name, even if the route does not group by it. If there are several names, each row begins
 //! with its own.
 
+use std::collections::{HashMap, HashSet};
+
 use super::{
-    html::{Html, Shown, cut, label, shown_text},
-    rows::Members,
-    snapshot::Group,
+    grouping::{ListGroup, Member, ROWS_MAX},
+    html::{Breakable, Html, number, shown_text},
 };
 use crate::alert::Labels;
 
-/// Labels in the title of a row.
-const LABELS: usize = 4;
-/// Members compared to find the common labels.
-const COMPARED_MAX: usize = 200;
+/// Labels that usually name the affected thing, best first.
+const IDENTIFYING: [&str; 12] = [
+    "persistentvolumeclaim",
+    "pod",
+    "deployment",
+    "statefulset",
+    "daemonset",
+    "job_name",
+    "mountpoint",
+    "service",
+    "node",
+    "host",
+    "instance",
+    "container",
+];
+/// Labels that mean little to a reader, even if they are unique.
+const TECHNICAL: [&str; 7] =
+    ["job", "prometheus", "prometheus_replica", "endpoint", "metrics_path", "uid", "container_id"];
 
-/// A group's alert names and common labels.
-pub struct Title {
+/// Chooses the labels of rows.
+pub struct Title<'s> {
     /// Names of labels that are not shown.
-    common: Vec<String>,
-    /// Different names of alerts, that of the first row first.
-    names: Vec<String>,
+    hidden: Vec<&'s str>,
+    /// How many of the rows have each label.
+    counts: HashMap<(&'s str, &'s str), usize>,
+    rows: usize,
 }
 
-impl Title {
-    /// `members` in their order.
-    pub fn of(members: &Members<'_>, group: &Group) -> Self {
-        let compared = members.alerts.get(..COMPARED_MAX).unwrap_or(&members.alerts);
-        let mut common: Vec<String> = group.info.labels.iter().map(|(name, _)| name.to_owned()).collect();
-        common.push("severity".to_owned());
-        if let [first, others @ ..] = compared
-            && !others.is_empty()
-        {
-            let is_shared =
-                |name: &str, value: &str| others.iter().all(|alert| alert.labels().get(name) == Some(value));
-            let shared = first.labels().iter().filter(|(name, value)| is_shared(name, value));
-            common.extend(shared.map(|(name, _)| name.to_owned()));
-        }
-        let mut names: Vec<String> = Vec::new();
-        for name in compared.iter().map(|alert| alert.name()) {
-            if !names.iter().any(|known| known == name) {
-                names.push(name.to_owned());
-            }
-        }
-        if names.len() <= 1 {
-            common.push("alertname".to_owned());
-        }
-        Title { common, names }
-    }
-
+impl<'s> Title<'s> {
     /// Shows all labels except `names`.
-    pub fn without(names: &[&str]) -> Self {
-        Title { common: names.iter().map(|name| (*name).to_owned()).collect(), names: Vec::new() }
+    pub fn without(names: &[&'s str]) -> Self {
+        Title { hidden: names.to_vec(), counts: HashMap::new(), rows: 0 }
     }
 
-    /// The group's title.
-    pub fn name(&self) -> Html {
-        match self.names.as_slice() {
-            [first, others @ ..] if !first.is_empty() => {
-                let more = if others.is_empty() {
-                    String::new()
-                } else {
-                    format!(" <span class=\"dim\">and {} more</span>", others.len())
-                };
-                Html(format!("<bdi>{}</bdi>{more}", Shown(first)))
-            }
-            _ => Html("<span class=\"dim\">no alertname</span>".to_owned()),
+    /// Prefers the labels that few of `rows` share.
+    pub fn among(rows: &[Member<'s>]) -> Self {
+        let mut counts = HashMap::new();
+        for pair in rows.iter().flat_map(|member| member.alert.labels().iter()) {
+            *counts.entry(pair).or_default() += 1;
         }
+        Title { hidden: Vec::new(), counts, rows: rows.len() }
     }
 
-    /// The same without tags.
-    pub fn plain_name(&self) -> String {
-        match self.names.as_slice() {
-            [one] if !one.is_empty() => shown_text(one),
-            [first, others @ ..] if !first.is_empty() => format!("{} and {} more", shown_text(first), others.len()),
-            _ => "without alertname".to_owned(),
+    /// Also leaves out what the head of the group shows.
+    pub fn of(group: &'s ListGroup<'s>) -> Self {
+        let mut title = Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members));
+        title.hidden.extend(group.labels.names());
+        if name_count(group) == 1 {
+            title.hidden.push("alertname");
         }
+        title
     }
 
-    /// The distinguishing labels, `alertname` and `instance` first.
-    pub fn labels<'l>(&'l self, labels: &'l Labels) -> impl Iterator<Item = (&'l str, &'l str)> {
-        const FIRST: [&str; 2] = ["alertname", "instance"];
-        let first = FIRST.into_iter().filter_map(|name| Some((name, labels.get(name)?)));
-        let others = labels.iter().filter(|(name, _)| !FIRST.contains(name));
-        first.chain(others).filter(|(name, _)| !self.common.iter().any(|common| common == name))
+    /// The alert's name, if its row has to show it.
+    pub fn name<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
+        labels.get("alertname").filter(|_| !self.hidden.contains(&"alertname"))
     }
 
-    /// The labels to show, and how many more there are. Something is always shown.
-    pub fn shown<'l>(&'l self, labels: &'l Labels) -> (Vec<(&'l str, &'l str)>, usize) {
-        let mut pairs: Vec<_> = self.labels(labels).collect();
-        if pairs.is_empty() {
-            pairs = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
+    /// The labels of a row, the most telling first.
+    pub fn labels<'l>(&self, labels: &'l Labels) -> Vec<(&'l str, &'l str)> {
+        let shared_by = |pair: (&str, &str)| self.counts.get(&pair).copied().unwrap_or(0);
+        let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows;
+        let mut pairs = identifying(labels);
+        pairs.retain(|(name, _)| !self.hidden.contains(name));
+        if pairs.iter().any(differs) {
+            pairs.retain(differs);
+            pairs.sort_by_key(|pair| (TECHNICAL.contains(&pair.0), shared_by(*pair)));
+        } else if let Some(severity) = labels.get("severity").map(|value| ("severity", value)).filter(differs) {
+            pairs.insert(0, severity);
         }
-        if pairs.is_empty() {
-            pairs = labels.iter().collect();
-        }
-        let more = pairs.len().saturating_sub(LABELS);
-        pairs.truncate(LABELS);
-        (pairs, more)
+        pairs
     }
 }
 
-/// One label of a row. The alert name is shown without `alertname=`.
-pub fn word(name: &str, value: &str) -> Html {
-    let value = cut(value, 120);
-    if name == "alertname" {
-        Html(format!("<b><bdi>{}</bdi></b>", Shown(&value)))
-    } else {
-        Html::of(label(name, &value))
+/// All labels but `alertname` and `severity`, those that name the affected thing first.
+pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
+    let mut pairs: Vec<_> = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
+    pairs.sort_by_key(|(name, _)| {
+        (TECHNICAL.contains(name), IDENTIFYING.iter().position(|other| other == name).unwrap_or(IDENTIFYING.len()))
+    });
+    pairs
+}
+
+/// The group's title, with and without tags.
+pub fn group_name(group: &ListGroup<'_>) -> (Html, String) {
+    let name = group.members.first().map(|member| member.alert.name()).unwrap_or_default();
+    if name.is_empty() {
+        return (Html("<span class=\"dim\">no alertname</span>".to_owned()), "without alertname".to_owned());
     }
+    let (html, text) = (format!("<bdi>{}</bdi>", Breakable(name)), shown_text(name));
+    match name_count(group) {
+        1 => (Html(html), text),
+        names => {
+            let more = format!("and {} more", number(names - 1));
+            (Html(format!("{html} <span class=\"dim\">{more}</span>")), format!("{text} {more}"))
+        }
+    }
+}
+
+fn name_count(group: &ListGroup<'_>) -> usize {
+    if group.labels.get("alertname").is_some() {
+        return 1;
+    }
+    group.members.iter().map(|member| member.alert.name()).collect::<HashSet<_>>().len()
 }

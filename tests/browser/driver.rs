@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::OnceLock,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -214,36 +214,38 @@ impl Window<'_> {
 
     /// Waits for a visible element that matches `css`.
     pub fn see(&self, css: &str) -> Element {
-        wait_for(&format!("{css} on {}", self.url()), LIMIT, || {
-            self.all(css).into_iter().find(|element| self.is_shown(element))
-        })
+        self.see_text(css, "")
     }
 
     /// Waits for a visible element that matches `css` and contains `text`.
     pub fn see_text(&self, css: &str, text: &str) -> Element {
-        wait_for(&format!("{css} with {text:?} on {}", self.url()), LIMIT, || {
-            self.candidates(css, text)
-                .into_iter()
-                .find(|element| self.text(element).contains(text) && self.is_shown(element))
-                .or_else(|| {
-                    pass(POLL_PAUSE);
-                    None
-                })
-        })
+        let end = Instant::now() + LIMIT;
+        loop {
+            if let Some(element) = self.find(css, text) {
+                return element;
+            }
+            let texts = || self.all(css).iter().take(3).map(|element| self.text(element)).collect::<Vec<_>>();
+            assert!(Instant::now() < end, "no {css} with {text:?} on {}, only {:?}", self.url(), texts());
+            pass(POLL_PAUSE);
+        }
     }
 
-    /// The elements whose visible text may contain `text`. One script replaces a slow request for each element.
-    pub fn candidates(&self, css: &str, text: &str) -> Vec<Element> {
+    /// The first visible element that contains `text`. One script is much cheaper than the driver's commands for text
+    /// and visibility, each of which loads a large script into the page.
+    pub fn find(&self, css: &str, text: &str) -> Option<Element> {
         if !self.device.script {
-            return self.all(css);
+            let has_text = |element: &Element| text.is_empty() || self.text(element).contains(text);
+            return self.all(css).into_iter().find(|element| has_text(element) && self.is_shown(element));
         }
-        let script = r"const [css, text] = arguments, bare = s => s.replace(/\s/g, '').toLowerCase();
-            return [...document.querySelectorAll(css)].filter(el => bare(el.innerText).includes(bare(text)))";
-        match self.try_call("POST", "/execute/sync", &json!({"script": script, "args": [css, text]})) {
-            Ok(found @ Value::Array(_)) => elements(&found),
-            // A navigation interrupted the script.
-            _ => self.all(css),
-        }
+        let script = r"const [css, text] = arguments, flat = s => s.replace(/\s+/g, ' ');
+            const hasArea = box => box.width > 0 && box.height > 0;
+            const isShown = el => el.checkVisibility({opacityProperty: true, visibilityProperty: true})
+                && hasArea(el.getBoundingClientRect());
+            return [...document.querySelectorAll(css)]
+                .find(el => isShown(el) && (!text || flat(el.innerText).includes(flat(text))))";
+        // A navigation may interrupt the script.
+        let found = self.try_call("POST", "/execute/sync", &json!({"script": script, "args": [css, text]})).ok()?;
+        Some(Element(found[ELEMENT].as_str()?.to_owned()))
     }
 
     pub fn is_shown(&self, element: &Element) -> bool {

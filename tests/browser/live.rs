@@ -15,7 +15,8 @@ impl User<'_> {
         w.see_text("h1", "firing");
         let before = self.number(".g");
         server.post_alerts(&Value::from(vec![alert.clone()]));
-        w.see_text(".pill", "1 new group");
+        let is_critical = alert["labels"]["severity"] == "critical";
+        w.see_text(".pill", if is_critical { "1 new critical: BrandNew" } else { "1 new group" });
         assert_eq!(self.number(".g"), before, "nothing moved");
         w.screenshot("news");
         w.click_on(".pill");
@@ -28,6 +29,7 @@ impl User<'_> {
         let of = |instance: &str, ends: TimeDelta| {
             let mut alert = alert.clone();
             alert["labels"]["instance"] = instance.into();
+            alert["labels"]["severity"] = "warning".into();
             alert["endsAt"] = (Utc::now() + ends).to_rfc3339().into();
             alert
         };
@@ -47,19 +49,20 @@ impl User<'_> {
         w.see_text("h1", "2 firing");
         assert_eq!(self.number(".a"), 3);
         assert_eq!(self.number(".a details[open]"), 1);
+        assert_eq!(self.number(".a-acts [formaction*=extend]"), 1, "the buttons follow the state");
         w.screenshot("changed");
     }
 
     pub fn excludes_a_label_and_selects_over_pages(&self) {
         let w = self.window;
         self.go("/alerts?view=flat&filter=severity%3D%22warning%22&filter=dc%3D%22ams1%22");
-        let label = w.see_text(".flat a.l", "team=web");
+        let label = w.see_text(".flat a.l", "instance=host-0.");
         w.run(
             "arguments[0].dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true, altKey: true}))",
             &[label.argument()],
         );
-        w.see_text(".chip", "team!=\"web\"");
-        assert!(w.candidates(".flat a.l", "team=web").iter().all(|label| w.text(label) != "team=web"));
+        w.see_text(".chip", "instance!=\"host-0.ams1.example.net:9100\"");
+        assert!(w.find(".flat a.l", "instance=host-0.").is_none());
         if self.is_phone() {
             return;
         }

@@ -6,6 +6,7 @@
 
 mod cross_origin;
 mod driver;
+mod list;
 mod live;
 mod receivers;
 #[path = "../support/mod.rs"]
@@ -326,14 +327,15 @@ fn pages_show_a_cluster_of_three_nodes() {
     hook.wait("the sample alerts are notified", |received| {
         received.iter().any(|t| t.alerts("alertname").contains(&"PostgresDown".to_owned())).then_some(())
     });
-    for device in [DESKTOP, PHONE] {
-        let window = driver.open(device);
-        let user = User { window: &window, base: format!("http://{}", cluster.nodes[0].web) };
+    let windows = [DESKTOP, PHONE].map(|device| driver.open(device));
+    for window in &windows {
+        let device = window.device;
+        let user = User { window, base: format!("http://{}", cluster.nodes[0].web) };
         user.sees_all_nodes(3);
         user.asks_why_on_three_nodes();
         // A silence created on one node appears on another.
         user.silences_by_filter("alertname=\"Alert07\"", &format!("planned, {}", device.width));
-        let other = User { window: &window, base: format!("http://{}", cluster.nodes[1].web) };
+        let other = User { window, base: format!("http://{}", cluster.nodes[1].web) };
         wait_for("the other node knows the silence", Duration::from_secs(10), || {
             window.go(&format!("{}/silences?filter={}", other.base, device.width));
             window.source().contains("planned, ").then_some(())
@@ -347,9 +349,8 @@ fn pages_show_a_cluster_of_three_nodes() {
             .map(|_| ())
     });
     pass(Duration::from_millis(300));
-    for device in [DESKTOP, PHONE] {
-        let window = driver.open(device);
-        User { window: &window, base: format!("http://{}", cluster.nodes[0].web) }.sees_one_missing();
+    for window in &windows {
+        User { window, base: format!("http://{}", cluster.nodes[0].web) }.sees_one_missing();
         assert!(window.has_no_dialog());
     }
 }

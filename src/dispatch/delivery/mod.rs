@@ -8,14 +8,21 @@
 //! [`Deliveries::finish`] and [`Deliveries::release_slot`].
 
 mod backlog;
+mod refusals;
 mod state;
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
-use self::state::{Delivery, Stage};
+use self::{
+    refusals::Refusals,
+    state::{Delivery, Stage},
+};
 use super::{
     DispatcherParts,
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome, Target},
@@ -56,6 +63,7 @@ pub(super) struct Deliveries {
 struct Table {
     lanes: Lanes<LogKey>,
     by_key: HashMap<LogKey, Delivery>,
+    refusals: Refusals,
     /// The earliest [`Timer::Probe`] that is set.
     probe_at: Option<Instant>,
     stopped: bool,
@@ -280,9 +288,27 @@ impl Deliveries {
         Some(self.table.lock().by_key.get(key)?.status(self.clock.now(), self.clock.monotonic()))
     }
 
+    /// See [`super::Dispatcher::failing_deliveries`].
+    pub fn failing(&self) -> Vec<(LogKey, DeliveryStatus)> {
+        fn integration(key: &LogKey) -> (&str, &str, u32) {
+            (&key.receiver, &key.integration, key.index)
+        }
+        let (now, instant) = (self.clock.now(), self.clock.monotonic());
+        let mut table = self.table.lock();
+        table.refusals.prune(instant, |key| self.notifications_logged(key));
+        let failed = table.by_key.iter().filter(|(_, delivery)| delivery.failures.count() > 0);
+        let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
+        let waiting = table.by_key.iter().filter(|(key, delivery)| {
+            delivery.failures.count() > 0 || (delivery.stage == Stage::Queued && failed.contains(&integration(key)))
+        });
+        let waiting = waiting.map(|(key, delivery)| (key.clone(), delivery.status(now, instant)));
+        waiting.chain(table.refusals.statuses(now, instant)).collect()
+    }
+
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
-        let by_key = &mut self.table.lock().by_key;
+        let Table { by_key, refusals, .. } = &mut *self.table.lock();
+        refusals.prune(self.clock.monotonic(), |key| self.notifications_logged(key));
         if by_key.capacity() > 4 * by_key.len().max(64) {
             by_key.shrink_to(2 * by_key.len());
         }
@@ -365,6 +391,7 @@ impl Deliveries {
         let limit = failures.attempt_limit;
         if !failure.error.retry {
             table.remove(lane, key);
+            table.refusals.add(key, failure.error.message.clone(), log_count, interval, now);
             // Each peer tries once; this node waits for the next flush.
             let retry_at = now + interval / 2;
             return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });

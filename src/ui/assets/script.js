@@ -1,4 +1,5 @@
-// Carillon: the one script of the web pages. It only adds: every page reads, filters, silences and expires without it.
+// Carillon: the script of the web pages. The other scripts of this folder are appended to it, and share its scope.
+// It only adds: every page reads, filters, silences and expires without it.
 // It builds no HTML from text: what comes from a label goes through textContent, and fragments of pages come from the
 // server, made by the same templates. It sets no style attributes (the Content-Security-Policy forbids them).
 'use strict';
@@ -10,7 +11,7 @@ const store = { get: k => { try { return localStorage.getItem(k); } catch { retu
 const say = text => { const el = $('#say'); if (el) el.textContent = text; };
 const parse = html => new DOMParser().parseFromString(html, 'text/html').body;
 async function fragment(url) {
-  const answer = await fetch(url, { headers: { Accept: 'text/html' } });
+  const answer = await fetch(url, { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(30000) });
   if (!answer.ok) throw new Error(String(answer.status));
   return answer.status === 204 ? null : parse(await answer.text());
 }
@@ -55,41 +56,65 @@ else if (zone !== 'UTC') {
 }
 
 // ---- 3. fields that suggest what exists; in the filter, Enter adds and Backspace takes the last chip back as text ----
-function suggests(field, list, source, choose, err) {
-  field.setAttribute('role', 'combobox'); field.setAttribute('aria-autocomplete', 'list'); field.setAttribute('aria-controls', list.id); field.setAttribute('aria-expanded', 'false');
-  let mark = -1, timer, asked = 0, offered = [];
-  const close = () => { list.hidden = true; mark = -1; field.setAttribute('aria-expanded', 'false'); field.removeAttribute('aria-activedescendant'); };
-  const show = i => {
-    mark = i; $$('li', list).forEach((li, k) => li.setAttribute('aria-selected', String(k === i)));
-    if (i < 0) field.removeAttribute('aria-activedescendant'); else field.setAttribute('aria-activedescendant', list.id + i);
-  };
-  async function ask() {
-    const mine = ++asked, url = new URL(source, location.href); url.searchParams.set('q', field.value.trim());
-    let found; try { found = await fragment(url); } catch { return; }
-    if (mine !== asked || document.activeElement !== field) return;
-    offered = $$('li', found).map(li => ({ text: li.dataset.filter, shown: $('b', li)?.textContent || li.dataset.filter, n: $('i', li)?.textContent || '' }));
-    list.replaceChildren(...offered.map((o, i) => make('li', { id: list.id + i, role: 'option', className: 'm', onpointerdown: ev => { ev.preventDefault(); choose(o.text); } }, make('span', {}, o.shown), make('span', { className: 'dim' }, o.n))));
-    list.hidden = !offered.length; field.setAttribute('aria-expanded', String(!!offered.length)); show(-1);
-    if (!err) return;
-    const why = $('[data-wrong]', found)?.textContent || '';
-    err.textContent = why; err.hidden = !why;
-    if (why) { field.setAttribute('aria-invalid', 'true'); field.setAttribute('aria-describedby', err.id); } else field.removeAttribute('aria-invalid');
+// `recent` returns suggestions for the empty field, each with a URL to go to.
+function suggests(field, list, source, choose, error, recent = () => []) {
+  const attributes = { role: 'combobox', 'aria-autocomplete': 'list', 'aria-controls': list.id, 'aria-expanded': 'false' };
+  for (const [name, value] of Object.entries(attributes)) field.setAttribute(name, value);
+  let marked = -1, timer, asked = 0, offered = [];
+  const accept = item => item.url ? location.assign(item.url) : choose(item.text);
+
+  function mark(index) {
+    marked = index;
+    $$('li', list).forEach((li, other) => li.setAttribute('aria-selected', String(other === index)));
+    if (index < 0) field.removeAttribute('aria-activedescendant');
+    else field.setAttribute('aria-activedescendant', list.id + index);
   }
-  field.addEventListener('input', () => { clearTimeout(timer); timer = setTimeout(ask, 60); });
-  field.addEventListener('keydown', ev => {
-    const n = list.hidden ? 0 : offered.length;
-    if (ev.key === 'ArrowDown') { ev.preventDefault(); if (n) show((mark + 2) % (n + 1) - 1); else ask(); }
-    else if (ev.key === 'ArrowUp' && n) { ev.preventDefault(); show((mark + 1 + n) % (n + 1) - 1); }
-    else if (ev.key === 'Enter' && mark >= 0) { ev.preventDefault(); choose(offered[mark].text); }
-    else if (ev.key === 'Enter' && field.getAttribute('aria-invalid') === 'true') ev.preventDefault();
-    else if (ev.key === 'Escape') { if (n) close(); else field.blur(); }
+  function offer(items) {
+    offered = items;
+    list.replaceChildren(...items.map((item, index) => {
+      const onpointerdown = ev => { ev.preventDefault(); accept(item); };
+      const texts = [make('span', {}, item.shown), make('span', { className: 'dim' }, item.note)];
+      return make('li', { id: list.id + index, role: 'option', className: 'm', onpointerdown }, ...texts);
+    }));
+    list.hidden = !items.length;
+    field.setAttribute('aria-expanded', String(!list.hidden));
+    mark(-1);
+  }
+  function showError(text) {
+    Object.assign(error, { textContent: text, hidden: !text });
+    field.setAttribute('aria-describedby', error.id);
+    field.setAttribute('aria-invalid', String(!!text));
+  }
+  async function ask() {
+    const mine = ++asked, url = new URL(source, location.href);
+    url.searchParams.set('q', field.value.trim());
+    const found = await fragment(url).catch(() => null);
+    if (!found || mine !== asked || document.activeElement !== field) return;
+    const items = $$('li', found).map(li => ({ text: li.dataset.filter, shown: $('b', li).textContent, note: $('i', li).textContent }));
+    offer(field.value ? items : [...recent(), ...items]);
+    if (error) showError($('[data-wrong]', found)?.textContent || '');
+  }
+
+  field.addEventListener('focus', () => { if (!field.value) offer(recent()); });
+  field.addEventListener('blur', () => offer([]));
+  field.addEventListener('input', () => {
+    if (offered.some(item => item.url)) offer([]);
+    clearTimeout(timer);
+    timer = setTimeout(ask, 60);
   });
-  field.addEventListener('blur', close);
+  field.addEventListener('keydown', ev => {
+    const n = offered.length;
+    if (ev.key === 'ArrowDown') { ev.preventDefault(); if (n) mark((marked + 2) % (n + 1) - 1); else ask(); }
+    else if (ev.key === 'ArrowUp' && n) { ev.preventDefault(); mark((marked + 1 + n) % (n + 1) - 1); }
+    else if (ev.key === 'Enter' && marked >= 0) { ev.preventDefault(); accept(offered[marked]); }
+    else if (ev.key === 'Enter' && field.getAttribute('aria-invalid') === 'true') ev.preventDefault();
+    else if (ev.key === 'Escape') { if (n) offer([]); else field.blur(); }
+  });
   return ask;
 }
 const q = $('#q'), bar = $('form.bar'), rcv = $('#rcv[data-suggest]');
 if (q && bar?.dataset.suggest) {
-  suggests(q, $('#sugg'), bar.dataset.suggest, text => { q.value = text; bar.requestSubmit(); }, $('#qerr'));
+  suggests(q, $('#sugg'), bar.dataset.suggest, text => { q.value = text; bar.requestSubmit(); }, $('#qerr'), recentFilters);
   q.addEventListener('keydown', ev => {
     const chip = ev.key === 'Backspace' && !q.value && !ev.repeat && $$('.chip', bar).pop(); if (!chip) return;
     ev.preventDefault(); sessionStorage.setItem('carillon-back', $('span', chip).textContent); location.href = $('a', chip).href;
@@ -98,11 +123,13 @@ if (q && bar?.dataset.suggest) {
   if (back) { sessionStorage.removeItem('carillon-back'); q.value = back; q.focus(); }
 }
 if (rcv) rcv.addEventListener('focus', suggests(rcv, $('#rsugg'), rcv.dataset.suggest, text => { rcv.value = text; rcv.form.requestSubmit(); }));
+const groupBy = $('#grp');
+if (groupBy) suggests(groupBy, $('#gsugg'), at('ui/suggest?what=label'), text => { groupBy.value = text; bar.requestSubmit(); });
 for (const b of $$('button[data-noscript]')) b.hidden = true; // it stays the form's button for Enter
 // Submit on change; without a script the button does it.
 for (const select of $$('form.bar select')) select.addEventListener('change', () => select.form.requestSubmit());
 bar?.addEventListener('submit', () => { for (const f of $$('input[name=filter], select, input[name=receiver], input[name=group]', bar)) if (!f.value && f.name !== 'group') f.disabled = true; });
-addEventListener('pageshow', () => $$('form.bar :disabled').forEach(f => { f.disabled = false; }));
+addEventListener('pageshow', () => $$('form.bar :is(input, select):disabled').forEach(f => { f.disabled = false; }));
 
 // ---- 4. labels: with Alt a click excludes ----
 document.addEventListener('click', ev => {
@@ -115,13 +142,21 @@ document.addEventListener('click', ev => {
 });
 
 // ---- 5. groups: rows come when they are opened ----
-document.addEventListener('toggle', async ev => {
-  const box = ev.target; if (!box.open || !box.dataset.fragment) return;
-  const url = box.dataset.fragment, more = $('.more:not(.reason)', box); delete box.dataset.fragment;
-  const wait = setTimeout(() => more.append(' loading'), 400);
-  try { const found = await fragment(url); more.replaceWith(...found.childNodes); restore(); } catch { more.append(' not answered; try the link'); box.dataset.fragment = url; }
-  clearTimeout(wait);
-}, true);
+async function loadRows(group) {
+  if (!group.open || !group.dataset.fragment || !group.isConnected) return;
+  const placeholder = $('.more', group), slow = setTimeout(() => placeholder.append(' loading'), 400);
+  try {
+    placeholder.replaceWith(...(await fragment(group.dataset.fragment)).childNodes);
+    delete group.dataset.fragment;
+    restore();
+  } catch {
+    placeholder.append(' not answered; try the link');
+  }
+  clearTimeout(slow);
+}
+// One after the other, so that "Open all" stays below the server's limit of concurrent requests.
+let rowsLoaded = Promise.resolve();
+document.addEventListener('toggle', ({ target }) => { rowsLoaded = rowsLoaded.then(() => loadRows(target)); }, true);
 
 // ---- 6. selection: survives pages and updates; a bar says what can be done to it ----
 const selbar = $('.selbar'), PICKS = 'carillon-picks' + (selbar ? location.pathname : '');
@@ -146,83 +181,6 @@ if (selbar) {
     for (const v of picks()) if (!here.has(v)) form.append(make('input', { type: 'hidden', name, value: v }));
     sessionStorage.removeItem(PICKS);
   });
-}
-
-// ---- 7. live: cells change in place; new alerts are announced by a button, so that the list does not move ----
-const feed = $('#alert-list')?.dataset.live, pill = $('[data-news]'), lost = $('#lost');
-const busy = () => document.activeElement?.matches('input:not([type=checkbox]), textarea, select') || selection().size > 0;
-const age = at => { const s = Math.max(0, (Date.now() - new Date(at)) / 1000); return s < 90 ? Math.floor(s) + ' s' : s < 5400 ? Math.round(s / 60) + ' min' : s < 172800 ? Math.round(s / 3600) + ' h' : Math.round(s / 86400) + ' d'; };
-if (feed) {
-  let good = Date.now(), asked = 0, lastEvent = 0, version = '', line, timer;
-  const alive = () => { good = Date.now(); lost.hidden = true; const mark = $('[data-live-at]'); if (mark) mark.textContent = 'live, ' + new Date().toLocaleTimeString([], { hour12: false }); };
-  const put = (old, next) => { if (old && next && old.innerHTML !== next.innerHTML) old.replaceChildren(...next.cloneNode(true).childNodes); };
-  // A resolved alert stays in place, struck out, until the list is reloaded.
-  const strike = (el, gone) => {
-    if (gone === 'gone' in el.dataset) return;
-    if (!gone) { delete el.dataset.gone; $('.gone-word', el)?.remove(); return; }
-    el.dataset.gone = '1'; const word = make('b', { className: 'gone-word' }, 'not here any more ');
-    if (el.matches('.a')) { word.classList.add('by'); $('summary', el).append(word); } else ($('.meta', el) || $('.c-by', el)).prepend(word);
-  };
-  // Updates the elements on the page (`here`) from the response (`there`). Returns how many are new.
-  const match = (key, here, there, change) => {
-    const now = new Map(there.map(el => [el.dataset[key], el]));
-    for (const el of here) { const is = now.get(el.dataset[key]); strike(el, !is); if (is) change(el, is); now.delete(el.dataset[key]); }
-    return [...now.values()].filter(el => !('off' in el.dataset)).length;
-  };
-  const one = (mine, is) => {
-    const by = $('.by', is), cell = $('.c-by', mine), mark = $('svg', is);
-    if ($('svg', mine).outerHTML !== mark.outerHTML) $('svg', mine).replaceWith(mark.cloneNode(true));
-    if (cell) { put(cell, by); return; }
-    mine.toggleAttribute('data-q', !!by);
-    const old = $('summary > .by', mine); if (old && by) put(old, by); else if (old) old.remove(); else if (by) $('summary', mine).append(by.cloneNode(true));
-  };
-  // As many rows as a URL can hold, and only whole groups.
-  const named = () => $$('.g[data-g]').map(g => $$('.a', g)).reduce((all, rows) => all.length + rows.length > 200 ? all : [...all, ...rows], $$('tr[data-a]'));
-  const take = (found, rows) => {
-    const calm = !busy(); let alerts = 0;
-    const change = (mine, is) => { if (calm) one(mine, is); };
-    const tops = $$('li[data-g]', found), flat = $$('li[data-a]', found).filter(li => !li.closest('[data-g]'));
-    const groups = match('g', $$('.g[data-g]'), tops, (mine, is) => {
-      if (calm) put($('.meta', mine), $('.meta', is));
-      match('a', $$('.a', mine).filter(row => rows.includes(row)), $$('li[data-a]', is), change); alerts += Number(is.dataset.new);
-    });
-    alerts += match('a', $$('tr[data-a]'), flat, change);
-    const gone = $$('[data-gone]').length, n = (k, one, many) => k && k + (k > 1 ? many : one);
-    const text = [n(groups, ' new group', ' new groups'), n(alerts, ' new alert', ' new alerts'), n(gone, ' gone', ' gone')].filter(Boolean).join(', ');
-    pill.hidden = !text; if (text && $('span', pill).textContent !== text + '. Show') { $('span', pill).textContent = text + '. Show'; say(text); }
-    if (!calm) return;
-    put($('#sum'), $('#sum', found)); document.title = document.title.replace(/^.*? ·/, ($('#sum h1')?.textContent || '') + ' ·');
-    put($('[data-firing]'), $('[data-firing-now]', found));
-  };
-  const tick = async () => {
-    if (document.hidden) return;
-    asked = Date.now();
-    try {
-      const url = new URL(feed, location.href), rows = named(), ids = (all, key) => all.map(el => el.dataset[key]).join('.');
-      for (const [k, v] of [['have', version], ['groups', ids($$('.g[data-g]'), 'g')], ['alerts', ids(rows, 'a')]]) url.searchParams.set(k, v);
-      const found = await fragment(url);
-      if (found) { version = busy() ? '' : $('[data-version]', found).dataset.version; take(found, rows); }
-      alive();
-    } catch {
-      if (Date.now() - good < 10000) return;
-      lost.hidden = false; $('[data-age]', lost).textContent = age(good);
-    }
-  };
-  // Updates are requested after a random delay, to spread the load. Only a visible page keeps a stream open, because
-  // browsers limit connections. A page that gets no events polls.
-  const listen = () => {
-    if (document.hidden) { line?.close(); line = null; return; }
-    line ??= Object.assign(new EventSource(at('ui/stream')), {
-      onerror: () => { lastEvent = 0; },
-      onmessage: ev => { lastEvent = Date.now(); clearTimeout(timer); if (ev.data === 'news') timer = setTimeout(tick, Math.random() * 500); else if (lost.hidden) alive(); },
-    });
-  };
-  setInterval(() => {
-    if (Date.now() - asked > 30000 || Date.now() - lastEvent > 15000 || !lost.hidden) tick();
-    for (const t of $$('.since time, .c-since time')) t.nextElementSibling.textContent = age(t.dateTime);
-  }, 5000);
-  listen(); addEventListener('visibilitychange', listen);
-  pill.addEventListener('click', () => location.reload());
 }
 
 // ---- 8. silence editor: the preview is requested 100 ms after the last key ----
@@ -281,16 +239,32 @@ if (ed) {
 }
 
 // ---- 9. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
-async function copy(el) {
-  const acts = $$('.acts', el); acts.forEach(a => { a.hidden = true; });
-  const text = el.innerText.replace(/\n{2,}/g, '\n'); acts.forEach(a => { a.hidden = false; });
+async function copyText(text) {
   try { await navigator.clipboard.writeText(text); return true; } catch { /* below */ }
   const field = make('textarea', { className: 'sr', value: text }), from = document.activeElement;
-  document.body.append(field); field.select(); const done = document.execCommand('copy'); field.remove(); from?.focus(); return done;
+  document.body.append(field);
+  field.select();
+  const done = document.execCommand('copy');
+  field.remove();
+  from?.focus();
+  return done;
 }
-for (const b of $$('[data-copy]')) {
-  b.hidden = false;
-  b.addEventListener('click', async () => { const text = await copy($(b.dataset.copy)) ? 'Copied' : 'Not copied: the browser refuses it'; b.textContent = text; say(text); });
+/** Copies `text`, and shows the result on `button` until it loses the focus. */
+async function copyFor(button, text) {
+  button.dataset.label ??= button.textContent;
+  button.textContent = await copyText(text) ? 'Copied' : 'Not copied: the browser refuses it';
+  button.onblur = () => { button.textContent = button.dataset.label; };
+  say(button.textContent);
+}
+for (const button of $$('[data-copy]')) {
+  button.hidden = false;
+  button.addEventListener('click', () => {
+    const source = $(button.dataset.copy), acts = $$('.acts', source);
+    for (const act of acts) act.hidden = true;
+    const text = source.innerText.replace(/\n{2,}/g, '\n');
+    for (const act of acts) act.hidden = false;
+    copyFor(button, text);
+  });
 }
 
 // ---- 10. keyboard ----
@@ -299,15 +273,20 @@ const keys = $('#keys-on');
 if (keys) { keys.closest('[hidden]')?.removeAttribute('hidden'); keys.checked = !keysOff(); keys.addEventListener('change', () => store.set('carillonKeys', keys.checked ? 'on' : 'off')); }
 const rows = () => $$('.a summary, .g > details > summary, .flat tbody .c-name a, .sil a').filter(el => el.offsetParent);
 const step = d => { const r = rows(), i = r.indexOf(document.activeElement); r[Math.max(0, Math.min(r.length - 1, i + d))]?.focus(); };
-const near = sel => $(sel, document.activeElement?.closest('.a, .g, tr') || make('i'))?.click();
+/** Clicks the link of the focused row or group, not that of a row inside the group. */
+function near(selector) {
+  const owner = document.activeElement?.closest('.a, .g, tr');
+  if (owner) $(selector, $(':scope > .g-acts', owner) ?? owner)?.click();
+}
 let g = false;
 document.addEventListener('keydown', ev => {
   if (ev.ctrlKey || ev.metaKey || ev.altKey || keysOff() || ev.target.matches('input:not([type=checkbox]), textarea, select')) return;
   const go = g && { a: 'alerts', s: 'silences', w: 'why', c: 'cluster', r: 'routes', t: 'status' }[ev.key]; g = ev.key === 'g';
   if (go) { location.href = at(go); return; }
-  const act = { '/': () => q?.focus(), j: () => step(1), k: () => step(-1), '.': () => pill && !pill.hidden && pill.click(), '?': () => { location.href = at('help'); },
+  const act = { '/': () => q?.focus(), j: () => step(1), k: () => step(-1), '.': () => $('[data-news]:not([hidden])')?.click(), '?': () => { location.href = at('help'); },
     x: () => document.activeElement?.closest('.a, tr, .sil')?.querySelector('input[type=checkbox]')?.click(),
     s: () => selection().size ? $('button', selbar).click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]'),
+    o: () => $('[data-fold=open]')?.click(), c: () => $('[data-fold=closed]')?.click(),
     e: () => $('.g summary')?.focus(), q: () => $('#suppressed + .gs summary')?.focus(), Escape: () => document.activeElement?.blur() }[ev.key];
   if (act) { ev.preventDefault(); act(); }
 });

@@ -198,8 +198,11 @@ async fn alert_names_are_shown_when_grouping_by_other_labels() {
     let heads: Vec<&str> = page.split("<h2>").skip(1).map(|rest| rest.split("</h2>").next().unwrap()).collect();
     assert!(heads[0].starts_with("<bdi>DiskFull</bdi> <span class=\"dim\">and 1 more</span>"), "{heads:?}");
     assert!(heads[1].starts_with("<bdi>JobLate</bdi> <span class=\"ls\">"), "{heads:?}");
-    let rows: Vec<&str> =
-        page.split("<span class=\"t\">").skip(1).map(|rest| rest.split("</span> ").next().unwrap()).collect();
+    let rows: Vec<&str> = page
+        .split("<span class=\"x\">")
+        .skip(1)
+        .map(|rest| rest.split("<span class=\"since").next().unwrap())
+        .collect();
     assert!(rows[0].starts_with("<b><bdi>DiskFull</bdi></b>") && rows[1].starts_with("<b><bdi>HostDown</bdi></b>"));
     assert!(!rows[2].contains("JobLate"), "said once: {rows:?}");
     assert!(page.contains("notifies nobody: it has no integration"));

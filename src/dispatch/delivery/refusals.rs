@@ -1,0 +1,60 @@
+//! Recent permanent failures, such as a revoked token. They end their delivery, so they are remembered here for the
+//! web pages. No decision depends on them.
+
+use std::{collections::HashMap, time::Duration};
+
+use tokio::time::Instant;
+
+use crate::{
+    clock::{Time, delta},
+    dispatch::DeliveryStatus,
+    nflog::LogKey,
+};
+
+/// Further refusals are not remembered.
+const KEYS_MAX: usize = 4_096;
+/// Allows for the time that the next attempt takes.
+const MARGIN: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub(super) struct Refusals(HashMap<LogKey, Refusal>);
+
+struct Refusal {
+    since: Instant,
+    /// The next flush tries again before this, if the notification is still due.
+    until: Instant,
+    count: u32,
+    error: String,
+    /// The log entry's count of notifications. It grows when any node succeeds.
+    log_count: u64,
+}
+
+impl Refusals {
+    pub fn add(&mut self, key: &LogKey, error: String, log_count: u64, group_interval: Duration, now: Instant) {
+        let earlier = self.0.remove(key).filter(|earlier| earlier.until > now && earlier.log_count == log_count);
+        let (since, count) = earlier.map_or((now, 1), |earlier| (earlier.since, earlier.count.saturating_add(1)));
+        if self.0.len() < KEYS_MAX {
+            let until = now + group_interval + MARGIN;
+            self.0.insert(key.clone(), Refusal { since, until, count, error, log_count });
+        }
+    }
+
+    /// Forgets notifications that have been delivered or are no longer tried.
+    pub fn prune(&mut self, now: Instant, log_count: impl Fn(&LogKey) -> u64) {
+        self.0.retain(|key, refusal| refusal.until > now && refusal.log_count == log_count(key));
+    }
+
+    /// `now` and `instant` are the same moment on the two clocks.
+    pub fn statuses(&self, now: Time, instant: Instant) -> impl Iterator<Item = (LogKey, DeliveryStatus)> {
+        self.0.iter().map(move |(key, refusal)| {
+            let status = DeliveryStatus {
+                since: now - delta(instant.saturating_duration_since(refusal.since)),
+                failures: refusal.count,
+                error: Some(refusal.error.clone()),
+                next_try: None,
+                is_running: false,
+            };
+            (key.clone(), status)
+        })
+    }
+}

@@ -1,0 +1,202 @@
+
+// ---- Live updates. Cells change in place and a button announces new alerts, so that the list does not move.
+// On a wall screen the whole list is replaced instead. ----
+const alertList = $('#alert-list'), newsButton = $('[data-news]');
+const isWall = !!alertList?.hasAttribute('data-wall');
+
+/** The ids of <details> that the user has opened (true) or closed (false). */
+const toggledByUser = new Map();
+const detailsId = details => details.id || details.parentElement.dataset.g || 'a' + details.parentElement.dataset.a;
+
+/** Identifies a control across updates, which may change its text. */
+function controlId(el) {
+  const owner = el.closest('[data-a], [data-g]');
+  const target = el.getAttribute('href') ?? el.getAttribute('formaction');
+  return [owner?.dataset.a, owner?.dataset.g, !el.closest('.a-body'), el.tagName, target].join();
+}
+
+/** Gives `old` the content of `next`. Keeps the focus, and what the user has opened. */
+function putContent(old, next) {
+  if (!old || !next) return;
+  for (const details of $$('details', next)) details.open = toggledByUser.get(detailsId(details)) ?? details.open;
+  if (old.innerHTML === next.innerHTML) return;
+  const focused = old.contains(document.activeElement) && controlId(document.activeElement);
+  old.replaceChildren(...next.cloneNode(true).childNodes);
+  if (!focused) return;
+  // If the control is gone, its container takes the focus: another button would act on the next Enter.
+  const same = $$('a, button, summary, input', old).find(el => controlId(el) === focused);
+  (same ?? Object.assign(old, { tabIndex: -1 })).focus({ preventScroll: true });
+}
+
+function ageText(since) {
+  const seconds = Math.max(0, (Date.now() - new Date(since)) / 1000);
+  if (seconds < 90) return Math.floor(seconds) + ' s';
+  if (seconds < 5400) return Math.round(seconds / 60) + ' min';
+  return seconds < 172800 ? Math.round(seconds / 3600) + ' h' : Math.round(seconds / 86400) + ' d';
+}
+
+/** A resolved alert stays in place, struck out, until the list is reloaded. */
+function markGone(el, isGone) {
+  if (isGone === el.hasAttribute('data-gone')) return;
+  el.toggleAttribute('data-gone', isGone);
+  if (isGone) $('.meta, .by, .c-by', el).replaceChildren(make('b', { className: 'gone-word' }, 'not here any more'));
+}
+
+/** Calls `update` for each shown element that still exists. Returns how many of `current` are new. */
+function reconcile(key, shown, current, update) {
+  const byId = new Map(current.map(el => [el.dataset[key], el]));
+  for (const el of shown) {
+    const now = byId.get(el.dataset[key]);
+    markGone(el, !now);
+    if (now) update(el, now);
+    byId.delete(el.dataset[key]);
+  }
+  return [...byId.values()].filter(el => !el.hasAttribute('data-off')).length;
+}
+
+function updateRow(row, now) {
+  for (const actions of $$('.actions', row)) putContent(actions, $('.actions', now));
+  const reason = $('.by', now);
+  putContent($('.reason, .c-by', row), reason);
+  for (const link of $$('a', reason)) link.replaceWith(...link.childNodes);
+  putContent($('summary > .by', row), reason);
+}
+
+/** The rows to ask about: as many as a URL can hold, and only whole groups. */
+function trackedRows() {
+  const groups = $$('.g').map(group => $$('.a', group));
+  return groups.reduce((all, rows) => all.length + rows.length > 200 ? all : [...all, ...rows], $$('tr[data-a]'));
+}
+
+/** Returns a text for what is new and gone. */
+function updateInPlace(update, rows) {
+  let alerts = reconcile('a', $$('tr[data-a]'), $$('#changes > [data-a]', update), updateRow);
+  const groups = reconcile('g', $$('.g'), $$('#changes > [data-g]', update), (group, now) => {
+    for (const part of ['.mark', '.meta']) putContent($(part, group), $(part, now));
+    putContent($('.g-acts .actions', group), $('.actions', now));
+    reconcile('a', rows.filter(row => group.contains(row)), $$('[data-a]', now), updateRow);
+    alerts += Number(now.dataset.new);
+  });
+  const gone = $$('[data-gone]').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
+  return [added(groups, 'group'), added(alerts, 'alert'), gone && `${gone} gone`].filter(Boolean).join(', ');
+}
+
+async function replaceList() {
+  const url = new URL(location.href);
+  for (const group of $$('.g')) {
+    const id = group.dataset.g;
+    if (toggledByUser.get(id) ?? store.get('carillonFold') === 'open') url.searchParams.append('open', id);
+  }
+  const page = await fragment(url);
+  applyFold(page);
+  putContent($('#results'), $('#results', page));
+  restore();
+}
+
+/** Names the critical alerts of `now` that `before` lacks. Both list only the newest, down to a cutoff. */
+function newCriticalText(before, now) {
+  const known = new Set($$('data', before).map(alert => alert.value));
+  const cutoff = Number(before.dataset.cutoff ?? -Infinity);
+  const added = $$('data', now).filter(alert => !known.has(alert.value) && Number(alert.dataset.since) > cutoff);
+  if (!added.length) return '';
+  const names = [...new Set(added.map(alert => alert.textContent || 'no name'))];
+  const atLeast = now.dataset.cutoff && added.length === now.children.length ? '+' : '';
+  const more = names.length > 2 ? ` and ${names.length - 2} more` : '';
+  return `${added.length}${atLeast} new critical: ${names.slice(0, 2).join(', ')}${more}`;
+}
+
+function showNews(critical, changes) {
+  const text = critical || changes, label = text && text + '. Show';
+  newsButton.hidden = !text;
+  newsButton.classList.toggle('critical', !!critical);
+  if ($('span', newsButton).textContent === label) return;
+  $('span', newsButton).textContent = label;
+  say(text);
+}
+
+async function applyUpdate(update, rows) {
+  for (const part of ['#failing', '#sum', '#facets', '[data-firing]', '[data-failing]']) putContent($(part), $(part, update));
+  document.title = document.title.replace(/^.*? ·/, $('#sum h1').textContent + ' ·');
+  const critical = newCriticalText($('#critical'), $('#critical', update));
+  if (!isWall) return showNews(critical, updateInPlace(update, rows));
+  $('#critical').replaceWith($('#critical', update));
+  if (critical) { say(critical); soundAlarm(critical); }
+  await replaceList();
+}
+
+function followServer() {
+  const lost = $('#lost'), isPaused = () => document.hidden && !isWall;
+  let answeredAt = Date.now(), askedAt = 0, eventAt = 0, version = '', stream, isRunning = false, runAgain = false;
+
+  function showAlive() {
+    answeredAt = Date.now();
+    lost.hidden = true;
+    $('[data-live-at]').textContent = 'live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' });
+  }
+
+  async function requestUpdate() {
+    const url = new URL(alertList.dataset.live, location.href), rows = isWall ? [] : trackedRows();
+    url.searchParams.set('have', version);
+    url.searchParams.set('groups', $$('.g').map(group => group.dataset.g).join('.'));
+    url.searchParams.set('alerts', rows.map(row => row.dataset.a).join('.'));
+    const update = await fragment(url);
+    if (!update) return;
+    await applyUpdate(update, rows);
+    // The update does not cover all rows, so a wall screen never skips one.
+    if (!isWall) version = $('[data-version]', update).dataset.version;
+  }
+
+  // One request at a time, so that an older answer never replaces a newer one.
+  async function refresh() {
+    runAgain = isRunning;
+    if (isRunning || isPaused()) return;
+    isRunning = true;
+    askedAt = Date.now();
+    try {
+      await requestUpdate();
+      showAlive();
+    } catch {
+      lost.hidden = Date.now() - answeredAt < 10000;
+      $('[data-age]', lost).textContent = ageText(answeredAt);
+    }
+    isRunning = false;
+    if (runAgain) refresh();
+  }
+
+  // Browsers limit connections, so a paused page closes its stream.
+  function listen() {
+    if (isPaused()) { stream?.close(); stream = null; return; }
+    stream ??= Object.assign(new EventSource(at('ui/stream')), {
+      onerror: () => { eventAt = 0; },
+      onmessage: event => {
+        eventAt = Date.now();
+        // The random delay spreads the requests of many pages.
+        if (event.data === 'news') setTimeout(refresh, Math.random() * 100);
+        else if (lost.hidden) showAlive();
+      },
+    });
+  }
+
+  // A page that gets no events polls.
+  setInterval(() => {
+    if (Date.now() - askedAt > 30000 || Date.now() - eventAt > 15000 || !lost.hidden) refresh();
+    for (const time of $$('.since time')) time.nextElementSibling.textContent = ageText(time.dateTime);
+  }, 5000);
+  addEventListener('visibilitychange', listen);
+  addEventListener('pagehide', () => { stream?.close(); stream = null; });
+  addEventListener('pageshow', listen);
+  listen();
+}
+
+if (alertList) {
+  document.addEventListener('click', event => {
+    const details = event.target.closest('summary')?.parentElement;
+    if (details) toggledByUser.set(detailsId(details), !details.open);
+  });
+  newsButton.addEventListener('click', () => {
+    // Critical alerts are at the top of the first page.
+    if (newsButton.matches('.critical')) location.href = tools.dataset.view;
+    else location.reload();
+  });
+  followServer();
+}

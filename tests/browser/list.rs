@@ -1,0 +1,160 @@
+//! The headline and the tools of the Alerts page.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::{
+    DESKTOP, alert,
+    driver::{Driver, Window},
+    support::{Server, dir_with, hook::Hook, wait_for},
+};
+
+const LIMIT: Duration = Duration::from_secs(20);
+
+/// Records what a headless browser cannot show.
+const SPIES: &str = "
+    window.spied = {tones: 0, notifications: []};
+    window.Notification = class {
+        static permission = 'granted';
+        static async requestPermission() {}
+        constructor(title) { spied.notifications.push(title) }
+    };
+    const start = OscillatorNode.prototype.start;
+    OscillatorNode.prototype.start = function (at) { spied.tones++; start.call(this, at) };
+    if (navigator.clipboard) navigator.clipboard.writeText = async text => { spied.copied = text };";
+
+fn config(hook: &Hook) -> String {
+    format!(
+        "route: {{receiver: pager, group_by: [alertname], group_wait: 0s, group_interval: 1s}}\n\
+         receivers: [{{name: pager, webhook_configs: [{{url: '{}'}}]}}]",
+        hook.url()
+    )
+}
+
+fn fire(server: &Server, name: &str, severity: &str, count: usize) {
+    let one = |n: usize| alert(&[("alertname", name), ("severity", severity), ("pod", &n.to_string())], &[], 0);
+    server.post_alerts(&(0..count).map(one).collect::<Value>());
+}
+
+#[test]
+fn a_failing_receiver_is_the_headline_until_it_recovers() {
+    // 500 is retried; 401 is not, until the next flush.
+    for status in [500, 401] {
+        let hook = Hook::start();
+        hook.answer(status);
+        let dir = dir_with(&config(&hook));
+        let server = Server::start(dir.path(), &[]);
+        fire(&server, "A", "critical", 2);
+        fire(&server, "B", "warning", 1);
+        let page = wait_for("the headline", LIMIT, || {
+            Some(server.text("/alerts")).filter(|page| page.contains("pager</bdi></a> (3 alerts)"))
+        });
+        let headline = page.split("<h1>").next().unwrap();
+        assert!(headline.contains("Not delivered to 1 receiver since"), "{headline}");
+        assert!(headline.contains(&format!("status code {status}")), "{headline}");
+        assert_eq!(page.matches("delivery fail").count(), 2);
+        assert!(server.text("/silences").contains("1 receiver fails"));
+        hook.answer(200);
+        wait_for("the headline goes", LIMIT, || (!server.text("/alerts").contains("Not delivered")).then_some(()));
+        assert!(!server.text("/silences").contains("receiver fails"));
+    }
+}
+
+#[test]
+fn the_tools_of_the_list_work() {
+    let Some(driver) = Driver::start() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &["--web.external-url=https://alerts.example.org"]);
+    fire(&server, "Few", "warning", 2);
+    fire(&server, "Many", "info", 51);
+    let window = driver.open(DESKTOP);
+    window.run_first(SPIES);
+    let page = ListPage { window: &window, server: &server };
+    page.names_a_critical_alert_in_a_closed_group_and_keeps_the_focus();
+    page.opens_and_closes_all_groups();
+    page.remembers_my_view_and_the_last_filters();
+    page.keeps_up_on_a_wall_screen(&hook);
+    assert_eq!(window.console_errors(), Vec::<String>::new());
+
+    server.kill();
+    window.run("const now = Date.now; Date.now = () => now() + 11000", &[]);
+    window.see_text("#lost", "The server does not answer");
+    assert_eq!(window.run("return getComputedStyle(document.querySelector('.health')).filter", &[]), "grayscale(1)");
+}
+
+struct ListPage<'a> {
+    window: &'a Window<'a>,
+    server: &'a Server,
+}
+
+impl ListPage<'_> {
+    fn go(&self, path: &str) {
+        self.window.go(&format!("http://{}{path}", self.server.address));
+    }
+
+    fn eval(&self, expression: &str) -> Value {
+        self.window.run(&format!("return {expression}"), &[])
+    }
+
+    fn names_a_critical_alert_in_a_closed_group_and_keeps_the_focus(&self) {
+        self.go("/alerts");
+        self.window.see_text("details[data-fragment]", "Many");
+        let top = "document.querySelector('.g').offsetTop";
+        let top_before = self.eval(top);
+        self.eval("document.querySelector('#sum a').focus()");
+        fire(self.server, "Many", "critical", 1);
+        self.window.see_text(".pill.critical", "1 new critical: Many");
+        self.window.see_text("#sum", "1 critical");
+        assert_eq!(self.eval("document.activeElement.textContent"), "2 warning");
+        assert_eq!(self.eval(top), top_before, "the list does not move");
+    }
+
+    fn opens_and_closes_all_groups(&self) {
+        let w = self.window;
+        w.click_on("[data-fold=open]");
+        w.see_text(".more", "and 2 more");
+        assert_eq!(w.all(".g > [open] .a").len(), 52);
+        w.click_on("[data-fold=closed]");
+        assert_eq!(w.all(".g > [open]").len(), 0);
+        self.go("/alerts?filter=Few");
+        assert_eq!(w.all(".g > [open]").len(), 0, "the choice is remembered");
+        w.click_on("[data-fold=closed][aria-pressed=true]");
+    }
+
+    fn remembers_my_view_and_the_last_filters(&self) {
+        let w = self.window;
+        w.click_on("[data-copy-link]");
+        w.see_text("[data-copy-link]", "Copied");
+        assert_eq!(self.eval("spied.copied"), "https://alerts.example.org/alerts?filter=Few");
+        w.click_on("#save-view");
+        self.go("/");
+        w.see_text(".chip", "Few");
+        w.see(".a");
+        w.click(&w.see_text("#save-view", "Forget my view"));
+        self.go("/");
+        w.see_text("h1", "54 firing");
+        w.click_on("#q");
+        w.click(&w.see_text("#sugg li", "Few"));
+        w.see_text("h1", "2 firing");
+    }
+
+    fn keeps_up_on_a_wall_screen(&self, hook: &Hook) {
+        let w = self.window;
+        w.click_on("#wall");
+        w.click_on("#alarm");
+        wait_for("the test sound", LIMIT, || (self.eval("spied.tones") == 3).then_some(()));
+        w.click_on(".a summary");
+        hook.answer(500);
+        fire(self.server, "FewMore", "warning", 1);
+        fire(self.server, "FilteredOut", "critical", 1);
+        fire(self.server, "FewReplicas", "critical", 1);
+        w.see_text(".g:first-child h2", "FewReplicas");
+        w.see_text("#failing", "Not delivered to 1 receiver");
+        w.see_text(".top", "1 receiver fails");
+        assert_eq!(self.eval("spied"), json!({"tones": 6, "notifications": ["1 new critical: FewReplicas"]}));
+        assert_eq!(self.eval("document.activeElement.matches('.a [open] summary')"), true);
+        w.screenshot("wall");
+    }
+}
