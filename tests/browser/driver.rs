@@ -26,6 +26,8 @@ const QUIT_LIMIT: Duration = Duration::from_secs(15);
 /// Chromium's own web-based controls and a new frame for each navigation cost CPU and do not affect the pages.
 const DISABLED_FEATURES: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIReloadButton,\
     InitialWebUI,SpareRendererForSitePerProcess,RenderDocument";
+/// Scripts run too briefly to gain from the optimizing compiler.
+const NO_OPTIMIZER: &str = "--js-flags=--max-optimized-bytecode-size=0";
 /// The checker's tags for WCAG up to 2.2 AA, and its best practices.
 const ALL_RULES: &[&str] = &["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 /// Those of the rules that depend on colours.
@@ -35,6 +37,9 @@ const COLOUR_RULES: &[&str] = &["color-contrast", "link-in-text-block"];
 pub struct Driver {
     child: Child,
     address: String,
+    chromium: PathBuf,
+    /// Chromium without its user interface. It needs half the CPU time, but has no setting that turns scripts off.
+    shell: Option<PathBuf>,
 }
 
 /// The device that is emulated.
@@ -81,7 +86,7 @@ impl Driver {
             let folders = std::env::var_os("PATH").unwrap_or_default();
             std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.exists())
         };
-        let (Some(driver), Some(_)) = (found("chromedriver"), found("chromium")) else {
+        let (Some(driver), Some(chromium)) = (found("chromedriver"), found("chromium")) else {
             eprintln!("skipped: chromium and chromedriver are not installed (Debian: chromium, chromium-driver)");
             return None;
         };
@@ -94,7 +99,7 @@ impl Driver {
             .expect("the driver says its port");
         // Drain the pipe, so that the driver does not block.
         std::thread::spawn(move || lines.for_each(drop));
-        Some(Driver { child, address: format!("127.0.0.1:{port}") })
+        Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium, shell: found("chromium-headless-shell") })
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
@@ -107,9 +112,9 @@ impl Driver {
     pub fn open(&self, device: Device) -> Window<'_> {
         let height = device.height();
         let mut options = json!({
-            "binary": "/usr/bin/chromium",
+            "binary": self.shell.as_ref().filter(|_| device.script).unwrap_or(&self.chromium),
             "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
-                     "--lang=en", DISABLED_FEATURES, format!("--window-size={},{height}", device.width)],
+                     "--lang=en", DISABLED_FEATURES, NO_OPTIMIZER, format!("--window-size={},{height}", device.width)],
             "prefs": {},
         });
         if device.is_phone() {

@@ -37,6 +37,15 @@ fn fire(server: &Server, name: &str, severity: &str, count: usize) {
     server.post_alerts(&(0..count).map(one).collect::<Value>());
 }
 
+/// Further states of the list of sample alerts, for the accessibility check.
+pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
+    let acknowledgement = json!({"matchers": [{"name": "alertname", "value": "Alert29", "isRegex": false}],
+        "createdBy": "minh", "comment": "ACK! new disk ordered",
+        "startsAt": "2024-01-01T00:00:00Z", "endsAt": "2090-01-01T00:00:00Z"});
+    assert_eq!(server.post("/api/v2/silences", &acknowledgement).unwrap().0, 200);
+    vec![("alerts-wall", "/alerts?view=routes&wall=1&filter=warning&filter=alertname%3D~Queue.*|Alert29".to_owned())]
+}
+
 #[test]
 fn a_failing_receiver_is_the_headline_until_it_recovers() {
     // 500 is retried; 401 is not, until the next flush.

@@ -285,12 +285,13 @@ fn check_every_page(device: Device, narrow: u32) {
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&sample_alerts());
     hook.wait("the sample alerts are notified", |received| (received.len() > 5).then_some(()));
-    let pages = tasks::pages(&server);
+    let pages = [tasks::pages(&server), list::pages(&server)].concat();
     let mut found = Vec::new();
     let window = driver.open(device);
     for (name, path) in &pages {
         window.go(&format!("http://{}{path}", server.address));
         window.see("main");
+        window.run("document.querySelector('.a summary')?.click()", &[]);
         let mut check = |variant: &str, violations: Option<Vec<String>>| {
             window.screenshot(&format!("page-{name}-{variant}"));
             let overflow = window.overflow();

@@ -68,6 +68,14 @@ async fn an_alert_with_several_receivers_is_one_row() {
 }
 
 #[tokio::test]
+async fn a_long_list_opens_only_critical_groups() {
+    let browser = with_alerts(&["A severity=critical", "B severity=critical", "B severity=info"]).await;
+    assert_eq!(browser.page("/alerts").await.matches(" data-a=").count(), 3);
+    crate::ui::testing::post_many(&browser.api, "C", 48).await;
+    assert_eq!(browser.page("/alerts").await.matches(" data-a=").count(), 1);
+}
+
+#[tokio::test]
 async fn rows_show_the_labels_that_tell_them_apart() {
     for (alerts, first_row) in [
         (&["A dc=x instance=i job=j pod=p prometheus=k service=s"][..], "pod=p service=s instance=i"),
