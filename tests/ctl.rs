@@ -153,7 +153,8 @@ fn proposed(shell: &str, script: &str) -> Option<Vec<String>> {
     std::os::unix::fs::symlink(CTL, dir.path().join("carillonctl")).unwrap();
     let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap_or_default());
     let mut command = Command::new("timeout");
-    command.args(["30", shell, "-f", "-c", script]).env("PATH", path).stdin(Stdio::null());
+    let no_config = if shell == "fish" { "--no-config" } else { "-f" };
+    command.args(["30", shell, no_config, "-c", script]).env("PATH", path).stdin(Stdio::null());
     let output = command.output().ok().filter(|output| output.status.code() != Some(127));
     let Some(output) = output else {
         eprintln!("skipped: there is no {shell}");
@@ -176,6 +177,17 @@ fn bash_completes_commands_flags_and_values() {
     assert_eq!(commands, ["add", "expire", "import", "query", "update"]);
     assert_eq!(complete("carillonctl silence query --with").unwrap(), ["--within"]);
     assert_eq!(complete("carillonctl -o e").unwrap(), ["extended"]);
+}
+
+#[test]
+fn fish_completes_commands_flags_and_values() {
+    let complete =
+        |line: &str| proposed("fish", &format!("carillonctl completion fish | source; complete -C '{line}'"));
+    let Some(commands) = complete("carillonctl silence ") else { return };
+    assert_eq!(commands, ["add", "expire", "import", "query", "update"]);
+    assert_eq!(complete("carillonctl silence query --with").unwrap(), ["--within"]);
+    assert_eq!(complete("carillonctl -o ex").unwrap(), ["extended"]);
+    assert_eq!(complete("carillonctl check-config config/minim").unwrap(), ["config/minimal.yml"]);
 }
 
 #[test]

@@ -420,6 +420,7 @@ pub struct CompletionArgs {
 pub enum Shell {
     Bash,
     Zsh,
+    Fish,
 }
 
 /// A Go duration, with days and weeks too. A negative one becomes zero.

@@ -103,6 +103,7 @@ fn text_to_print(tree: &clap::Command, args: &[String]) -> Option<String> {
             "--completion-bash" => return Some(complete::candidates(tree, args.get(index + 1..).unwrap_or_default())),
             "--completion-script-bash" => return Some(complete::BASH.to_owned()),
             "--completion-script-zsh" => return Some(complete::ZSH.to_owned()),
+            "--completion-script-fish" => return Some(complete::FISH.to_owned()),
             _ => {}
         }
     }

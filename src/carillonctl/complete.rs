@@ -32,6 +32,8 @@ else
 fi
 "#;
 
+pub const FISH: &str = include_str!("completion.fish");
+
 /// Candidates for the last of `args`, one a line. The shell drops those that do not match what is typed already.
 pub fn candidates(tree: &clap::Command, args: &[String]) -> String {
     let (last, before) = args.split_last().map_or(("", &[][..]), |(last, before)| (last.as_str(), before));
@@ -75,7 +77,8 @@ pub fn man_page(tree: &clap::Command) -> String {
         command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default()
     };
     let mut text = format!(
-        ".TH carillonctl 1\n.SH \"NAME\"\ncarillonctl\n.SH \"SYNOPSIS\"\n.TP\n\\fBcarillonctl [<flags>] <command> [<args> ...]\\fR\n\
+        ".TH carillonctl 1\n.SH \"NAME\"\ncarillonctl \\- command-line tool for Carillon and Alertmanager\n\
+         .SH \"SYNOPSIS\"\n.TP\n\\fBcarillonctl [<flags>] <command> [<args> ...]\\fR\n\
          .SH \"DESCRIPTION\"\n{}\n.SH \"OPTIONS\"\n",
         troff(&about(tree))
     );
@@ -142,7 +145,7 @@ mod tests {
             ["add", "expire", "import", "query", "update"].iter().all(|name| silence.contains(&(*name).to_owned()))
         );
         assert!(after(&["silence", "add", "x=1", ""]).is_empty());
-        assert_eq!(after(&["completion", ""]), ["bash", "zsh"]);
+        assert_eq!(after(&["completion", ""]), ["bash", "zsh", "fish"]);
     }
 
     #[test]

@@ -42,6 +42,7 @@ use std::{
 pub use args::Cli;
 use args::{AlertCommand, ClusterCommand, Command, ConfigCommand, Globals, ReceiverCommand, Shell, TemplateCommand};
 use command_line::Action;
+pub use command_line::read as read_command_line;
 pub use error::CtlError;
 use server::Server;
 
@@ -73,7 +74,7 @@ impl Context {
 pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode {
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let mut out = terminal::Screen::over(io::BufWriter::new(io::stdout().lock()));
-    let result = match command_line::read(arguments, || settings::load(home.as_deref())) {
+    let result = match read_command_line(arguments, || settings::load(home.as_deref())) {
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
         Ok(Action::Run(cli)) => run(*cli, &mut out),
         Err(error) => Err(error.into()),
@@ -123,6 +124,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
             let script = match args.shell {
                 Shell::Bash => complete::BASH,
                 Shell::Zsh => complete::ZSH,
+                Shell::Fish => complete::FISH,
             };
             Ok(out.write_all(script.as_bytes())?)
         }

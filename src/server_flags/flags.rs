@@ -134,7 +134,9 @@ const COLUMN: usize = 33;
 
 /// `--help`.
 pub(super) fn help() -> String {
-    let mut text = String::from("usage: alertmanager [<flags>]\n\n\nFlags:\n");
+    let mut text = String::from(
+        "usage: alertmanager [<flags>]\n\nTo try a cluster of three on this machine, run `carillon demo`.\n\nFlags:\n",
+    );
     entry(&mut text, "  -h, --[no-]help", "Show this help.");
     for flag in FLAGS {
         entry(&mut text, &format!("      {}", form(flag)), flag.help);
@@ -179,16 +181,28 @@ fn entry(text: &mut String, left: &str, help: &str) {
     text.push('\n');
 }
 
+const MAN_PAGE_HEAD: &str = r".TH carillon 1
+.SH NAME
+carillon \- highly available replacement for Prometheus Alertmanager
+.SH SYNOPSIS
+\fBcarillon\fR [<flags>]
+.br
+\fBcarillon demo\fR
+.SH DESCRIPTION
+Groups, routes and silences alerts, and notifies receivers.
+SIGHUP reloads the configuration, and SIGTERM stops the server.
+\fBcarillon demo\fR runs a cluster of three nodes on this machine.
+.SH OPTIONS
+";
+
 /// `--help-man`: a troff page.
 pub(super) fn man_page() -> String {
-    let mut text = String::from(
-        ".TH alertmanager 1\n.SH \"NAME\"\nalertmanager\n.SH \"SYNOPSIS\"\n.TP\n\\fBalertmanager [<flags>]\\fR\n.SH \"OPTIONS\"\n",
-    );
+    let mut text = String::from(MAN_PAGE_HEAD);
     for flag in FLAGS {
         // Writing to a String cannot fail.
         let _ = write!(text, ".TP\n\\fB{}\\fR\n{}\n", form(flag).replace('-', "\\-"), flag.help);
     }
-    text
+    text + ".SH \"SEE ALSO\"\n\\fBcarillonctl\\fR(1). Packages install the manual in /usr/share/doc/carillon.\n"
 }
 
 /// `--completion-bash`: all long flags, a line each.
@@ -208,8 +222,18 @@ complete -F _alertmanager_flags -o default alertmanager carillon
 "#;
 
 pub(super) const COMPLETION_ZSH: &str = r#"#compdef alertmanager carillon
-_alertmanager_flags() {
-    compadd -- $("${words[1]}" --completion-bash)
+_carillon() {
+    if compset -P '--*='; then
+        _files
+    else
+        compadd -- $("${words[1]}" --completion-bash) || _files
+    fi
 }
-compdef _alertmanager_flags alertmanager carillon
+if [[ $funcstack[1] == _carillon ]]; then
+    _carillon "$@"
+else
+    compdef _carillon alertmanager carillon
+fi
 "#;
+
+pub(super) const COMPLETION_FISH: &str = include_str!("completion.fish");

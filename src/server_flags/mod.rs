@@ -181,6 +181,7 @@ pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Co
             "--completion-bash" => return Ok(Command::Print(flags::names_for_completion())),
             "--completion-script-bash" => return Ok(Command::Print(flags::COMPLETION_BASH.to_owned())),
             "--completion-script-zsh" => return Ok(Command::Print(flags::COMPLETION_ZSH.to_owned())),
+            "--completion-script-fish" => return Ok(Command::Print(flags::COMPLETION_FISH.to_owned())),
             "--version" => return Ok(Command::Print(version.to_owned())),
             _ => {}
         }
