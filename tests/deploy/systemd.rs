@@ -41,7 +41,11 @@ fn flags(path: &str) -> Vec<String> {
 
 /// The command line as systemd makes it: the unbraced variable becomes as many words as it has.
 fn command_line(environment: &str) -> Vec<String> {
-    let mut args: Vec<String> = service("ExecStart").split(' ').skip(1).map(str::to_owned).collect();
+    let mut line = service("ExecStart");
+    for (name, value) in service("Environment").lines().map(|setting| setting.split_once('=').unwrap()) {
+        line = line.replace(&format!("${{{name}}}"), value);
+    }
+    let mut args: Vec<String> = line.split(' ').skip(1).map(str::to_owned).collect();
     assert_eq!(args.pop().as_deref(), Some("$CARILLON_ARGS"));
     args.extend(flags(environment));
     args

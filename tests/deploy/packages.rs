@@ -1,0 +1,69 @@
+//! The packaging scripts, as far as they run without root. `tests/packages/run` installs their results.
+
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
+
+use crate::{deploy, output, tool};
+
+pub const FILES: &[&str] = &[
+    "packages/build",
+    "packages/carillon.spec",
+    "packages/debian/carillon-takeover",
+    "packages/debian/postinst",
+    "packages/debian/postrm",
+    "packages/debian/prerm",
+    "packages/release",
+];
+
+fn binaries() -> &'static str {
+    Path::new(env!("CARGO_BIN_EXE_carillon")).parent().unwrap().to_str().unwrap()
+}
+
+#[test]
+fn the_scripts_are_executable_and_pass_shellcheck() {
+    let scripts: Vec<_> = FILES.iter().map(|file| deploy(file)).filter(|path| path.extension().is_none()).collect();
+    for script in &scripts {
+        assert_ne!(fs::metadata(script).unwrap().permissions().mode() & 0o100, 0, "{script:?}");
+    }
+    let Some(mut shellcheck) = tool("shellcheck") else { return };
+    shellcheck.arg("--severity=warning").args(scripts);
+    output(shellcheck);
+}
+
+#[test]
+fn the_deb_has_the_unit_man_pages_and_completions() {
+    let Some(mut unpack) = tool("dpkg-deb") else { return };
+    let dir = tempfile::tempdir().unwrap();
+    let mut build = Command::new(deploy("packages/build"));
+    build.args(["deb", "--binaries", binaries(), "--out"]).arg(dir.path());
+    let root = dir.path().join("root");
+    unpack.arg("--raw-extract").arg(output(build).lines().next().unwrap()).arg(&root);
+    output(unpack);
+
+    let text = |path: &str| fs::read_to_string(root.join(path)).unwrap();
+    assert!(text("DEBIAN/control").contains(concat!("\nVersion: ", env!("CARGO_PKG_VERSION"))));
+    assert!(text("usr/lib/systemd/system/carillon.service").contains("\nExecStart=/usr/bin/carillon "));
+    for name in ["carillon", "carillonctl"] {
+        assert!(root.join("usr/bin").join(name).is_file());
+        assert!(root.join(format!("usr/share/man/man1/{name}.1.gz")).is_file());
+        for completion in [
+            format!("usr/share/bash-completion/completions/{name}"),
+            format!("usr/share/zsh/vendor-completions/_{name}"),
+            format!("usr/share/fish/vendor_completions.d/{name}.fish"),
+        ] {
+            assert!(text(&completion).contains(name), "{completion}");
+        }
+    }
+}
+
+#[test]
+fn wrong_arguments_are_explained() {
+    for (args, message) in [
+        (&["msi"][..], "usage:"),
+        (&["static", "--binaries"], "usage:"),
+        (&["static", "--binaries", "/nonexistent"], "/nonexistent/carillon is missing"),
+    ] {
+        let result = Command::new(deploy("packages/build")).args(args).output().unwrap();
+        assert_eq!(result.status.code(), Some(1), "{args:?}");
+        assert!(String::from_utf8_lossy(&result.stderr).contains(message), "{result:?}");
+    }
+}

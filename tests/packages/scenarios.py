@@ -1,0 +1,249 @@
+"""What operators do with the packages. Each scenario gets a freshly booted `System`."""
+import json
+import pathlib
+import re
+import tarfile
+
+from system import Skipped, wait_for
+
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
+CONFIG = """route: {receiver: team, group_by: [alertname], group_wait: 0s, group_interval: 1s}
+receivers:
+  - name: team
+    webhook_configs:
+      - url: http://localhost:5001/
+"""
+SCENARIOS = {}
+
+
+def scenario(function):
+    SCENARIOS[function.__name__] = function
+    return function
+
+
+def manual(page, text):
+    """The first code block of a page that contains `text`."""
+    return next(block for block in (DOCS / page).read_text().split("\n\n") if block.startswith("    ") and text in block)
+
+
+def install(system, expect=""):
+    system.run(manual("debian.md", "apt install"), expect)
+
+
+def configure(system):
+    system.write("/etc/alertmanager/alertmanager.yml", CONFIG)
+    system.run(manual("debian.md", "reload"), "--storage.path=/var/lib/alertmanager")
+    wait_for("the configuration is loaded", lambda: system.api("receivers")[0]["name"] == "team")
+
+
+def start_alertmanager(system, flags="--cluster.listen-address="):
+    """Starts Debian's Alertmanager with a secret that has a relative path and that only its user can read."""
+    system.run("apt install prometheus-alertmanager")
+    system.write("/etc/prometheus/alertmanager.yml", CONFIG + "        http_config: {authorization: {credentials_file: token}}\n")
+    system.write("/etc/default/prometheus-alertmanager", f'ARGS="{flags}"\nNO_PROXY=localhost\n')
+    system.run("""echo secret > /etc/prometheus/token; chown prometheus /etc/prometheus/token; chmod 600 /etc/prometheus/token
+                  systemctl reset-failed; systemctl restart prometheus-alertmanager""")
+    system.check_state()
+
+
+def process(system, unit, part):
+    """The `cmdline` or `environ` of a service."""
+    return system.run(f"cat /proc/$(systemctl show -P MainPID {unit})/{part}").split("\0")[:-1]
+
+
+@scenario
+def removal(system):
+    install(system)
+    system.check_service("carillon")
+    configure(system)
+    system.check_state()
+    system.run("apt remove carillon")
+    assert not system.is_serving()
+    install(system)
+    system.check_state()
+    system.run("apt purge carillon")
+    assert system.run("find /etc /usr /var/lib/systemd -name '*carillon*'") == ""
+    install(system, "NOT started")
+    system.check_service(None)
+    system.run("systemctl enable --now carillon")
+    system.check_state()
+
+
+@scenario
+def upgrade(system):
+    if not (system.packages / "previous").exists():
+        raise Skipped("--previous is not given")
+    system.run("apt install ./previous/*.deb")
+    configure(system)
+    system.check_state()
+    system.run("echo EDITED=1 >> /etc/default/carillon")
+    for package in "./*.deb", "--allow-downgrades ./previous/*.deb", "./*.deb":
+        before = system.api("status")["versionInfo"]["revision"]
+        system.run(f"apt install {package}")
+        after = system.api("status")["versionInfo"]["revision"]
+        assert after != before and "EDITED=1" in process(system, "carillon", "environ")
+        system.run("carillon --version", f"{after})")
+        system.check_state()
+
+
+@scenario
+def takeover(system):
+    start_alertmanager(system, "--cluster.listen-address=127.0.0.1:9094 --cluster.settle-timeout 1s \\\n"
+                               r"""  '--cluster.label=a \"b\" \\\\d $c %h'""")
+    flags = process(system, "prometheus-alertmanager", "cmdline")[1:]
+    install(system, "has replaced")
+    system.check_service("carillon")
+    assert process(system, "carillon", "cmdline")[3:] == flags
+    assert "NO_PROXY=localhost" in process(system, "carillon", "environ")
+    system.check_state()
+    system.run("! carillon-takeover", "running already")
+    system.run(manual("debian.md", "disable --now carillon"))
+    system.check_service("prometheus-alertmanager")
+    system.check_state()
+    system.run("carillon-takeover; dpkg-reconfigure prometheus-alertmanager")
+    system.check_service("carillon")
+    system.check_state()
+    system.run("apt purge prometheus-alertmanager; systemctl restart carillon")
+    system.check_state()
+
+
+@scenario
+def takeover_with_own_paths(system):
+    system.run("install -d -m 777 '/srv/alert data'")
+    system.write("/srv/am.yml", CONFIG)
+    start_alertmanager(system, "--config.file srv/am.yml '--storage.path=/srv/alert data/' --cluster.listen-address ''")
+    install(system, "has replaced")
+    assert process(system, "carillon", "cmdline")[1:3] == ["--config.file=/srv/am.yml", "--storage.path=/srv/alert data"]
+    system.check_state()
+
+
+@scenario
+def takeover_after_removal(system):
+    start_alertmanager(system)
+    system.run("apt remove prometheus-alertmanager")
+    system.write("/etc/default/prometheus-alertmanager", 'ARGS=""\n')
+    install(system, "has replaced")
+    system.check_state()
+
+
+@scenario
+def failed_takeover(system):
+    start_alertmanager(system)
+    system.run("systemctl edit --stdin prometheus-alertmanager", stdin="[Service]\nNice=1\n")
+    install(system, "customizes Alertmanager")
+    system.check_service("prometheus-alertmanager")
+    for fault, message, repair in [
+        ("install -D /dev/null /var/lib/alertmanager/nflog", "another installation", "rm -r /var/lib/alertmanager"),
+        ("echo 'typo: 1' >> /etc/prometheus/alertmanager.yml", "typo", "sed -i /typo/d /etc/prometheus/alertmanager.yml"),
+        (r"printf '[Service]\nExecStartPre=false\n' | systemctl edit --stdin carillon", "running again",
+         "rm /etc/systemd/system/carillon.service.d/override.conf"),
+    ]:
+        system.run(f"{fault}; ! carillon-takeover --ignore-overrides", message)
+        system.check_service("prometheus-alertmanager")
+        system.run(repair)
+    system.check_state()
+    system.run("carillon-takeover --ignore-overrides")
+    system.check_service("carillon")
+    system.check_state()
+
+
+@scenario
+def operation(system):
+    install(system)
+    configure(system)
+    system.check_state()
+    system.run(manual("debian.md", "journalctl"), "Listening on")
+    system.run(manual("api.md", "decisions").replace("Hello", "SilencedAlert0"), next(iter(system.silences)))
+    system.run("cd /etc/alertmanager\n" + manual("carillonctl.md", "alert query") + "\ncat s.json", "new disks")
+
+    system.run("echo typo >> /etc/alertmanager/alertmanager.yml; systemctl reload carillon")
+    wait_for("the status shows the failure", lambda: re.search("Status:.*(fail|not)", system.run("systemctl status carillon")))
+    configure(system)
+
+    # Backup and restore.
+    system.run("""systemctl stop carillon; cd /var/lib/alertmanager; cp silences nflog /root; rm -r /var/lib/alertmanager/*
+                  install -o alertmanager /root/silences /root/nflog .; systemctl start carillon""")
+    system.check_state()
+
+    # From one node to three.
+    peers = " ".join(f"--cluster.peer=127.0.0.1:9{node}94" for node in range(3))
+    system.write("/etc/default/carillon", f'CARILLON_ARGS="--cluster.listen-address=127.0.0.1:9094 {peers}"\n')
+    system.run("systemctl restart carillon")
+    for node in 1, 2:
+        system.run(f"systemd-run carillon --config.file=/etc/alertmanager/alertmanager.yml --storage.path=/srv/{node} "
+                   f"--web.listen-address=127.0.0.1:9{node}93 --cluster.listen-address=127.0.0.1:9{node}94 {peers}")
+    doctor = re.sub(r"am-(\d):9093", lambda host: f"127.0.0.1:9{int(host[1]) - 1}93", manual("cluster.md", "doctor"))
+    wait_for("the cluster is healthy", lambda: system.attempt(doctor).returncode == 0)
+    system.check_state()
+
+    # A login.
+    system.run("apt install apache2-utils")
+    system.run(manual("configure.md", "htpasswd"), stdin="secret\nsecret\n")
+    system.run("""sed -i 's|ARGS="|&--web.config.file=/etc/alertmanager/web.yml |' /etc/default/carillon
+                  systemctl restart carillon""")
+    system.run("curl -s localhost:9093/api/v2/status", "Unauthorized")
+    system.run("curl -su alice:secret localhost:9093/api/v2/status", "versionInfo")
+
+
+@scenario
+def shells(system):
+    system.run("apt install bash-completion zsh fish man-db")
+    install(system)
+    for program, typed, completed in ("carillon", "--storage.p", "--storage.path"), ("carillonctl", "check-c", "check-config"):
+        system.run(f"man {program}", completed)
+        system.run(f"whatis {program}", "Alertmanager")
+        system.run(f"fish -c 'complete -C \"{program} {typed}\"'", completed)
+        for shell, setup in ("bash", ". /etc/bash_completion"), ("zsh -f", "autoload compinit; compinit -u"):
+            # Presses Tab in a terminal, then echoes the completed line.
+            system.run("TERM=xterm timeout 60 zsh -f", f"got {program} {completed}", stdin=rf"""
+                zmodload zsh/zpty; zpty t {shell} -i
+                zpty -w t '{setup}; PS1=rea""dy'; zpty -r t text '*ready*'
+                zpty -w t $'{program} {typed}\t\C-aecho g""ot \C-e e""nd'; zpty -r t text '*got*end*'
+                print -r -- $text""")
+
+
+@scenario
+def rpm(system):
+    # Debian's packages are not in rpm's database, hence --nodeps.
+    system.run("apt install rpm procps; rpm -U --nodeps ./*.rpm; systemctl enable --now carillon")
+    configure(system)
+    system.check_state()
+    before = process(system, "carillon", "environ")
+    system.run("rpm --reinstall --nodeps ./*.rpm")
+    assert process(system, "carillon", "environ") != before, "the service was not restarted"
+    system.check_state()
+    system.run("rpm -e carillon; test -s /var/lib/alertmanager/silences")
+    system.check_service(None)
+
+
+def run_in_own_root(system, options, command):
+    """Runs a server with /srv/root as its root directory, and restarts it."""
+    system.run("mkdir -p /srv/root/etc/alertmanager; cp /etc/hosts /etc/resolv.conf /srv/root/etc")
+    system.write("/srv/root/etc/alertmanager/alertmanager.yml", CONFIG)
+    system.run(f"systemd-run -u server -p RootDirectory=/srv/root {options} {command} --cluster.listen-address=")
+    system.check_state()
+    system.run("systemctl restart server")
+    system.check_state()
+
+
+@scenario
+def static(system):
+    if not (system.packages / "static").exists():
+        raise Skipped("the server of --static does not exist")
+    system.run("mkdir /srv/root; tar -C /srv/root --strip-components=1 -xf static/*.tar.gz")
+    run_in_own_root(system, "", "/carillon --config.file=/etc/alertmanager/alertmanager.yml")
+    system.run("chroot /srv/root /carillonctl --alertmanager.url=http://localhost:9093 alert", "Alert0")
+
+
+@scenario
+def image(system):
+    with tarfile.open(next(system.packages.glob("*.tar"))) as archive:
+        manifest, = json.load(archive.extractfile("manifest.json"))
+        config = json.load(archive.extractfile(manifest["Config"]))["config"]
+    for layer in manifest["Layers"]:
+        system.run(f"mkdir -p /srv/root; tar -xOf ./*.tar {layer} | tar -xC /srv/root --numeric-owner")
+    user, group = config["User"].split(":")
+    run_in_own_root(system, f"--uid={user} --gid={group} --working-directory={config['WorkingDir']}",
+                    " ".join(config["Entrypoint"] + config["Cmd"]))
+    system.run("chroot /srv/root sh -c 'wget -qO- http://127.0.0.1:9093/-/healthy'", "OK")
+    system.run("chroot /srv/root amtool --alertmanager.url=http://localhost:9093 alert", "Alert0")

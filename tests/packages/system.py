@@ -1,0 +1,125 @@
+"""A disposable Debian system under systemd-nspawn, which shares this program's network, and a webhook receiver for it."""
+import contextlib
+import http.server
+import json
+import os
+import subprocess
+import threading
+import time
+
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8",
+               "DEBIAN_FRONTEND": "noninteractive"}
+INSTALLED = "systemd,systemd-sysv,dbus,ca-certificates,curl"
+# Scenarios install these without a network.
+DOWNLOADED = "prometheus-alertmanager procps apache2-utils bash-completion zsh fish man-db rpm".split()
+# Two flushes at the scenarios' group_interval.
+DUPLICATE_WINDOW_SECONDS = 2.5
+
+
+class Skipped(Exception):
+    """An input of the scenario is missing."""
+
+
+def wait_for(what, condition):
+    deadline = time.monotonic() + 60
+    while not (value := condition()):
+        assert time.monotonic() < deadline, f"timed out waiting until {what}"
+        time.sleep(0.2)
+    return value
+
+
+def create_root(root):
+    if (root / "complete").exists():
+        return
+    subprocess.run(["debootstrap", "--variant=minbase", f"--include={INSTALLED}", "trixie", root], check=True)
+    settings = subprocess.check_output(["apt-config", "dump", "--no-empty", "Acquire"], text=True)
+    (root / "etc/apt/apt.conf.d/90tests").write_text(settings + 'APT::Get::Assume-Yes "1";\nAPT::Install-Recommends "0";\n')
+    for arguments in ["update"], ["install", "--download-only", *DOWNLOADED]:
+        subprocess.run(["chroot", root, "apt-get", *arguments], check=True)
+    (root / "complete").touch()
+
+
+class Receiver(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.notified += [(alert["labels"]["alertname"], alert["status"]) for alert in body["alerts"]]
+        self.send_response(200)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+class System:
+    def __init__(self, init, packages, notified):
+        self.init, self.packages, self.notified = init, packages, notified
+        self.alerts, self.silences = [], set()
+
+    def attempt(self, script, stdin=""):
+        """Runs a script as root, in the directory of the packages."""
+        return subprocess.run(["nsenter", "-t", self.init, "-m", "-p", "-u", "-i", "bash", "-ec", f"cd /mnt\n{script}"],
+                              input=stdin, env=ENVIRONMENT, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=300, start_new_session=True)
+
+    def run(self, script, expect="", stdin=""):
+        """The output of a script, which must succeed and print `expect`."""
+        result = self.attempt(script, stdin)
+        assert result.returncode == 0 and expect in result.stdout, f"{script}\nexpected {expect!r}, got:\n{result.stdout}"
+        return result.stdout
+
+    def write(self, path, text):
+        self.run(f"cat > {path}", stdin=text)
+
+    def api(self, path, body=None):
+        output = self.run(f"curl -fsS localhost:9093/api/v2/{path} {'--json @-' if body else ''}", stdin=json.dumps(body))
+        return json.loads(output or "null")
+
+    def is_serving(self):
+        return self.attempt("curl -f localhost:9093/-/ready").returncode == 0
+
+    def check_service(self, expected):
+        """Only the service `expected` runs and is enabled."""
+        for unit in "carillon", "prometheus-alertmanager":
+            for state in "is-active", "is-enabled":
+                assert (self.attempt(f"systemctl {state} {unit}").returncode == 0) == (unit == expected), (unit, state)
+
+    def check_state(self):
+        """Earlier silences exist and earlier alerts are not notified again. Adds a silence, and an alert that is notified."""
+        wait_for("the server is ready", self.is_serving)
+        assert self.silences <= {silence["id"] for silence in self.api("silences")}, "a silence is lost"
+        name = f"Alert{len(self.alerts)}"
+        self.alerts.append(name)
+        self.silences.add(self.api("silences", {
+            "matchers": [{"name": "alertname", "value": f"Silenced{name}", "isRegex": False}], "createdBy": "ops",
+            "comment": "test", "startsAt": "2024-01-01T00:00:00Z", "endsAt": "2099-01-01T00:00:00Z"})["silenceID"])
+        self.api("alerts", [{"labels": {"alertname": prefix + alert}} for alert in self.alerts for prefix in ("", "Silenced")])
+        wait_for(f"{name} is notified", lambda: (name, "firing") in self.notified)
+        time.sleep(DUPLICATE_WINDOW_SECONDS)
+        assert self.notified == [(alert, "firing") for alert in self.alerts], self.notified
+
+
+def init_of(container):
+    assert container.poll() is None, "systemd-nspawn failed"
+    return subprocess.run(["pgrep", "-xP", str(container.pid), "systemd"], capture_output=True, text=True).stdout.strip()
+
+
+@contextlib.contextmanager
+def boot(root, packages):
+    with contextlib.ExitStack() as stack:
+        receiver = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 5001), Receiver))
+        receiver.notified = []
+        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+        stack.callback(receiver.shutdown)
+        command = ["systemd-nspawn", "--quiet", "--boot", f"--directory={root}", "--volatile=overlay", "--register=no",
+                   f"--bind-ro={packages}:/mnt", "--link-journal=no", "--console=read-only"]
+        if not os.path.isdir("/run/systemd/system"):
+            command.append("--keep-unit")
+        container = stack.enter_context(subprocess.Popen(
+            command, env=ENVIRONMENT | {"SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"}, stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL))
+        stack.callback(container.terminate)
+        system = System(wait_for("systemd runs", lambda: init_of(container)), packages, receiver.notified)
+        wait_for("the system has booted", lambda: system.attempt("systemctl is-active multi-user.target").stdout == "active\n")
+        system.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+        system.write("/etc/hosts", "127.0.0.1 localhost\n")
+        yield system
