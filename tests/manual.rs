@@ -1,0 +1,176 @@
+//! The manual's commands are valid and its examples work. `tests/packages/run` runs those that need root.
+
+#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
+
+mod support;
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::Path,
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use carillon::{carillonctl::read_command_line, server_flags};
+use support::{Server, cluster::free_ports, dir_with, http, wait_for};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
+
+/// The paths of the manual's pages.
+fn pages() -> impl Iterator<Item = String> {
+    let entries = fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(Result::unwrap);
+    entries.filter(|entry| entry.path().is_file()).map(|entry| format!("docs/{}", entry.file_name().display()))
+}
+
+/// The code blocks of a page that are indented or fenced as `sh`.
+fn blocks(page: &str) -> Vec<String> {
+    let mut blocks = Vec::new();
+    for (index, part) in read(page).split("```").enumerate() {
+        if index % 2 == 1 {
+            blocks.extend(part.strip_prefix("sh\n").map(str::to_owned));
+        } else {
+            blocks.extend(part.split("\n\n").filter(|text| text.starts_with("    ")).map(str::to_owned));
+        }
+    }
+    blocks
+}
+
+fn block_with(page: &str, text: &str) -> String {
+    let block = blocks(page).into_iter().find(|block| block.contains(text));
+    block.unwrap_or_else(|| panic!("{page} has no command with {text}")).trim().to_owned()
+}
+
+fn binaries() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_carillon")).parent().unwrap()
+}
+
+/// A shell in `dir` that finds the programs under test.
+fn shell(dir: &Path, script: &str) -> Command {
+    let mut command = Command::new("bash");
+    command.args(["-e", "-c", script]).current_dir(dir).stdin(Stdio::null());
+    command.env("PATH", format!("{}:{}", binaries().display(), std::env::var("PATH").unwrap()));
+    command
+}
+
+/// The standard output of a script, which must succeed.
+fn run(dir: &Path, script: &str) -> String {
+    let output = shell(dir, script).output().unwrap();
+    assert!(output.status.success(), "{script}\n{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn is_installed(program: &str) -> bool {
+    let found = Command::new(program).arg("--version").output().is_ok();
+    if !found {
+        eprintln!("skipped: `{program}` is not installed");
+    }
+    found
+}
+
+/// A process that is killed when dropped.
+struct Background(Child);
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn a_first_node_notifies_and_explains_it() {
+    if !is_installed("python3") || !is_installed("curl") {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let dir = home.path();
+    let ports = free_ports(2);
+    let (receiver_port, address) = (ports[0].to_string(), format!("127.0.0.1:{}", ports[1]));
+    let localize = |text: String| text.replace("5001", &receiver_port).replace("localhost:9093", &address);
+    let step = |text| localize(block_with("docs/install.md", text));
+    let start = |command: String| Background(shell(dir, &format!("exec {command}")).spawn().unwrap());
+    run(dir, "mkdir config target");
+    std::os::unix::fs::symlink(binaries(), dir.join("target/release")).unwrap();
+    fs::write(dir.join("config/first-steps.yml"), localize(read("config/first-steps.yml"))).unwrap();
+
+    let _node = start(format!("{} --web.listen-address={address} 2> log", step("first-steps.yml")));
+    let _receiver = start(format!("env PYTHONUNBUFFERED=1 {} > received 2>&1", step("python3")));
+    wait_for("the node serves", TIMEOUT, || http::request(&address, "GET", "/-/ready", None).ok());
+    run(dir, &step("Hello"));
+    wait_for("the receiver prints the alert", TIMEOUT, || {
+        fs::read_to_string(dir.join("received")).ok().filter(|text| text.contains(r#""alertname":"Hello""#))
+    });
+    let query = localize(block_with("docs/api.md", "decisions"));
+    wait_for("the decision is listed", TIMEOUT, || run(dir, &query).contains(r#""outcome":"told""#).then_some(()));
+}
+
+#[test]
+fn the_examples_of_carillonctl_work() {
+    let dir = dir_with(&read("config/minimal.yml"));
+    let server = Server::start(dir.path(), &[]);
+    let examples = block_with("docs/carillonctl.md", "alert query").replace("localhost:9093", &server.address);
+    assert!(run(dir.path(), &examples).contains("operators"));
+    assert!(fs::read_to_string(dir.path().join("s.json")).unwrap().contains("new disks"));
+}
+
+#[test]
+fn a_configuration_is_checked_and_reloaded() {
+    if !is_installed("curl") {
+        return;
+    }
+    let dir = dir_with(&read("config/minimal.yml"));
+    let server = Server::start(dir.path(), &[]);
+    fs::write(dir.path().join("alertmanager.yml"), read("config/first-steps.yml")).unwrap();
+    run(dir.path(), &block_with("docs/configure.md", "/-/reload").replace("localhost:9093", &server.address));
+    assert_eq!(server.get("/api/v2/receivers")[0]["name"], "try-out");
+}
+
+/// Many examples name hosts and files that do not exist here, so they are only parsed.
+#[test]
+fn all_command_lines_are_valid() {
+    let dir = tempfile::tempdir().unwrap();
+    let yaml_path = regex::Regex::new(r"[\w./-]+\.yml").unwrap();
+    let mut checked = 0;
+    for page in pages() {
+        for line in blocks(&page).join("\n").replace("\\\n", "").lines() {
+            let Some((program @ ("carillon" | "carillonctl"), rest)) = line.trim().split_once(' ') else { continue };
+            let rest = [" | ", " > ", " && "].iter().fold(rest, |rest, end| rest.split(end).next().unwrap());
+            let words = run(dir.path(), &format!("printf '%s\\n' {rest}"));
+            // The parser checks that a configuration file exists.
+            let words = yaml_path.replace_all(&words, "config/minimal.yml");
+            let args: Vec<String> = words.lines().map(str::to_owned).collect();
+            let error = match (program, args[0].as_str()) {
+                ("carillon", "demo") => None,
+                ("carillon", _) => server_flags::parse(args, "").err().map(|error| error.0),
+                (_, "migrate") => server_flags::parse(args.into_iter().skip(1), "").err().map(|error| error.0),
+                _ => read_command_line(args, || Ok(BTreeMap::new())).err().map(|error| format!("{error:?}")),
+            };
+            assert_eq!(error, None, "{page}: {line}");
+            checked += 1;
+        }
+    }
+    assert!(checked >= 10, "only {checked} commands were found");
+}
+
+#[test]
+fn the_reference_lists_every_flag() {
+    let page = read("docs/flags.md");
+    for flag in run(Path::new(ROOT), "carillon --completion-bash").lines() {
+        assert!(page.contains(&format!("`{flag}`")), "{flag}");
+    }
+}
+
+#[test]
+fn the_readme_is_short_and_links_every_page() {
+    let readme = read("README.md");
+    assert!(readme.len() <= 6_000, "{} bytes", readme.len());
+    for page in pages() {
+        assert!(readme.contains(&format!("]({page})")), "{page}");
+    }
+}
