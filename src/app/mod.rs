@@ -32,6 +32,7 @@ use crate::{
     coordination::Coordinator,
     decision_log::Reader,
     event_recorder::{Event, EventMetrics, Events},
+    integrations::Pacers,
     metrics::{BuildInfo, Metrics, MetricsOptions},
     nflog,
     otlp::{self, TraceExport},
@@ -186,6 +187,7 @@ struct Env {
     system_clock: Clock,
     correction: Correction,
     random: Random,
+    pacers: Pacers,
     metrics: Arc<Metrics>,
     started: Instant,
     started_at: Time,
@@ -202,7 +204,17 @@ impl Env {
         let metrics = Metrics::new(metrics_options(&options), BUILD, &clock);
         metrics.start_integrations(crate::integrations::NAMES);
         metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));
-        Env { options, clock, system_clock, correction, random: Random::system(), metrics, started, started_at }
+        Env {
+            options,
+            clock,
+            system_clock,
+            correction,
+            random: Random::system(),
+            pacers: Pacers::default(),
+            metrics,
+            started,
+            started_at,
+        }
     }
 }
 
@@ -253,6 +265,7 @@ fn build_api(env: &Env, node: &Node, telemetry: &Telemetry, pipeline: &Pipeline,
         cluster: cluster_setup::status(coordinator, options.cluster.as_ref()),
     });
     let tester = Tester {
+        pacers: env.pacers.clone(),
         current: pipeline.reloader.current(),
         clock: env.clock.clone(),
         random: env.random.clone(),

@@ -15,7 +15,7 @@ use crate::{
     config::Loaded,
     http_client::DryRun,
     integrations::{
-        IntegrationConfig, Notification, Notifier,
+        IntegrationConfig, Notification, Notifier, Pacers,
         trial::{self, Trial},
     },
     random::Random,
@@ -34,6 +34,7 @@ pub(super) struct Tester {
     pub current: Arc<ArcSwap<Loaded>>,
     pub clock: Clock,
     pub random: Random,
+    pub pacers: Pacers,
     pub external_url: Arc<str>,
 }
 
@@ -124,7 +125,7 @@ impl Tester {
         dry_run: Option<DryRun>,
     ) -> Result<Box<dyn Notifier>, String> {
         let user_agent = format!("Alertmanager/{}", BUILD.version);
-        trial::integration(config, templates, (&self.clock, &self.random), user_agent, dry_run)
+        trial::integration(config, templates, (&self.clock, &self.random), self.pacers.clone(), user_agent, dry_run)
     }
 
     /// Always uses the same group, so that a resolved test closes the incident of a firing one.
@@ -169,6 +170,7 @@ mod tests {
             current: Arc::new(ArcSwap::from_pointee(loaded)),
             clock: Clock::system(),
             random: Random::seeded(1),
+            pacers: Pacers::default(),
             external_url: "http://am.example".into(),
         }
     }

@@ -15,7 +15,7 @@ use crate::{
     event_recorder::Events,
     http_client::ClientOptions,
     inhibit::Inhibitor,
-    integrations::{self, BuildContext, BuildError},
+    integrations::{self, BuildContext, BuildError, Pacers},
     metrics::Metrics,
     notify::Integration,
     on_call::RouteFault,
@@ -52,6 +52,7 @@ pub(super) struct Planner {
     traces: Arc<TraceExport>,
     clock: Clock,
     random: Random,
+    pacers: Pacers,
     metrics: Arc<Metrics>,
 }
 
@@ -66,6 +67,7 @@ impl Planner {
             traces: Arc::clone(traces),
             clock: clock.clone(),
             random: random.clone(),
+            pacers: env.pacers.clone(),
             metrics: Arc::clone(metrics),
         }
     }
@@ -99,6 +101,7 @@ impl Planner {
             self.random.clone(),
             &self.metrics,
         );
+        let context = BuildContext { pacers: self.pacers.clone(), ..context };
         let mut integrations = HashMap::new();
         for receiver in &config.receivers {
             if is_used(&config.route, &receiver.name) {

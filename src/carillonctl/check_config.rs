@@ -88,7 +88,9 @@ async fn check(file: &Path, args: &CheckConfigArgs, mode: ParseMode, clock: &Clo
     warnings.extend(endings(&loaded.config, &places));
     warnings.extend(unknown_ports(&places));
     warnings.extend(faults);
-    let notes: Vec<String> = warnings.iter().map(|note| format!("Warning: {}", note.text(&name))).collect();
+    let mut notes: Vec<String> = warnings.iter().map(|note| format!("Warning: {}", note.text(&name))).collect();
+    // Not a warning: --strict accepts these keys.
+    notes.extend(config::refused_by_alertmanager(&loaded.config).map(|text| format!("Note: {name}: {text}")));
     if args.strict && !warnings.is_empty() {
         return refused(CtlError::Warnings(warnings.len()).to_string(), notes);
     }

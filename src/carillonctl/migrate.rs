@@ -191,6 +191,9 @@ impl Report {
     }
 
     fn sections(&mut self, config: &Config, options: &Options) {
+        if let Some(text) = config::refused_by_alertmanager(config) {
+            self.add(Severity::Note, "way back", text);
+        }
         if config.tracing.is_some() {
             self.add(Severity::Good, "tracing", "spans are exported; some have other names than Alertmanager's");
         }

@@ -10,7 +10,7 @@ use crate::{
     config::{Config, places::Place},
     http_client::DryRun,
     integrations::{
-        IntegrationConfig,
+        IntegrationConfig, Pacers,
         trial::{self, Trial},
     },
     random::Random,
@@ -46,7 +46,8 @@ async fn fault(
 ) -> Option<String> {
     let (random, dry_run) = (Random::seeded(0), Some(DryRun::default()));
     // An error here is no template's: files with secrets and certificates may exist only on the server.
-    let notifier = trial::integration(config, templates, (clock, &random), String::new(), dry_run).ok()?;
+    let notifier =
+        trial::integration(config, templates, (clock, &random), Pacers::default(), String::new(), dry_run).ok()?;
     let labels = [("alertname", "Sample"), ("instance", "host:9100"), ("job", "node"), ("severity", "warning")];
     let trial = Trial {
         receiver,

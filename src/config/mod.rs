@@ -21,6 +21,7 @@ mod references;
 mod schema;
 #[cfg(test)]
 mod tests;
+mod way_back;
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -41,6 +42,7 @@ use schema::top::File;
 pub use absent::absent_files;
 pub use deprecations::ending_services;
 pub use model::*;
+pub use way_back::refused_by_alertmanager;
 
 /// Routes may nest a few hundred deep, which must not depend on the caller's stack size.
 const STACK_BYTES: usize = 64 << 20;

@@ -292,6 +292,11 @@ receivers:
   msteamsv2_configs: [{webhook_url: http://x/geheim}]
   rocketchat_configs: [{}]
   mattermost_configs: [{}]
+  dingtalk_configs: [{webhook_url: http://x/geheim, secret: geheim}]
+  feishu_configs: [{webhook_url: http://x/geheim, secret: geheim}]
+  wecom_configs: [{webhook_url: http://x/geheim}]
+  matrix_configs: [{homeserver_url: http://x, room_id: '!r:x', access_token: geheim}]
+  googlechat_configs: [{webhook_url: http://x/geheim}]
 ";
 
 #[test]

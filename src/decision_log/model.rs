@@ -163,7 +163,7 @@ pub enum Why {
     Claimed,
     /// Another node has sent the notification.
     NotifiedElsewhere,
-    /// This node waits after a failure.
+    /// This node waits after a failure, or for the rate limit of a chat.
     BackOff,
     ProgramEnds,
     /// An alert has timed out, and nodes that may have a newer version of it cannot be reached.

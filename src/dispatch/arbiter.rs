@@ -5,6 +5,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use tokio::time::Instant;
+
 use super::{
     DispatcherParts,
     attempt::{Attempt, NotDue, Target, Wait, WaitReason},
@@ -89,9 +91,16 @@ impl Arbiter {
                     asked = false;
                 }
                 Decision::Send => break (now + PAUSE, WaitReason::Claimed),
-                Decision::Ask if self.peer.is_alone() => asked = true,
                 Decision::Ask => {
+                    if rounds == 0
+                        && let Err(until) = self.admit(target, &content).await
+                    {
+                        break (until, WaitReason::BackOff);
+                    }
                     (asked, rounds) = (true, rounds + 1);
+                    if self.peer.is_alone() {
+                        continue;
+                    }
                     let answers = report::asking_span().enter(self.peer.ask(|| self.question(attempt, &content))).await;
                     match self.content_now(target, answers.hold) {
                         Some(merged) => content = merged,
@@ -102,6 +111,20 @@ impl Arbiter {
         };
         self.deliveries.postpone(&target.key, &content);
         Verdict::Wait(Wait { until, reason })
+    }
+
+    /// Asks a paced integration for room in its next message. Fails with the instant at which to ask again.
+    async fn admit(&self, target: &Target, content: &Content) -> Result<(), Instant> {
+        let notifier = &target.integration.notifier;
+        if !notifier.is_paced() || content.log_only {
+            return Ok(());
+        }
+        // Unreachable peers keep their share of the rate: they may be sending behind a partition.
+        let nodes =
+            self.peer.order(&target.key, content.log_count()).len().max(1) + self.peer.unreachable_peers().len();
+        let admitted = notifier.admit(&content.notification, nodes).await;
+        // The wait may take minutes. Alerts that resolve meanwhile have to stay due, also after a restart.
+        admitted.inspect_err(|_| log_notes::missed(&self.nflog, &target.key, content.firing(), self.clock.now()))
     }
 
     fn nothing_to_send(&self, content: Content) -> Verdict {

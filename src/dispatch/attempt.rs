@@ -114,6 +114,7 @@ pub(super) struct Wait {
 pub(super) enum WaitReason {
     /// A peer is asking or sending, or has left a request in flight.
     Claimed,
+    /// After a failure, or for the rate limit of a chat.
     BackOff,
     /// A peer has an earlier position.
     Position,

@@ -251,6 +251,7 @@ impl Batch {
             now: self.now,
             external_url: external_url.clone(),
             memory,
+            log_count: seen.map_or(0, |entry| entry.log_count),
             handed_over: HandedOver::default(),
             faults: Default::default(),
         }

@@ -9,6 +9,7 @@ mod notification;
 mod registry;
 pub mod trial;
 
+pub mod chat;
 pub mod discord;
 pub mod email;
 pub mod incidentio;
@@ -30,6 +31,8 @@ pub mod wechat;
 
 use std::sync::Arc;
 
+pub use chat::Pacers;
+use chat::{dingtalk, feishu, googlechat, matrix, wecom};
 pub use common::inherit::Shared;
 pub use notification::{
     FailureReason, Faults, HandedOver, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
@@ -64,7 +67,13 @@ registry::integrations! {
     msteamsv2::MsTeamsV2Config,
     jira::JiraConfig,
     rocketchat::RocketChatConfig,
-    mattermost::MattermostConfig,
+    mattermost::MattermostConfig;
+    // Only Carillon has these.
+    dingtalk::DingTalkConfig,
+    feishu::FeishuConfig,
+    wecom::WeComConfig,
+    matrix::MatrixConfig,
+    googlechat::GoogleChatConfig,
 }
 
 /// What integrations are built with: the same for all of one configuration.
@@ -75,13 +84,21 @@ pub struct BuildContext {
     pub http: ClientOptions,
     pub clock: Clock,
     pub random: Random,
+    /// Shared with earlier configurations and with receiver tests.
+    pub pacers: Pacers,
 }
 
 impl BuildContext {
     /// `version` is the one in `User-Agent: Alertmanager/<version>`. The proxy environment is read here.
     #[must_use]
     pub fn new(templates: Arc<Templates>, version: &str, clock: Clock, random: Random, metrics: &Metrics) -> Self {
-        BuildContext { templates, http: client_options(version, &clock, &random, metrics), clock, random }
+        BuildContext {
+            templates,
+            http: client_options(version, &clock, &random, metrics),
+            clock,
+            random,
+            pacers: Pacers::default(),
+        }
     }
 }
 

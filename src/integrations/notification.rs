@@ -10,7 +10,9 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::{
     alert::{Alert, Fingerprint, Labels},
@@ -77,6 +79,8 @@ pub struct Notification {
     pub external_url: Arc<str>,
     /// What this integration kept about the group after its last notification (Slack `threadTs` and the like).
     pub memory: Memory,
+    /// How many notifications of the group this integration has delivered before.
+    pub log_count: u64,
     pub handed_over: HandedOver,
     pub faults: Faults,
 }
@@ -249,4 +253,17 @@ pub type NotifyFuture<'a> = Pin<Box<dyn Future<Output = Result<Receipt, NotifyEr
 /// configured `timeout` it applies itself. Dropping the future abandons the attempt.
 pub trait Notifier: Send + Sync {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a>;
+
+    /// Whether it limits its own rate. The pipeline then calls [`Notifier::admit`] before each attempt.
+    fn is_paced(&self) -> bool {
+        false
+    }
+
+    /// Reserves room for the notification in the next message. `nodes` nodes share the receiver's rate limit.
+    ///
+    /// # Errors
+    /// There is no room now. The instant is when to ask again.
+    fn admit<'a>(&'a self, _notification: &'a Notification, _nodes: usize) -> BoxFuture<'a, Result<(), Instant>> {
+        Box::pin(async { Ok(()) })
+    }
 }

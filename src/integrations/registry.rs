@@ -96,11 +96,15 @@ macro_rules! default_template {
 }
 
 /// Generates `NAMES`, `Lists` and `Globals` from pairs of `module::Settings`. The module's name is the integration's.
+/// Those before the semicolon are Alertmanager's.
 macro_rules! integrations {
-    ($($name:ident :: $settings:ident,)*) => {
-        /// The values of the label `integration` in metrics.
+    ($($name:ident :: $settings:ident),*; $($own:ident :: $own_settings:ident,)*) => {
+        /// Alertmanager's integrations. Their metrics always exist; those of the others only when they are configured.
         pub const NAMES: &[&str] = &[$(stringify!($name)),*];
 
+        registry::integrations!(@all $($name::$settings,)* $($own::$own_settings,)*);
+    };
+    (@all $($name:ident :: $settings:ident,)*) => {
         /// The `NAME_configs` keys of a receiver. A null entry is kept, so that `inherit` can refuse it by name.
         #[derive(Clone, Debug, Default)]
         pub struct Lists {
@@ -144,7 +148,7 @@ macro_rules! integrations {
                     $(self.$name.iter_mut().flatten().for_each(|entry| entry.complete_if_routed());)*
                 }
 
-                /// All entries, in the order of [`NAMES`].
+                /// All entries, in the order of the list.
                 #[must_use]
                 pub fn configs(&self) -> Vec<IntegrationConfig> {
                     let mut all = Vec::new();

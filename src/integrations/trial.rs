@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{BuildContext, Notification, Notifier, Reason};
+use super::{BuildContext, Notification, Notifier, Pacers, Reason};
 use crate::{
     alert::{Alert, Labels},
     clock::{Clock, Time},
@@ -51,6 +51,7 @@ impl Trial<'_> {
             now,
             external_url: self.external_url,
             memory: Default::default(),
+            log_count: 0,
             handed_over: Default::default(),
             faults: Default::default(),
         }
@@ -65,6 +66,7 @@ pub fn integration(
     config: &IntegrationConfig,
     templates: &Arc<Templates>,
     (clock, random): (&Clock, &Random),
+    pacers: Pacers,
     user_agent: String,
     dry_run: Option<DryRun>,
 ) -> Result<Box<dyn Notifier>, String> {
@@ -76,6 +78,7 @@ pub fn integration(
         proxy_environment: ProxyEnvironment::from_process(),
         dry_run,
     };
-    let context = BuildContext { templates: Arc::clone(templates), http, clock: clock.clone(), random: random.clone() };
+    let context =
+        BuildContext { templates: Arc::clone(templates), http, clock: clock.clone(), random: random.clone(), pacers };
     super::build(config, &context).map_err(|error| error.to_string())
 }

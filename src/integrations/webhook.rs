@@ -156,6 +156,7 @@ mod tests {
             now: time("2024-05-06T09:00:00Z"),
             external_url: "http://am".into(),
             memory: Default::default(),
+            log_count: 0,
             handed_over: Default::default(),
             faults: Default::default(),
         }
@@ -167,6 +168,7 @@ mod tests {
 
     fn webhook(config: &WebhookConfig) -> Box<dyn Notifier> {
         let context = BuildContext {
+            pacers: Default::default(),
             templates: Arc::new(Templates::load(&[]).unwrap()),
             http: support::options(),
             clock: Clock::system(),

@@ -10,7 +10,7 @@ use super::{
 use crate::yaml::{self, Payload, decode::Dump as _};
 
 /// `http_config`: how an HTTP client authenticates, connects and follows.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct HttpConfig {
     pub basic_auth: Option<BasicAuth>,
     pub authorization: Option<Authorization>,
@@ -46,7 +46,7 @@ pub struct Authorization {
     pub credentials: Option<SecretSource>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct OAuth2 {
     pub client_id: String,
     pub client_secret: Option<SecretSource>,
@@ -59,7 +59,7 @@ pub struct OAuth2 {
     pub jwt: Option<OAuth2Jwt>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct OAuth2Jwt {
     pub key: Option<SecretSource>,
     pub key_id: String,

@@ -1,4 +1,4 @@
-//! The functions that Alertmanager adds to Go's.
+//! The functions that Alertmanager adds to Go's, and ours for chats.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,6 +7,7 @@ use regex::{Captures, Regex};
 
 use super::{
     builtins, casing,
+    chat::Markup,
     exec::Environment,
     floats, format,
     gotime::{self, Moment, Zone},
@@ -30,8 +31,8 @@ pub fn signature(name: &str) -> Option<Signature> {
         | "base64decode" | "routeLabels" => (&[Text], None),
         "join" => (&[Text, Any], None),
         "addDuration" => (&[Any, Any], None),
-        "match" | "toDate" | "mustToDate" => (&[Text, Text], None),
-        "reReplaceAll" => (&[Text, Text, Text], None),
+        "match" | "toDate" | "mustToDate" | "chatEscape" => (&[Text, Text], None),
+        "reReplaceAll" | "chatLink" => (&[Text, Text, Text], None),
         "stringSlice" => (&[], Some(Text)),
         "date" | "tz" => (&[Text, Time], None),
         "since" => (&[Time], None),
@@ -67,6 +68,8 @@ pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Re
         "stringSlice" => Value::flat_list(ListKind::Strings, args.to_vec()),
         "safeHtml" => Value::Marked(Mark::Html, Arc::from(text(0))),
         "safeUrl" => Value::Marked(Mark::Url, Arc::from(text(0))),
+        "chatEscape" => Value::Marked(Mark::Html, text(0).parse::<Markup>()?.escape(text(1)).into()),
+        "chatLink" => Value::Marked(Mark::Html, text(0).parse::<Markup>()?.link(text(1), text(2)).into()),
         "urlUnescape" => Value::text(query_unescaped(text(0))?),
         "base64encode" => Value::text(URL_SAFE.encode(text(0))),
         "base64decode" => Value::text(base64_decoded(text(0))?),

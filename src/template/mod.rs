@@ -11,6 +11,7 @@
 mod ast;
 mod builtins;
 mod casing;
+mod chat;
 mod compare;
 mod data;
 mod exec;
@@ -46,6 +47,7 @@ use std::{
 use parking_lot::Mutex;
 
 pub(crate) use builtins::html_escaped;
+pub use chat::Markup;
 pub use data::{Data, DataSource};
 
 use crate::{alert::Labels, clock::Clock};

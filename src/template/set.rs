@@ -17,9 +17,12 @@ use super::{
 };
 use crate::alert::Labels;
 
-/// The shipped definitions, plain texts and the mail body.
-const SHIPPED: [(&str, &str); 2] =
-    [("default.tmpl", include_str!("default.tmpl")), ("email.tmpl", include_str!("email.tmpl"))];
+/// The shipped definitions, plain texts, the mail body and chat messages.
+const SHIPPED: [(&str, &str); 3] = [
+    ("default.tmpl", include_str!("default.tmpl")),
+    ("email.tmpl", include_str!("email.tmpl")),
+    ("chat.tmpl", include_str!("chat.tmpl")),
+];
 
 /// Named templates. Later definitions replace earlier ones.
 #[derive(Default)]

@@ -50,6 +50,7 @@ fn notification() -> Notification {
         now: time("2024-05-06T09:00:00Z"),
         external_url: "http://am".into(),
         memory: Default::default(),
+        log_count: 0,
         handed_over: Default::default(),
         faults: Default::default(),
     }

@@ -163,7 +163,7 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
         Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: sent by {holder}")),
         Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which holds the claim on {to}")),
         Why::EarlierPosition => (Icon("wait", "info"), format!("Waits for its turn to notify {to}")),
-        Why::BackOff => (Icon("wait", "warn"), format!("Waits after its own failure with {to}")),
+        Why::BackOff => (Icon("wait", "warn"), format!("Waits for the back-off or rate limit of {to}")),
         Why::PeersUnreachable => (
             Icon("wait", "warn"),
             format!("Not sent to {to} as resolved yet: nodes that may have newer alerts are unreachable"),

@@ -156,11 +156,15 @@ impl Lines {
     fn of_filters(query: &Pairs, mode: ParseMode) -> (Self, String) {
         let (mut lines, mut bad) = (Vec::new(), String::new());
         for text in query.all("filter").map(str::trim).filter(|text| !text.is_empty()) {
-            let read = if text.starts_with('{') {
-                parse_matchers(mode, text)
-            } else {
-                parse_matcher(mode, text).map(|one| vec![one])
+            let parse = |mode| {
+                if text.starts_with('{') {
+                    parse_matchers(mode, text)
+                } else {
+                    parse_matcher(mode, text).map(|one| vec![one])
+                }
             };
+            // Templates quote values with toJson or %q. The classic grammar would keep `\u0026` as six characters.
+            let read = if text.contains("\\u") { parse(ParseMode::Utf8).or_else(|_| parse(mode)) } else { parse(mode) };
             match read {
                 Ok(matchers) => lines.extend(Self::of_matchers(&matchers).0),
                 Err(_) => text.clone_into(&mut bad),

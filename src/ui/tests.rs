@@ -284,6 +284,9 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
         .page("/silences/new?filter=%7Balertname%3D%22X%22%2C%20dc%3D~%22a.*%22%7D&comment=maintenance&for=8h")
         .await;
     assert_eq!(ticked(&filter), ["alertname=X", "dc=~a.*"]);
+    let of = async |filter: &str| ticked(&browser.page(&format!("/silences/new?filter={}", escaped(filter))).await);
+    assert_eq!(of(r#"{team="R\u0026D"}"#).await, of(r#"{team="R&D"}"#).await);
+    assert_eq!(of(r#"{dir="C:\users"}"#).await, [r"dir=C:\users"]);
     assert!(filter.contains(">maintenance</textarea>") && filter.contains("value=\"8h\" checked"));
 }
 

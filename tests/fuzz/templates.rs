@@ -569,6 +569,7 @@ pub fn notification() -> Notification {
         now: time("2024-05-06T08:00:00Z"),
         external_url: Arc::from("http://am.example.org"),
         memory: BTreeMap::new(),
+        log_count: 0,
         handed_over: Default::default(),
         faults: Default::default(),
     }

@@ -95,7 +95,12 @@ async fn of_500_alerts_some_are_listed_and_the_rest_counted() {
         let text = Running::new(service, "", vec![]).await.notified(&notification, "500 alerts").await;
         let names_all = ["slack", "rocketchat", "pagerduty", "incidentio"].contains(&service.name);
         assert!(names_all || text.contains("host-000"), "{}: {text:.900}", service.name);
-        assert!(names_all || text.contains("host-499") || text.contains(" more: http://am/#"), "{}", service.name);
+        let links = [" more: http://am/#", " more](http://am/#", "=team|… and ", "=team\">… and "];
+        assert!(
+            names_all || text.contains("host-499") || links.iter().any(|link| text.contains(link)),
+            "{}",
+            service.name
+        );
     }
 }
 

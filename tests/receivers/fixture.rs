@@ -7,7 +7,7 @@ use carillon::{
     clock::{Clock, Time},
     config::{self, LoadOptions},
     http_client::{ClientOptions, DialMetrics, ProxyEnvironment},
-    integrations::{self, BuildContext, BuildError, Notification, Notifier, Reason},
+    integrations::{self, BuildContext, BuildError, Notification, Notifier, Pacers, Reason},
     random::Random,
     template::Templates,
 };
@@ -21,12 +21,18 @@ fn time(text: &str) -> Time {
 
 /// The integration of one receiver; `list` is what stands below its name, on one line.
 pub fn try_build(list: &str) -> Result<Box<dyn Notifier>, BuildError> {
+    build_sharing(list, &Pacers::default())
+}
+
+/// As [`try_build`], for the integrations of one process.
+pub fn build_sharing(list: &str, pacers: &Pacers) -> Result<Box<dyn Notifier>, BuildError> {
     let text = format!("route: {{receiver: team}}\nreceivers:\n  - name: team\n    {list}\n");
     let loaded = config::parse(&text, Path::new("/"), &LoadOptions::default());
     let loaded = loaded.unwrap_or_else(|error| panic!("{error}\n{text}"));
     let clock = Clock::simulated(time(START));
     let context = BuildContext {
-        templates: Arc::new(Templates::load(&[]).unwrap()),
+        pacers: pacers.clone(),
+        templates: Arc::new(Templates::load(&[]).unwrap().with_clock(clock.clone())),
         http: ClientOptions {
             user_agent: "Alertmanager/1.2.3".to_owned(),
             clock: clock.clone(),
@@ -73,6 +79,7 @@ fn notification(reason: Reason, alerts: Vec<Alert>) -> Notification {
         now: time(START),
         external_url: "http://am".into(),
         memory: Default::default(),
+        log_count: 0,
         handed_over: Default::default(),
         faults: Default::default(),
     }

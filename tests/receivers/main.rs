@@ -10,6 +10,7 @@ mod support;
 mod tunnel;
 mod vendor;
 
+mod chats;
 mod discord;
 mod incidentio;
 mod jira;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::{
+    chats::mock::Chat,
     smtp::readable,
     tunnel::through,
     vendor::{Answer, Seen},
@@ -60,7 +61,23 @@ fn refuse_unless(is_good: bool, answer: Answer, text: String) -> Verdict {
     if is_good { Taken(text) } else { Lost(answer) }
 }
 
-pub const SERVICES: [Service; 18] = [
+macro_rules! chat {
+    ($name:literal, $chat:ident, $hidden_error:expr) => {
+        Service {
+            name: $name,
+            config: |at, more| Chat::$chat.config(at, more),
+            broken: "text: '{{ .Nope }}'",
+            judge: |seen| Chat::$chat.read(seen).map_or_else(Lost, Taken),
+            success: || Chat::$chat.success(),
+            hidden_error: $hidden_error,
+            // Matrix reads neither Markdown nor mentions in the text.
+            reads_markup: !matches!(Chat::$chat, Chat::Matrix),
+            ..USUAL
+        }
+    };
+}
+
+pub const SERVICES: [Service; 23] = [
     Service {
         name: "webhook",
         config: |at, more| format!("webhook_configs: [{{url: 'http://{at}/hook', {more}}}]"),
@@ -332,6 +349,11 @@ pub const SERVICES: [Service; 18] = [
         is_mail: true,
         ..USUAL
     },
+    chat!("dingtalk", DingTalk, Some(|| Chat::DingTalk.code(-1, "busy"))),
+    chat!("feishu", Feishu, Some(|| Chat::Feishu.code(11_232, "frequency limited"))),
+    chat!("wecom", WeCom, Some(|| Chat::WeCom.code(45_009, "api freq out of limit"))),
+    chat!("matrix", Matrix, None),
+    chat!("googlechat", Google, None),
 ];
 
 fn form(text: &str) -> BTreeMap<String, String> {

@@ -403,7 +403,10 @@ impl Deliveries {
             failures.skip_back_off(now);
         }
         let retry_at = failures.retry_at.unwrap_or(now);
-        table.lanes.failed(lane, key, now, longest);
+        // A paced integration spaces its requests itself, and probing with one group would keep it from merging.
+        if !target.integration.notifier.is_paced() {
+            table.lanes.failed(lane, key, now, longest);
+        }
         self.sleep(table, key, retry_at);
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
         Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, log_count })

@@ -5,6 +5,7 @@ mod delivery;
 mod fixtures;
 mod lifecycle;
 mod orphaned;
+mod pacing;
 mod timelines;
 mod traces;
 mod world;

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::fixtures;
@@ -63,6 +64,7 @@ pub struct Hook {
     script: Mutex<VecDeque<Answer>>,
     /// Answers 503 until then, and always to messages of these alerts.
     refuses: Mutex<(f64, Vec<String>)>,
+    admits_from: Mutex<Option<Instant>>,
     requests: Mutex<Vec<Received>>,
     in_flight: Mutex<(usize, usize)>,
 }
@@ -70,6 +72,11 @@ pub struct Hook {
 impl Hook {
     pub fn script(&self, answers: impl IntoIterator<Item = Answer>) {
         *self.script.lock().unwrap() = answers.into_iter().collect();
+    }
+
+    /// Makes it a paced integration that has no room before this second.
+    pub fn admit_from(&self, seconds: f64) {
+        *self.admits_from.lock().unwrap() = Some(self.began + Duration::from_secs_f64(seconds));
     }
 
     /// Answers 503 until this second.
@@ -110,6 +117,15 @@ impl Received {
 }
 
 impl Notifier for Hook {
+    fn is_paced(&self) -> bool {
+        self.admits_from.lock().unwrap().is_some()
+    }
+
+    fn admit<'a>(&'a self, _: &'a Notification, _: usize) -> BoxFuture<'a, Result<(), Instant>> {
+        let later = self.admits_from.lock().unwrap().filter(|from| *from > self.clock.monotonic());
+        Box::pin(async move { later.map_or(Ok(()), Err) })
+    }
+
     fn notify<'a>(&'a self, n: &'a Notification) -> NotifyFuture<'a> {
         let names = |resolved: bool| {
             n.alerts.iter().filter(|a| a.resolved_at(n.now) == resolved).map(|a| a.name().to_owned()).collect()
@@ -460,6 +476,7 @@ fn plan(
                     clock: clock.clone(),
                     script: Mutex::default(),
                     refuses: Mutex::default(),
+                    admits_from: Mutex::default(),
                     requests: Mutex::default(),
                     in_flight: Mutex::default(),
                 })

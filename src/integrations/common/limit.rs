@@ -194,6 +194,25 @@ pub fn without_markup(text: &str) -> String {
     pieces(text).map(seen).collect()
 }
 
+/// As [`without_markup`], but keeps line breaks, and writes links as `text (url)`.
+#[must_use]
+pub fn plain_text(html: &str) -> String {
+    let (mut out, mut link) = (String::with_capacity(html.len()), None);
+    for piece in pieces(html) {
+        match piece.tag() {
+            Some("br" | "br/" | "/p" | "/div" | "/li" | "/tr" | "/h1" | "/h2" | "/h3" | "/h4") => out.push('\n'),
+            Some("a") => link = piece.0.split_once("href=").and_then(|(_, rest)| rest.split(['"', '\'']).nth(1)),
+            Some("/a") => out.extend(link.take().map(|url| format!(" ({})", plain_text(url)))),
+            Some(_) => {}
+            // HTML templates escape the plus sign.
+            None if piece.0 == "&#43;" => out.push('+'),
+            None if piece.0.starts_with('&') => out += &without_markup(piece.0),
+            None => out.push_str(piece.0),
+        }
+    }
+    out
+}
+
 /// Open tags are closed.
 fn cut_html(text: &str, limit: usize) -> String {
     let (mut out, mut seen, mut open) = (String::new(), 0, Vec::new());
@@ -202,6 +221,7 @@ fn cut_html(text: &str, limit: usize) -> String {
             Some(tag) if tag.starts_with('/') => {
                 open.pop();
             }
+            Some("br" | "br/") => {}
             Some(tag) => open.push(tag),
             None if seen + 1 >= limit => {
                 out.push_str(if limit == 0 { "" } else { MARK });
@@ -228,6 +248,7 @@ mod tests {
         assert_eq!(Limit::Html(5).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");
         assert_eq!(Limit::Html(2).cut(text), "<b>a…</b>");
         assert_eq!(without_markup(text), "ab <link < 5 & 6");
+        assert_eq!(plain_text(&format!("{text}<br>&#43;")), "ab <link (http://x/?a=1) < 5 & 6\n+");
     }
 
     #[test]

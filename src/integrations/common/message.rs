@@ -262,6 +262,7 @@ mod tests {
             now: "2024-05-06T09:00:00Z".parse().unwrap(),
             external_url: "http://am".into(),
             memory: Default::default(),
+            log_count: 0,
             handed_over: Default::default(),
             faults: Default::default(),
         };

@@ -54,6 +54,7 @@ pub struct Sender {
     templates: Arc<Templates>,
     timeout: Option<Duration>,
     rules: Rules,
+    is_dry_run: bool,
     /// Credentials that the HTTP client sent recently, including those from files and token servers.
     sent_secrets: Mutex<Vec<String>>,
 }
@@ -89,6 +90,7 @@ impl Sender {
             templates: Arc::clone(&context.templates),
             timeout: None,
             rules: Rules::default(),
+            is_dry_run: context.http.dry_run.is_some(),
             sent_secrets: Mutex::default(),
         })
     }
@@ -123,6 +125,23 @@ impl Sender {
     #[must_use]
     pub fn now(&self) -> Time {
         self.clock.now()
+    }
+
+    #[must_use]
+    pub fn templates(&self) -> &Templates {
+        &self.templates
+    }
+
+    /// Whether requests are only described.
+    #[must_use]
+    pub fn is_dry_run(&self) -> bool {
+        self.is_dry_run
+    }
+
+    /// As [`Render::hide`], for a request that carries several notifications.
+    #[must_use]
+    pub fn hide(&self, secrets: &[String], error: NotifyError) -> NotifyError {
+        hide(secrets, &self.sent_secrets.lock(), error)
     }
 
     /// The texts of one notification.
@@ -184,6 +203,23 @@ impl Sender {
         http_status::check(&response, retry_codes, self.now())?;
         Ok(Receipt::default())
     }
+}
+
+fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> NotifyError {
+    let known = secrets.iter().chain(sent_secrets).map(String::as_str);
+    let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
+    // The longest first, since one may be part of another.
+    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+    let mut message = error.message;
+    for secret in secrets {
+        let escaped: String = form_urlencoded::byte_serialize(secret.as_bytes()).collect();
+        for form in [secret, &escaped] {
+            if message.contains(form) {
+                message = message.replace(form, HIDDEN);
+            }
+        }
+    }
+    NotifyError { message, ..error }
 }
 
 /// The forms in which a header value may be echoed: whole, without the scheme, or only the password.
@@ -441,21 +477,7 @@ impl Render<'_> {
     /// The error without any secret that this notification used.
     #[must_use]
     pub fn hide(&self, error: NotifyError) -> NotifyError {
-        let sent_secrets = self.sent_secrets.lock();
-        let known = self.secrets.iter().chain(sent_secrets.iter()).map(String::as_str);
-        let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
-        // The longest first, since one may be part of another.
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        let mut message = error.message;
-        for secret in secrets {
-            let escaped: String = form_urlencoded::byte_serialize(secret.as_bytes()).collect();
-            for form in [secret, &escaped] {
-                if message.contains(form) {
-                    message = message.replace(form, HIDDEN);
-                }
-            }
-        }
-        NotifyError { message, ..error }
+        hide(&self.secrets, &self.sent_secrets.lock(), error)
     }
 
     fn data(&self) -> &Data {

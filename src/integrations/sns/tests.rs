@@ -44,6 +44,7 @@ fn config(api_url: &str, sigv4: SigV4) -> SnsConfig {
 
 fn context() -> BuildContext {
     BuildContext {
+        pacers: Default::default(),
         templates: Arc::new(Templates::load(&[]).unwrap()),
         http: support::options(),
         clock: Clock::system(),
@@ -63,6 +64,7 @@ fn notification() -> Notification {
         now: "2024-05-06T09:00:00Z".parse().unwrap(),
         external_url: "http://am".into(),
         memory: Default::default(),
+        log_count: 0,
         handed_over: Default::default(),
         faults: Default::default(),
     }

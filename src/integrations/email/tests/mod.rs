@@ -74,6 +74,7 @@ fn notification(job: &str) -> Notification {
         now: moment(),
         external_url: "http://am.example.org".into(),
         memory: Memory::new(),
+        log_count: 0,
         handed_over: HandedOver::default(),
         faults: Default::default(),
     }

@@ -1,0 +1,15 @@
+//! Keys that only Carillon has, and that make Alertmanager refuse the file.
+
+use std::collections::BTreeSet;
+
+use super::Config;
+use crate::integrations;
+
+/// One line that names these keys, if the configuration has any.
+#[must_use]
+pub fn refused_by_alertmanager(config: &Config) -> Option<String> {
+    let kinds = config.receivers.iter().flat_map(|receiver| &receiver.integrations).map(|integration| integration.kind);
+    let unknown: BTreeSet<&str> = kinds.filter(|kind| !integrations::NAMES.contains(kind)).collect();
+    let keys: Vec<String> = unknown.iter().map(|kind| format!("{kind}_configs")).collect();
+    (!keys.is_empty()).then(|| format!("Alertmanager will not load this file: it does not know {}", keys.join(", ")))
+}

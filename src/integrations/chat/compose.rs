@@ -1,0 +1,303 @@
+//! Renders a notification for a chat, and shortens it until it fits into a message.
+
+use std::{cell::OnceCell, sync::Arc};
+
+use xxhash_rust::xxh64::xxh64;
+
+use super::{Options, service::Service};
+use crate::{
+    alert::Labels,
+    integrations::{
+        Notification,
+        common::{
+            fallback::{self, Fallback},
+            limit::{Limit, largest},
+            sender::ALERTS_URL,
+            text::{key_hash, truncate_bytes},
+        },
+    },
+    template::{Data, Markup, TemplateError, Templates},
+};
+
+/// With these two, title and mentions leave room for text in the smallest message (2,048 bytes).
+const TITLE_BYTES_MAX: usize = 300;
+const MENTIONS_BYTES_MAX: usize = 1000;
+/// No message has room for more.
+const ALERTS_MAX: usize = 500;
+const TEXT_BYTES_MAX: usize = 40_000;
+/// The tags that mention somebody in Feishu, WeCom and Google Chat, each with a zero-width space that disables it.
+const MENTION_TAGS: [(&str, &str); 3] = [("<at", "<\u{200b}at"), ("<@", "<\u{200b}@"), ("<users/", "<\u{200b}users/")];
+
+/// One notification within a message.
+#[derive(Clone)]
+pub(super) struct Part {
+    /// The same for all attempts on all nodes, and different for each notification.
+    pub id: String,
+    /// See [`origin`].
+    pub origin: u64,
+    pub is_firing: bool,
+    /// One line of plain text; may be empty.
+    pub title: String,
+    /// The title, or the group's name if there is none.
+    pub subject: String,
+    /// In the chat's markup.
+    pub text: String,
+    pub mentions: Mentions,
+    /// What was left out, for the log.
+    pub warnings: Vec<String>,
+}
+
+/// The ids contain no characters that could end a tag.
+#[derive(Clone, Default)]
+pub(super) struct Mentions {
+    pub all: bool,
+    pub users: Vec<String>,
+    pub mobiles: Vec<String>,
+}
+
+pub(super) struct Composer<'a> {
+    service: &'a dyn Service,
+    options: &'a Options,
+    templates: &'a Templates,
+    notification: &'a Notification,
+    data: Data,
+    data_without_mentions: OnceCell<Data>,
+}
+
+impl Part {
+    pub fn without_mentions(&self) -> Arc<Part> {
+        Arc::new(Part { mentions: Mentions::default(), ..self.clone() })
+    }
+
+    pub fn title_only(&self) -> Arc<Part> {
+        let text = "The chat refused the text of this notification.".to_owned();
+        Arc::new(Part { title: self.subject.clone(), text, ..self.clone() })
+    }
+
+    /// The escaped title between `open` and `close`; empty without a title.
+    pub fn heading(&self, markup: Markup, open: &str, close: &str) -> String {
+        if self.title.is_empty() { String::new() } else { format!("{open}{}{close}", markup.escape(&self.title)) }
+    }
+}
+
+impl Mentions {
+    /// The mentions of all parts.
+    pub fn of(parts: &[Arc<Part>]) -> Self {
+        let union = |ids: fn(&Mentions) -> &Vec<String>| {
+            let mut all: Vec<String> = parts.iter().flat_map(|part| ids(&part.mentions)).cloned().collect();
+            all.sort();
+            all.dedup();
+            all
+        };
+        let all = parts.iter().any(|part| part.mentions.all);
+        Mentions { all, users: union(|mentions| &mentions.users), mobiles: union(|mentions| &mentions.mobiles) }
+    }
+
+    /// A `tag` for each id. `everybody` is the id for all members, if the chat needs one in the text.
+    pub fn tags(&self, everybody: Option<&str>, tag: impl Fn(&str) -> String) -> String {
+        let ids = self.users.iter().chain(&self.mobiles).map(String::as_str);
+        join(ids.chain(everybody.filter(|_| self.all)).map(tag), " ")
+    }
+}
+
+impl<'a> Composer<'a> {
+    pub fn new(
+        service: &'a dyn Service,
+        options: &'a Options,
+        templates: &'a Templates,
+        notification: &'a Notification,
+    ) -> Self {
+        let data = notification.template_data();
+        Composer { service, options, templates, notification, data, data_without_mentions: OnceCell::new() }
+    }
+
+    pub fn part(&self) -> Arc<Part> {
+        let title = one_line(&self.field("title", &self.options.keys.title));
+        let origin = origin(self.options, self.notification);
+        let mut part = Part {
+            id: notification_id(origin, self.notification),
+            origin,
+            is_firing: self.notification.is_firing(),
+            subject: if title.is_empty() { one_line(&fallback::subject(self.notification)) } else { title.clone() },
+            title,
+            text: String::new(),
+            mentions: Mentions::default(),
+            warnings: Vec::new(),
+        };
+        if part.is_firing {
+            part.mentions.users = self.mentioned("mention_users", &self.options.keys.mention_users, &mut part);
+            part.mentions.mobiles = self.mentioned("mention_mobiles", &self.options.mention_mobiles, &mut part);
+        }
+        part.text = self.fitted_text(&mut part);
+        // Chats refuse empty messages.
+        if part.text.is_empty() {
+            part.title.clone_from(&part.subject);
+        }
+        Arc::new(part)
+    }
+
+    /// The valid ids that the templates yield. `all` is noted in the part.
+    fn mentioned(&self, field: &str, sources: &[String], part: &mut Part) -> Vec<String> {
+        let rendered = join(sources.iter().map(|source| self.field(field, source)), " ");
+        let is_valid = |id: &str| id.chars().all(|c| c.is_ascii_alphanumeric() || "_-.@:+=/$".contains(c));
+        let (mut ids, mut bytes, mut left_out) = (Vec::new(), 0, None);
+        for id in rendered.split(|c: char| c == ',' || c.is_whitespace()).filter(|id| !id.is_empty()) {
+            bytes += id.len() + 1;
+            match id {
+                "all" | "@all" if self.service.can_mention_all() => part.mentions.all = true,
+                "all" | "@all" => left_out = Some("all needs message_type text"),
+                _ if !is_valid(id) || !self.service.is_user_id(id) => left_out = Some("it is not a valid id"),
+                _ if bytes > MENTIONS_BYTES_MAX => left_out = Some("the list is too long"),
+                _ => ids.push(id.to_owned()),
+            }
+        }
+        part.warnings.extend(left_out.map(|why| format!("Left out an entry of {field}: {why}")));
+        ids
+    }
+
+    /// The text for as many whole alerts as fit; if not even one does, its beginning.
+    fn fitted_text(&self, part: &mut Part) -> String {
+        let alerts = self.notification.alerts.len();
+        let max_alerts = usize::try_from(self.options.keys.max_alerts).ok().filter(|max| *max > 0);
+        let most = alerts.min(max_alerts.unwrap_or(alerts)).min(ALERTS_MAX);
+        let frame = part.clone();
+        let fits = |text: &String| self.service.fits(&[Arc::new(Part { text: text.clone(), ..frame.clone() })]);
+        let listing = |count| Some(self.text(count) + &self.more(alerts - count)).filter(fits);
+        if let Some(text) = listing(most) {
+            return text;
+        }
+        if let Some((text, listed)) = largest(most.saturating_sub(1), listing) {
+            part.warnings.push(format!("Truncated text to {listed} of {alerts} alerts"));
+            return text;
+        }
+        part.warnings.push("Truncated text".to_owned());
+        let (markup, first) = (self.service.markup(), self.text(1));
+        let footer = match alerts {
+            0 | 1 => markup.line_break().to_owned() + &markup.link("Alerts", &self.alerts_url()),
+            _ => self.more(alerts - 1),
+        };
+        let beginning = |length| Some(cut(markup, &first, length) + &footer).filter(fits);
+        largest(first.len().min(TEXT_BYTES_MAX), beginning).map(|(text, _)| text).unwrap_or_default()
+    }
+
+    /// The text for the first `count` alerts, firing ones first.
+    fn text(&self, count: usize) -> String {
+        let (markup, source) = (self.service.markup(), &self.options.text);
+        let rendered = if self.templates.is_default(source) {
+            self.templates.text(source, &self.data.with_first(count))
+        } else if markup == Markup::Matrix {
+            self.templates.html(source, &self.data.with_first(count))
+        } else {
+            let data = self.data_without_mentions.get_or_init(|| without_mentions(self.notification).template_data());
+            self.templates.text(source, &data.with_first(count))
+        };
+        rendered.unwrap_or_else(|error| markup.escape(&self.fallback("text", &error))).trim().to_owned()
+    }
+
+    fn more(&self, count: usize) -> String {
+        if count == 0 {
+            return String::new();
+        }
+        let markup = self.service.markup();
+        markup.line_break().to_owned() + &markup.link(&format!("… and {count} more"), &self.alerts_url())
+    }
+
+    fn alerts_url(&self) -> String {
+        let own = self.templates.text(ALERTS_URL, &self.data).ok().filter(|url| url.starts_with("http"));
+        own.unwrap_or_else(|| self.notification.external_url.to_string())
+    }
+
+    fn field(&self, field: &str, source: &str) -> String {
+        self.templates.text(source, &self.data).unwrap_or_else(|error| self.fallback(field, &error))
+    }
+
+    fn fallback(&self, field: &str, error: &TemplateError) -> String {
+        let fallback = Fallback::of(field);
+        fallback.note(self.notification, self.service.name(), field, error);
+        fallback.text(self.notification, field, error)
+    }
+}
+
+/// Identifies a group at one integration.
+pub(super) fn origin(options: &Options, notification: &Notification) -> u64 {
+    let Options { keys, text, message_type, mention_mobiles, room_id, .. } = options;
+    let settings =
+        [&keys.title, text, message_type, room_id].into_iter().chain(&keys.mention_users).chain(mention_mobiles);
+    let texts = settings.map(String::as_str).chain([&*notification.receiver, &*notification.group_key]);
+    texts.fold(keys.max_alerts, |seed, text| xxh64(text.as_bytes(), seed))
+}
+
+/// The id by which a service recognises the retry of a message.
+pub(super) fn message_id(parts: &[Arc<Part>]) -> String {
+    let mut id = key_hash(&join(parts.iter().map(|part| part.id.clone()), " "));
+    id.truncate(32);
+    id
+}
+
+/// One line of plain text for the whole message.
+pub(super) fn subject(parts: &[Arc<Part>]) -> String {
+    let first = parts.iter().min_by_key(|part| (!part.is_firing, &part.subject)).map_or("", |part| &part.subject);
+    if parts.len() > 1 { format!("{first} (+{})", parts.len() - 1) } else { first.to_owned() }
+}
+
+/// Joins the texts that are not empty.
+pub(super) fn join(texts: impl IntoIterator<Item = String>, separator: &str) -> String {
+    texts.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(separator)
+}
+
+/// The count of the log tells a repeat from a retry.
+fn notification_id(origin: u64, notification: &Notification) -> String {
+    let alerts = notification.fingerprinted().map(|(fingerprint, alert)| {
+        let (start, is_resolved) = (alert.starts_at.timestamp_millis(), alert.resolved_at(notification.now));
+        format!("{fingerprint} {} {start} {is_resolved}", alert.period)
+    });
+    key_hash(&format!("{origin} {} {}", notification.log_count, join(alerts, " ")))
+}
+
+fn one_line(text: &str) -> String {
+    truncate_bytes(&text.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_BYTES_MAX).0
+}
+
+/// The beginning of `text` and a `…`, without half a link, entity or escape.
+fn cut(markup: Markup, text: &str, length: usize) -> String {
+    if markup == Markup::Matrix {
+        return Limit::Html(length).cut(text);
+    }
+    let kept = text.get(..text.floor_char_boundary(length)).unwrap_or_default();
+    let last_word = kept.rsplit(|c: char| !c.is_ascii_graphic()).next().unwrap_or_default();
+    let is_markup = last_word.contains(['[', '<', '&', '\\', '*']) || last_word.contains("://");
+    format!("{}…", kept.strip_suffix(last_word).filter(|_| is_markup).unwrap_or(kept))
+}
+
+/// For users' own templates, which may not escape values.
+fn without_mentions(notification: &Notification) -> Notification {
+    let disable =
+        |text: &str| MENTION_TAGS.iter().fold(text.to_owned(), |text, (tag, disabled)| text.replace(tag, disabled));
+    let disable_all = |labels: &mut Labels| {
+        if labels.iter().any(|(name, value)| name.contains('<') || value.contains('<')) {
+            *labels = Labels::from_pairs(labels.iter().map(|(name, value)| (disable(name), disable(value))));
+        }
+    };
+    let mut copy = Notification { fingerprints: Vec::new(), ..notification.clone() };
+    disable_all(&mut copy.group_labels);
+    disable_all(&mut copy.route_labels);
+    for alert in &mut copy.alerts {
+        disable_all(&mut alert.labels);
+        disable_all(&mut alert.annotations);
+        alert.generator_url = disable(&alert.generator_url).into();
+    }
+    copy
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cut_leaves_no_broken_markup() {
+        assert_eq!(cut(Markup::WeCom, "full · [Graph](http://p/graph)", 22), "full · …");
+        assert_eq!(cut(Markup::Feishu, "磁盘&#42;", 9), "磁盘…");
+        assert_eq!(cut(Markup::DingTalk, "磁盘🔥", 8), "磁盘…");
+        assert_eq!(cut(Markup::Matrix, "a<br><b>bcd</b>", 3), "a<br><b>b…</b>");
+    }
+}

@@ -1,0 +1,217 @@
+//! Chats that Alertmanager does not have (docs/chats.md). They share one notifier; a `Service` supplies what differs.
+//!
+//! `compose` renders a notification as a part that fits into a message. `pacer` spaces the messages to one address and
+//! merges the parts that are ready at the same time. Each attempt then waits for the response to the message that
+//! carries its part.
+
+mod compose;
+pub mod dingtalk;
+pub mod feishu;
+pub mod googlechat;
+pub mod matrix;
+mod pacer;
+mod robot;
+mod service;
+pub mod wecom;
+
+use std::sync::Arc;
+
+use futures_util::{FutureExt as _, future::BoxFuture};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+pub use self::pacer::Pacers;
+use self::{
+    compose::{Composer, Part},
+    pacer::{Pacer, Sent},
+    service::{Destination, Refusal, Remedy, Service},
+};
+use super::{
+    BuildContext, BuildError, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture, Receipt,
+    common::{http_status, sender::Sender},
+    registry::default_template,
+};
+use crate::{
+    clock::Clock,
+    settings::{HttpConfig, SecretSource, client::http_config, http::Http},
+    yaml::{decode::Structure as _, structure::structure},
+};
+
+/// Keys of the group's memory: its thread, and the room that has it.
+const THREAD: &str = "thread";
+const ROOM: &str = "room";
+
+structure! {
+    /// The keys that all chats have.
+    ChatKeys "chat" {
+        http_config: Option<Box<Http>>;
+        title: String = default_template!("chat.default.title");
+        mention_users: Vec<String>;
+        max_alerts: u64;
+    }
+}
+
+/// The settings of any chat.
+struct Options {
+    keys: ChatKeys,
+    url: SecretSource,
+    /// The signing secret or access token, with the key of its file.
+    secret: Option<(&'static str, SecretSource)>,
+    text: String,
+    message_type: String,
+    mention_mobiles: Vec<String>,
+    room_id: String,
+    thread: bool,
+}
+
+impl Options {
+    fn new(keys: &ChatKeys, url: SecretSource, text: &str) -> Self {
+        Options {
+            keys: keys.clone(),
+            url,
+            secret: None,
+            text: text.to_owned(),
+            message_type: String::new(),
+            mention_mobiles: Vec::new(),
+            room_id: String::new(),
+            thread: false,
+        }
+    }
+
+    fn build(self, service: impl Service, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let http = http_config(self.keys.http_config.as_deref().unwrap_or(&Http::initial()));
+        Ok(Box::new(Arc::new(Chat {
+            sender: Sender::with_client(service.name(), &http, context)?.requiring(&["room_id"]),
+            http: Arc::new(http),
+            service: Box::new(service),
+            options: self,
+            clock: context.clock.clone(),
+            pacers: context.pacers.clone(),
+            last_pacer: Mutex::default(),
+        })))
+    }
+}
+
+/// One entry of a chat's `NAME_configs`.
+struct Chat {
+    service: Box<dyn Service>,
+    options: Options,
+    sender: Sender,
+    http: Arc<HttpConfig>,
+    clock: Clock,
+    pacers: Pacers,
+    /// Lets notifications that have to wait skip reading the URL's file.
+    last_pacer: Mutex<Option<Arc<Pacer>>>,
+}
+
+impl Notifier for Arc<Chat> {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.deliver(notification))
+    }
+
+    fn is_paced(&self) -> bool {
+        true
+    }
+
+    fn admit<'a>(&'a self, notification: &'a Notification, nodes: usize) -> BoxFuture<'a, Result<(), Instant>> {
+        Box::pin(async move {
+            let last_pacer = self.last_pacer.lock().clone();
+            last_pacer.map_or(Ok(()), |pacer| pacer.check_open())?;
+            // The attempt will report the error.
+            let Ok(destination) = self.destination(notification).await else { return Ok(()) };
+            let Some(pacer) = self.pacer(&destination) else { return Ok(()) };
+            let part = || self.compose(notification);
+            pacer.admit(&*self.service, destination, compose::origin(&self.options, notification), nodes, part)
+        })
+    }
+}
+
+impl Chat {
+    async fn deliver(self: &Arc<Self>, notification: &Notification) -> Result<Receipt, NotifyError> {
+        // First, so that check-config finds failing templates where the secret files are missing.
+        let part = self.compose(notification);
+        for warning in &part.warnings {
+            tracing::warn!(receiver = &*notification.receiver, integration = self.service.name(), "{warning}");
+        }
+        let destination = self.destination(notification).await?;
+        let thread = match self.pacer(&destination) {
+            Some(pacer) => {
+                let (chat, own_pacer, to) = (Arc::clone(self), Arc::clone(&pacer), destination.clone());
+                let send = move |parts: Vec<_>| async move { chat.send(&own_pacer, &to, &parts).await }.boxed();
+                pacer.submit(&*self.service, destination.clone(), part, send).await?
+            }
+            None => self.request(&destination, &[part]).await.map_err(|refusal| refusal.error)?,
+        };
+        let remember = |thread| {
+            let pairs = [(THREAD, thread), (ROOM, destination.room)];
+            Memory::from(pairs.map(|(key, value)| (key.to_owned(), MemoryValue::Text(value))))
+        };
+        Ok(Receipt { memory: Some(thread.filter(|_| self.options.thread).map(remember).unwrap_or_default()) })
+    }
+
+    fn compose(&self, notification: &Notification) -> Arc<Part> {
+        Composer::new(&*self.service, &self.options, self.sender.templates(), notification).part()
+    }
+
+    async fn destination(&self, notification: &Notification) -> Result<Destination, NotifyError> {
+        let (options, mut render) = (&self.options, self.sender.render(notification));
+        let room = render.text("room_id", &options.room_id)?.trim().to_owned();
+        if room.is_empty() && !options.room_id.is_empty() {
+            return Err(http_status::unsendable("room_id is empty after templating"));
+        }
+        let remembered = |key: &str| match notification.memory.get(key) {
+            Some(MemoryValue::Text(text)) => Some(text),
+            _ => None,
+        };
+        Ok(Destination {
+            url: render.url("webhook_url_file", &options.url).await?,
+            secret: match &options.secret {
+                Some((field, source)) => render.plain_secret(field, source).await?,
+                None => String::new(),
+            },
+            http: Arc::clone(&self.http),
+            message_type: options.message_type.clone(),
+            uses_threads: options.thread,
+            thread: remembered(THREAD).filter(|_| options.thread && remembered(ROOM) == Some(&room)).cloned(),
+            room,
+        })
+    }
+
+    /// `None` in a dry run.
+    fn pacer(&self, destination: &Destination) -> Option<Arc<Pacer>> {
+        if self.sender.is_dry_run() {
+            return None;
+        }
+        let pacer = self.pacers.get(&*self.service, destination, &self.clock);
+        *self.last_pacer.lock() = Some(Arc::clone(&pacer));
+        Some(pacer)
+    }
+
+    /// Sends one message. If the service refuses something that can be left out, sends it once more without.
+    async fn send(&self, pacer: &Pacer, destination: &Destination, parts: &[Arc<Part>]) -> Sent {
+        let Refusal { error, remedy } = match self.request(destination, parts).await {
+            Ok(thread) => return Ok(thread),
+            Err(refusal) => refusal,
+        };
+        let (parts, without) = match (remedy, parts) {
+            (None, _) => return Err(error),
+            (Some(Remedy::NewThread), _) => (parts.to_vec(), "thread"),
+            (Some(Remedy::NoMentions), [part]) => (vec![part.without_mentions()], "mentions"),
+            (Some(Remedy::TitleOnly), [part]) => (vec![part.title_only()], "text"),
+            (Some(_), _) => {
+                pacer.split(parts);
+                return Err(NotifyError { retry: true, ..error });
+            }
+        };
+        tracing::warn!(integration = self.service.name(), err = %error, "Message refused, sending it without its {without}");
+        pacer.next_request().await?;
+        self.request(&Destination { thread: None, ..destination.clone() }, &parts)
+            .await
+            .map_err(|refusal| refusal.error)
+    }
+
+    async fn request(&self, destination: &Destination, parts: &[Arc<Part>]) -> Result<Option<String>, Refusal> {
+        let sent = self.service.send(&self.sender, destination, parts).await;
+        sent.map_err(|refusal| refusal.hiding(&self.sender, &destination.secrets()))
+    }
+}

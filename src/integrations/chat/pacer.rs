@@ -1,0 +1,320 @@
+//! Keeps the messages to one address below the service's rate limit, and merges notifications into them.
+//!
+//! Requests are evenly spaced, and each node of a cluster uses an equal share of the rate. So the limit holds without
+//! coordination, also during a partition, and a restart adds at most one message.
+//!
+//! Notifications do not queue here. Before each request there is a short *round* that admits as many as one message can
+//! carry. The others sleep in the dispatcher until the next round, without a claim or rendered content: a peer can take
+//! them over, and a silence still applies. Admitted ones ask their peers and then [submit](Pacer::submit) their part.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use futures_util::{
+    FutureExt as _,
+    future::{BoxFuture, Shared, WeakShared},
+};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
+
+use super::{
+    compose::Part,
+    service::{Destination, Service},
+};
+use crate::{
+    clock::Clock,
+    integrations::{FailureReason, NotifyError, common::http_status},
+};
+
+/// How long a round admits notifications.
+const ROUND: Duration = Duration::from_millis(250);
+/// How long a message waits for more parts: a round, and time for asking the peers.
+const GATHER: Duration = Duration::from_millis(500);
+/// Rounds are postponed when their request would be later than this.
+const LAG_MAX: Duration = Duration::from_secs(1);
+/// An attempt fails rather than wait longer for its request. This also bounds the number of open messages.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+/// The longest pause that a service can ask for: DingTalk's block.
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+/// Fewer than the attempts that one integration may run at once.
+const PARTS_MAX: usize = 50;
+/// Entries of [`State::halves`].
+const HALVES_MAX: usize = 1024;
+
+/// The outcome of a message: its thread, if it has one.
+pub(super) type Sent = Result<Option<String>, NotifyError>;
+type SentFuture = BoxFuture<'static, Sent>;
+
+/// The pacing state of all chat addresses. One for the process, so that it outlives reloads; clones share it.
+#[derive(Clone, Default)]
+pub struct Pacers(Arc<Mutex<HashMap<String, Arc<Pacer>>>>);
+
+/// Paces one address.
+pub(super) struct Pacer {
+    clock: Clock,
+    messages_per_minute: u32,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// Between two requests of this node.
+    interval: Duration,
+    next_request_at: Instant,
+    next_round_at: Instant,
+    /// Set when the service reports that its limit is exceeded.
+    paused_until: Instant,
+    round: Option<Round>,
+    open: Vec<OpenMessage>,
+    /// By [`Part::origin`]: which half of a refused message it was in. See [`Pacer::split`].
+    halves: HashMap<u64, u64>,
+    splits: u64,
+}
+
+/// Parts with equal keys can share a message.
+#[derive(PartialEq)]
+struct MergeKey {
+    destination: Destination,
+    half: Option<u64>,
+}
+
+struct Round {
+    until: Instant,
+    key: MergeKey,
+    /// Only to measure the message: the attempts render theirs after asking the peers.
+    parts: Vec<Arc<Part>>,
+}
+
+/// A message that still takes parts. The attempts own the parts and the request, so a cancelled attempt withdraws its
+/// part, and the last one cancels the request.
+struct OpenMessage {
+    at: Instant,
+    key: MergeKey,
+    parts: Vec<Weak<Part>>,
+    sent: Option<WeakShared<SentFuture>>,
+}
+
+impl Pacers {
+    pub(super) fn get(&self, service: &dyn Service, destination: &Destination, clock: &Clock) -> Arc<Pacer> {
+        let address = format!("{} {}", service.name(), service.address(destination));
+        let mut pacers = self.0.lock();
+        if let Some(pacer) = pacers.get(&address) {
+            return Arc::clone(pacer);
+        }
+        let now = clock.monotonic();
+        pacers.retain(|_, pacer| Arc::strong_count(pacer) > 1 || pacer.state.lock().next_request_at > now);
+        let pacer = Arc::new(Pacer::new(service.messages_per_minute(), clock));
+        pacers.insert(address, Arc::clone(&pacer));
+        pacer
+    }
+}
+
+impl Pacer {
+    fn new(messages_per_minute: u32, clock: &Clock) -> Self {
+        let now = clock.monotonic();
+        let state = State {
+            interval: interval(messages_per_minute, 1),
+            next_request_at: now,
+            next_round_at: now,
+            paused_until: now,
+            round: None,
+            open: Vec::new(),
+            halves: HashMap::new(),
+            splits: 0,
+        };
+        Pacer { clock: clock.clone(), messages_per_minute, state: Mutex::new(state) }
+    }
+
+    /// Fails with the start of the next round, unless one is open or can start.
+    pub fn check_open(&self) -> Result<(), Instant> {
+        self.state.lock().current_round(self.clock.monotonic()).map(drop)
+    }
+
+    /// Reserves room in the next message, or fails with the start of the next round.
+    pub fn admit(
+        &self,
+        service: &dyn Service,
+        destination: Destination,
+        origin: u64,
+        nodes: usize,
+        part: impl FnOnce() -> Arc<Part>,
+    ) -> Result<(), Instant> {
+        let mut state = self.state.lock();
+        state.interval = interval(self.messages_per_minute, nodes);
+        let key = state.merge_key(destination, origin);
+        if state.current_round(self.clock.monotonic())?.is_some_and(|round| round.key != key) {
+            return Err(state.next_round_at);
+        }
+        // Templates may take long.
+        drop(state);
+        let part = part();
+        let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+        match state.current_round(now)? {
+            None => {
+                state.round = Some(Round { until: now + ROUND, key, parts: vec![part] });
+                state.next_round_at = now + state.interval;
+                return Ok(());
+            }
+            Some(round) if round.key == key => {
+                round.parts.push(part);
+                if fits(service, &round.parts) {
+                    return Ok(());
+                }
+                state.round = None;
+            }
+            Some(_) => {}
+        }
+        Err(state.next_round_at)
+    }
+
+    /// Adds the part to an open message, or opens one that `send` will send. Returns that message's outcome.
+    pub async fn submit(
+        self: &Arc<Self>,
+        service: &dyn Service,
+        destination: Destination,
+        part: Arc<Part>,
+        send: impl FnOnce(Vec<Arc<Part>>) -> SentFuture + Send + 'static,
+    ) -> Sent {
+        let sent = {
+            let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+            let key = state.merge_key(destination, part.origin);
+            state.open.retain(|message| message.parts.iter().any(|part| part.strong_count() > 0));
+            let mut same_key = state.open.iter_mut().filter(|message| message.key == key);
+            if let Some(sent) = same_key.find_map(|message| message.join(service, &part)) {
+                sent
+            } else {
+                let at = state.book_request(now + GATHER)?;
+                let sent = Arc::clone(self).send_at(at, send).boxed().shared();
+                state.open.push(OpenMessage { at, key, parts: vec![Arc::downgrade(&part)], sent: sent.downgrade() });
+                sent
+            }
+        };
+        sent.await
+    }
+
+    /// Waits until one more request may be sent.
+    pub async fn next_request(&self) -> Result<(), NotifyError> {
+        let at = self.state.lock().book_request(self.clock.monotonic())?;
+        sleep_until(at).await;
+        self.check_not_paused()
+    }
+
+    /// Keeps the two halves of a refused message apart in their retries. Repeated, this isolates the part at fault.
+    pub fn split(&self, parts: &[Arc<Part>]) {
+        let mut state = self.state.lock();
+        if state.halves.len() >= HALVES_MAX {
+            state.halves.clear();
+        }
+        state.splits += 1;
+        for (index, part) in parts.iter().enumerate() {
+            let half = 2 * state.splits + u64::from(index < parts.len() / 2);
+            state.halves.insert(part.origin, half);
+        }
+    }
+
+    async fn send_at(self: Arc<Self>, at: Instant, send: impl FnOnce(Vec<Arc<Part>>) -> SentFuture) -> Sent {
+        sleep_until(at).await;
+        let message = self.state.lock().open.extract_if(.., |message| message.at == at).next();
+        let mut parts = message.map(|message| message.live_parts()).unwrap_or_default();
+        parts.sort_by(|a, b| (!a.is_firing, &a.title, &a.id).cmp(&(!b.is_firing, &b.title, &b.id)));
+        self.check_not_paused()?;
+        let sent = send(parts.clone()).await;
+        let mut state = self.state.lock();
+        match &sent {
+            Ok(_) => parts.iter().for_each(|part| _ = state.halves.remove(&part.origin)),
+            Err(NotifyError { reason: FailureReason::RateLimited, retry_after: Some(pause), .. }) => {
+                state.pause(self.clock.monotonic() + PAUSE_MAX.min(*pause));
+            }
+            Err(_) => {}
+        }
+        sent
+    }
+
+    fn check_not_paused(&self) -> Result<(), NotifyError> {
+        let left = self.state.lock().paused_until.saturating_duration_since(self.clock.monotonic());
+        if left.is_zero() { Ok(()) } else { Err(rate_limited(left)) }
+    }
+}
+
+impl State {
+    /// The open round, or `None` if one can start. Otherwise fails with the start of the next.
+    fn current_round(&mut self, now: Instant) -> Result<Option<&mut Round>, Instant> {
+        self.round.take_if(|round| round.until <= now);
+        if self.round.is_none() && now < self.next_round_at { Err(self.next_round_at) } else { Ok(self.round.as_mut()) }
+    }
+
+    fn merge_key(&self, destination: Destination, origin: u64) -> MergeKey {
+        MergeKey { destination, half: self.halves.get(&origin).copied() }
+    }
+
+    /// Takes the first free instant for a request.
+    fn book_request(&mut self, earliest: Instant) -> Result<Instant, NotifyError> {
+        let at = self.next_request_at.max(earliest);
+        if at > earliest + WAIT_MAX {
+            return Err(rate_limited(at - earliest));
+        }
+        self.next_request_at = at + self.interval;
+        if self.next_request_at > self.next_round_at + LAG_MAX {
+            self.next_round_at = self.next_request_at - GATHER;
+        }
+        Ok(at)
+    }
+
+    fn pause(&mut self, until: Instant) {
+        self.round = None;
+        for at in [&mut self.paused_until, &mut self.next_request_at, &mut self.next_round_at] {
+            *at = until.max(*at);
+        }
+    }
+}
+
+impl OpenMessage {
+    fn live_parts(&self) -> Vec<Arc<Part>> {
+        self.parts.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// `None` if the part does not fit.
+    fn join(&mut self, service: &dyn Service, part: &Arc<Part>) -> Option<Shared<SentFuture>> {
+        let mut parts = self.live_parts();
+        parts.push(Arc::clone(part));
+        let sent = self.sent.as_ref().filter(|_| fits(service, &parts))?.upgrade()?;
+        self.parts.push(Arc::downgrade(part));
+        Some(sent)
+    }
+}
+
+fn fits(service: &dyn Service, parts: &[Arc<Part>]) -> bool {
+    parts.len() <= PARTS_MAX && service.fits(parts)
+}
+
+/// Each node gets a whole number of messages a minute: fractions would add up to more than the limit in some minutes.
+fn interval(messages_per_minute: u32, nodes: usize) -> Duration {
+    let nodes = u32::try_from(nodes).unwrap_or(u32::MAX).max(1);
+    Duration::from_secs(60) / (messages_per_minute / nodes).max(1)
+}
+
+fn rate_limited(wait: Duration) -> NotifyError {
+    let message = format!("the chat's rate limit allows no message for {} s", wait.as_secs());
+    NotifyError {
+        retry: true,
+        reason: FailureReason::RateLimited,
+        retry_after: Some(wait),
+        ..http_status::refused(&message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shares_of_all_nodes_stay_within_the_rate() {
+        assert_eq!(interval(18, 3), Duration::from_secs(10));
+        for nodes in 1..=18 {
+            let each = 59_900_u128.div_ceil(interval(18, nodes).as_millis());
+            assert!(each * nodes as u128 <= 18, "{nodes}");
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! What the group robots of DingTalk, Feishu and WeCom share: a secret URL, and errors as codes inside HTTP 200.
+
+use std::time::Duration;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use ring::hmac;
+
+use super::service::{Refusal, Remedy, json_of, unconfirmed};
+use crate::{
+    http_client::Request,
+    integrations::{
+        FailureReason, NotifyError,
+        common::{http_status, sender::Sender},
+        registry::default_template,
+    },
+    settings::required,
+    yaml::decode::Stop,
+};
+
+/// The names of the code and its message: DingTalk's and WeCom's, Feishu's, and Feishu's older ones.
+const CODE_FIELDS: [(&str, &str); 3] = [("errcode", "errmsg"), ("code", "msg"), ("StatusCode", "StatusMessage")];
+/// Feishu's `Retry-After`.
+const RESET_HEADER: &str = "x-ogw-ratelimit-reset";
+
+pub(super) const WRONG_URL: Cause = Cause::Denied("check webhook_url, and that the robot is still in the group");
+pub(super) const WRONG_SIGNATURE: Cause = Cause::Denied("check secret, and this machine's clock");
+pub(super) const NO_KEYWORD: Cause = Cause::Denied("put one of the robot's keywords into title");
+pub(super) const WRONG_IP: Cause = Cause::Denied("add this machine's public IP address to the robot's list");
+
+/// What an error code means.
+pub(super) enum Cause {
+    Busy,
+    /// With the time for which the robot accepts nothing.
+    RateLimited(Duration),
+    /// With advice for the operator.
+    Denied(&'static str),
+    Content(Remedy),
+    Other,
+}
+
+/// Checks `message_type`, and gives plain text messages a default `text` without markup.
+pub(super) fn check_type(name: &str, message_type: &str, allowed: &[&str], text: &mut String) -> Result<(), Stop> {
+    if message_type == "text" && *text == format!("{{{{ template \"{name}.default.text\" . }}}}") {
+        *text = default_template!("chat.default.text");
+    }
+    let reason = format!("unknown message_type {message_type:?} on {name}_config, must be {}", allowed.join(" or "));
+    required(allowed.contains(&message_type), &reason).map_err(|stop| stop.at_key("message_type"))
+}
+
+/// HMAC-SHA256 in base64.
+pub(super) fn sign(key: &str, message: &str) -> String {
+    BASE64_STANDARD.encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), message.as_bytes()))
+}
+
+/// Sends the request. `cause` interprets an error code and its message in lower case.
+pub(super) async fn send(
+    sender: &Sender,
+    request: Request,
+    cause: fn(i64, &str) -> Cause,
+) -> Result<Option<String>, Refusal> {
+    let response = sender.exchange(request).await?;
+    let (status, body) = (http_status::check(&response, &[429], sender.now()), json_of(&response));
+    let found = CODE_FIELDS.iter().find_map(|(code, message)| Some((body[code].as_i64()?, body[message].as_str())));
+    let (code, message) = match found {
+        Some((0, _)) => return status.map(|()| None).map_err(Refusal::from),
+        Some((code, message)) => (code, message.unwrap_or_default()),
+        None => return Err(status.err().unwrap_or_else(|| unconfirmed(&response, "result code")).into()),
+    };
+    let error = http_status::refused(&format!("error code {code}: {message}"));
+    let error = match cause(code, &message.to_lowercase()) {
+        Cause::Busy => NotifyError { retry: true, reason: FailureReason::ServerError, ..error },
+        Cause::RateLimited(usual) => {
+            let reset = response.headers.get(RESET_HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
+            let pause = reset.map_or(usual, Duration::from_secs);
+            // No attempt is made during the pause, so a long one has to show in the metrics now.
+            let counts_at_once = pause > Duration::from_secs(60);
+            NotifyError {
+                retry: true,
+                reason: FailureReason::RateLimited,
+                retry_after: Some(pause),
+                counts_at_once,
+                ..error
+            }
+        }
+        Cause::Denied(advice) => {
+            NotifyError { message: format!("{error} ({advice})"), reason: FailureReason::AuthError, ..error }
+        }
+        Cause::Content(remedy) => return Err(Refusal { error, remedy: Some(remedy) }),
+        Cause::Other => status.err().unwrap_or(error),
+    };
+    Err(error.into())
+}

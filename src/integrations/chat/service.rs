@@ -1,0 +1,119 @@
+//! What differs between chats.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use serde_json::Value;
+use url::form_urlencoded;
+
+use super::compose::Part;
+use crate::{
+    go_url::Parts,
+    http_client::{Request, Response},
+    integrations::{
+        NotifyError,
+        common::{address, http_status, sender::Sender},
+    },
+    settings::HttpConfig,
+    template::Markup,
+};
+
+/// A chat's limits, message format and API.
+pub(super) trait Service: Send + Sync + 'static {
+    fn name(&self) -> &'static str;
+
+    fn markup(&self) -> Markup;
+
+    /// Messages that all nodes together send to one address.
+    fn messages_per_minute(&self) -> u32;
+
+    /// What the rate limit applies to.
+    fn address(&self, destination: &Destination) -> String {
+        destination.url.clone()
+    }
+
+    /// Whether one message can carry these parts.
+    fn fits(&self, parts: &[Arc<Part>]) -> bool;
+
+    /// For services whose user ids have a fixed form.
+    fn is_user_id(&self, _id: &str) -> bool {
+        true
+    }
+
+    fn can_mention_all(&self) -> bool {
+        true
+    }
+
+    /// Sends the parts as one message, and returns its thread if the service has threads.
+    fn send<'a>(&'a self, sender: &'a Sender, to: &'a Destination, parts: &'a [Arc<Part>]) -> Sending<'a>;
+}
+
+pub(super) type Sending<'a> = BoxFuture<'a, Result<Option<String>, Refusal>>;
+
+/// Where and how a message is sent. Only parts with equal destinations are merged.
+#[derive(Clone, PartialEq)]
+pub(super) struct Destination {
+    pub url: String,
+    /// The signing secret or access token; may be empty.
+    pub secret: String,
+    pub http: Arc<HttpConfig>,
+    pub message_type: String,
+    pub room: String,
+    pub uses_threads: bool,
+    /// The thread to reply in.
+    pub thread: Option<String>,
+}
+
+/// A message that was not delivered.
+pub(super) struct Refusal {
+    pub error: NotifyError,
+    pub remedy: Option<Remedy>,
+}
+
+/// A change after which the service may accept a refused message.
+#[derive(Clone, Copy)]
+pub(super) enum Remedy {
+    NoMentions,
+    TitleOnly,
+    NewThread,
+}
+
+impl Destination {
+    /// What errors must not show.
+    pub fn secrets(&self) -> Vec<String> {
+        let url = Parts::split(&self.url);
+        let mut secrets = address::secrets(&self.url);
+        let query = form_urlencoded::parse(url.query.unwrap_or_default().as_bytes());
+        secrets.extend(query.map(|(_, value)| value.into_owned()));
+        secrets.extend(url.path.rsplit_once("/hook/").map(|(_, token)| token.to_owned()));
+        secrets.push(self.secret.clone());
+        secrets
+    }
+}
+
+impl Refusal {
+    pub fn hiding(self, sender: &Sender, secrets: &[String]) -> Self {
+        Refusal { error: sender.hide(secrets, self.error), ..self }
+    }
+}
+
+impl From<NotifyError> for Refusal {
+    fn from(error: NotifyError) -> Self {
+        Refusal { error, remedy: None }
+    }
+}
+
+/// A `POST` whose response is read.
+pub(super) fn post(url: String, body: &Value) -> Request {
+    Request { body_wanted: true, ..Request::post_json(url, body.to_string()) }
+}
+
+/// The response's body; null if it is not JSON.
+pub(super) fn json_of(response: &Response) -> Value {
+    serde_json::from_slice(&response.body).unwrap_or_default()
+}
+
+/// A 2xx that lacks the service's confirmation, as from a proxy's login page.
+pub(super) fn unconfirmed(response: &Response, field: &str) -> NotifyError {
+    http_status::unreadable(&format!("the response has no {field}: {}", String::from_utf8_lossy(&response.body)))
+}

@@ -1,0 +1,175 @@
+//! The markup of chats: the template functions `chatEscape` and `chatLink`.
+
+use std::{fmt::Write as _, str::FromStr};
+
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
+use super::html_escaped;
+
+/// Invisible, and breaks up markup for which a chat has no escape.
+const ZERO_WIDTH_SPACE: char = '\u{200b}';
+/// What ends a link, or starts other markup, in one of the chats.
+const UNSAFE_IN_LINK: &AsciiSet =
+    &CONTROLS.add(b' ').add(b'"').add(b'(').add(b')').add(b'*').add(b'<').add(b'>').add(b'\\').add(b'`').add(b'|');
+
+/// A chat's markup language.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Markup {
+    DingTalk,
+    Feishu,
+    WeCom,
+    GoogleChat,
+    /// HTML.
+    Matrix,
+    /// Messages of the type `text`, in which only mentions have a meaning.
+    Text,
+}
+
+impl FromStr for Markup {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        match name {
+            "dingtalk" => Ok(Markup::DingTalk),
+            "feishu" => Ok(Markup::Feishu),
+            "wecom" => Ok(Markup::WeCom),
+            "googlechat" => Ok(Markup::GoogleChat),
+            "matrix" => Ok(Markup::Matrix),
+            "text" => Ok(Markup::Text),
+            _ => Err(format!("unknown chat {name:?}, must be dingtalk, feishu, wecom, googlechat, matrix or text")),
+        }
+    }
+}
+
+impl Markup {
+    #[must_use]
+    pub fn line_break(self) -> &'static str {
+        match self {
+            Markup::DingTalk => "  \n",
+            Markup::Matrix => "<br>",
+            _ => "\n",
+        }
+    }
+
+    /// Markup that shows `text` literally, without its indentation and empty lines.
+    #[must_use]
+    pub fn escape(self, text: &str) -> String {
+        let lines = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty());
+        lines.map(|line| self.escape_line(line)).collect::<Vec<_>>().join(self.line_break())
+    }
+
+    /// A link; empty unless `url` is an HTTP or HTTPS URL.
+    #[must_use]
+    pub fn link(self, text: &str, url: &str) -> String {
+        if !url.starts_with("http://") && !url.starts_with("https://") {
+            return String::new();
+        }
+        let (text, url) = (self.escape(text), utf8_percent_encode(url, UNSAFE_IN_LINK).to_string());
+        match self {
+            Markup::DingTalk | Markup::Feishu | Markup::WeCom => format!("[{text}]({url})"),
+            Markup::GoogleChat => format!("<{url}|{text}>"),
+            Markup::Matrix => format!("<a href=\"{}\">{text}</a>", html_escaped(&url)),
+            Markup::Text => format!("{text}: {url}"),
+        }
+    }
+
+    fn escape_line(self, line: &str) -> String {
+        if self == Markup::Matrix {
+            return html_escaped(line);
+        }
+        let mut out = String::with_capacity(line.len() + 8);
+        if self != Markup::Text && starts_block(line) {
+            out.push(ZERO_WIDTH_SPACE);
+        }
+        let (mut chars, mut before) = (line.chars().peekable(), '\n');
+        while let Some(c) = chars.next() {
+            self.push_escaped(&mut out, before, c, chars.peek().copied().unwrap_or('\n'));
+            before = c;
+        }
+        out
+    }
+
+    fn push_escaped(self, out: &mut String, before: char, c: char, after: char) {
+        let is_spaced = before == ' ' && after == ' ';
+        let is_in_word = before.is_ascii_alphanumeric() && after.is_ascii_alphanumeric();
+        match (self, c) {
+            (Markup::DingTalk, '\\' | '_' | '*' | '`') => out.extend(['\\', c]),
+            (Markup::DingTalk, '&') => out.push_str("&amp;"),
+            (Markup::DingTalk, '<') => out.push_str("&lt;"),
+            (Markup::DingTalk | Markup::WeCom, '~') if after == '~' => out.extend([c, ZERO_WIDTH_SPACE]),
+            (Markup::Feishu, '&' | '<' | '>' | '*' | '_' | '~' | '`' | '[' | ']' | '\\') => {
+                // Writing to a String does not fail.
+                let _ = write!(out, "&#{};", u32::from(c));
+            }
+            // These two have no escapes, so full-width forms replace what they would interpret.
+            (Markup::WeCom | Markup::GoogleChat, '<') => out.push('＜'),
+            (Markup::WeCom | Markup::GoogleChat, '`') => out.push('｀'),
+            (Markup::WeCom | Markup::GoogleChat, '*') if !is_spaced => out.push('＊'),
+            (Markup::WeCom | Markup::GoogleChat, '_') if !is_in_word => out.push('＿'),
+            (Markup::GoogleChat, '~') if !is_spaced => out.push('～'),
+            (Markup::WeCom, '\\') if !after.is_alphanumeric() => out.extend([c, ZERO_WIDTH_SPACE]),
+            (Markup::Text, '<') if after.is_ascii_alphabetic() => out.extend([c, ZERO_WIDTH_SPACE]),
+            (_, ']') if after == '(' => out.extend([c, ZERO_WIDTH_SPACE]),
+            (_, '@') if !is_in_word => out.extend([c, ZERO_WIDTH_SPACE]),
+            _ => out.push(c),
+        }
+    }
+}
+
+/// Whether Markdown would read the line as a heading, quote, list, rule, table or link definition.
+fn starts_block(line: &str) -> bool {
+    let word = line.split_whitespace().next().unwrap_or_default();
+    let is_numbered = word.strip_suffix(['.', ')']).is_some_and(|number| number.bytes().all(|b| b.is_ascii_digit()));
+    is_numbered
+        || line.starts_with(['#', '>', '-', '+', '=', '|', ':'])
+        || (line.starts_with('[') && line.contains("]:"))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
+    use super::*;
+
+    const MARKDOWN: [Markup; 4] = [Markup::DingTalk, Markup::Feishu, Markup::WeCom, Markup::GoogleChat];
+
+    #[test]
+    fn each_chat_has_its_own_escapes() {
+        for (markup, escaped) in [
+            (Markup::DingTalk, "\\*a\\_b\\* &lt;i>  \n\u{200b}# C:\\\\d"),
+            (Markup::Feishu, "&#42;a&#95;b&#42; &#60;i&#62;\n\u{200b}# C:&#92;d"),
+            (Markup::WeCom, "＊a_b＊ ＜i>\n\u{200b}# C:\\d"),
+            (Markup::GoogleChat, "＊a_b＊ ＜i>\n\u{200b}# C:\\d"),
+            (Markup::Matrix, "*a_b* &lt;i&gt;<br># C:\\d"),
+            (Markup::Text, "*a_b* <\u{200b}i>\n# C:\\d"),
+        ] {
+            assert_eq!(markup.escape("*a_b* <i>\r\n\n    # C:\\d\n"), escaped);
+        }
+    }
+
+    #[test]
+    fn ordinary_values_can_be_copied_from_a_message() {
+        for text in ["10.0.3.17:9100", "ops@example.org", "p99 is 2.3 s (limit 1 s)", "磁盘使用率超过 90%"] {
+            assert_eq!(MARKDOWN.map(|markup| markup.escape(text)), [text; 4]);
+        }
+    }
+
+    #[test]
+    fn a_url_cannot_end_its_link() {
+        assert_eq!(Markup::WeCom.link("a", "http://h/?q=f(x) <@all>"), "[a](http://h/?q=f%28x%29%20%3C@all%3E)");
+        assert_eq!(Markup::Matrix.link("a", "http://h/?a&\""), "<a href=\"http://h/?a&amp;%22\">a</a>");
+        assert_eq!(Markup::GoogleChat.link("a", "users/all"), "");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn no_tag_link_or_heading_survives(text in r"[a<>\[\]()*~#\\ \n\r磁]{0,30}") {
+            for markup in MARKDOWN {
+                let escaped = format!("\n{}", markup.escape(&text));
+                prop_assert!(!["<", "](", "**", "~~", "\n#", "\n>"].iter().any(|mark| escaped.contains(mark)), "{escaped}");
+            }
+        }
+    }
+}
