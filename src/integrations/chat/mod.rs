@@ -27,7 +27,8 @@ use self::{
     service::{Destination, Refusal, Remedy, Service},
 };
 use super::{
-    BuildContext, BuildError, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture, Receipt,
+    BuildContext, BuildError, FailureReason, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
+    Receipt,
     common::{http_status, sender::Sender},
     registry::default_template,
 };
@@ -194,14 +195,15 @@ impl Chat {
             Err(refusal) => refusal,
         };
         let (parts, without) = match (remedy, parts) {
-            (None, _) => return Err(error),
             (Some(Remedy::NewThread), _) => (parts.to_vec(), "thread"),
             (Some(Remedy::NoMentions), [part]) => (vec![part.without_mentions()], "mentions"),
             (Some(Remedy::TitleOnly), [part]) => (vec![part.title_only()], "text"),
-            (Some(_), _) => {
+            // One part may be the cause, and must not keep the others from being delivered.
+            (_, [_, _, ..]) if error.reason == FailureReason::ClientError => {
                 pacer.split(parts);
                 return Err(NotifyError { retry: true, ..error });
             }
+            _ => return Err(error),
         };
         tracing::warn!(integration = self.service.name(), err = %error, "Message refused, sending it without its {without}");
         pacer.next_request().await?;

@@ -29,6 +29,9 @@ use crate::{
     integrations::{FailureReason, NotifyError, common::http_status},
 };
 
+/// A minute, and a margin for requests that are delayed on their way. Without it, each node could get one more message
+/// into the service's minute.
+const WINDOW: Duration = Duration::from_secs(63);
 /// How long a round admits notifications.
 const ROUND: Duration = Duration::from_millis(250);
 /// How long a message waits for more parts: a round, and time for asking the peers.
@@ -36,7 +39,7 @@ const GATHER: Duration = Duration::from_millis(500);
 /// Rounds are postponed when their request would be later than this.
 const LAG_MAX: Duration = Duration::from_secs(1);
 /// An attempt fails rather than wait longer for its request. This also bounds the number of open messages.
-const WAIT_MAX: Duration = Duration::from_secs(60);
+const WAIT_MAX: Duration = WINDOW;
 /// The longest pause that a service can ask for: DingTalk's block.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// Fewer than the attempts that one integration may run at once.
@@ -292,7 +295,7 @@ fn fits(service: &dyn Service, parts: &[Arc<Part>]) -> bool {
 /// Each node gets a whole number of messages a minute: fractions would add up to more than the limit in some minutes.
 fn interval(messages_per_minute: u32, nodes: usize) -> Duration {
     let nodes = u32::try_from(nodes).unwrap_or(u32::MAX).max(1);
-    Duration::from_secs(60) / (messages_per_minute / nodes).max(1)
+    WINDOW / (messages_per_minute / nodes).max(1)
 }
 
 fn rate_limited(wait: Duration) -> NotifyError {
@@ -310,10 +313,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_shares_of_all_nodes_stay_within_the_rate() {
-        assert_eq!(interval(18, 3), Duration::from_secs(10));
+    fn the_shares_of_all_nodes_stay_within_the_rate_with_two_seconds_of_delay() {
+        assert_eq!(interval(18, 3), Duration::from_millis(10_500));
         for nodes in 1..=18 {
-            let each = 59_900_u128.div_ceil(interval(18, nodes).as_millis());
+            let each = 62_000_u128.div_ceil(interval(18, nodes).as_millis());
             assert!(each * nodes as u128 <= 18, "{nodes}");
         }
     }

@@ -107,16 +107,19 @@ async fn a_cancelled_attempt_withdraws_only_its_own_part() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_group_does_not_take_the_others_with_it() {
-    let mock = Mock::start(DingTalk).await;
-    mock.vendor.answer_with(|seen| DingTalk.code(if seen.body.contains("G005") { 430_102 } else { 0 }, ""));
-    let notifier = mock.notifier("");
-    let outcomes = join_all((0..16).map(|n| deliver(&*notifier, group(&name(n)), 1))).await;
-    let accepted: String =
-        mock.vendor.seen().into_iter().map(|seen| seen.body).filter(|body| !body.contains("G005")).collect();
-    for (n, outcome) in outcomes.iter().enumerate() {
-        assert_eq!([outcome.is_ok(), accepted.contains(&format!("{} is down", name(n)))], [n != 5; 2]);
+    // After an unsuitable text, the title alone is tried too.
+    for (code, requests) in [(430_102, 10), (40_035, 9)] {
+        let mock = Mock::start(DingTalk).await;
+        mock.vendor.answer_with(move |seen| DingTalk.code(if seen.body.contains("G005") { code } else { 0 }, ""));
+        let notifier = mock.notifier("");
+        let outcomes = join_all((0..16).map(|n| deliver(&*notifier, group(&name(n)), 1))).await;
+        let accepted: String =
+            mock.vendor.seen().into_iter().map(|seen| seen.body).filter(|body| !body.contains("G005")).collect();
+        for (n, outcome) in outcomes.iter().enumerate() {
+            assert_eq!([outcome.is_ok(), accepted.contains(&format!("{} is down", name(n)))], [n != 5; 2]);
+        }
+        assert_eq!(mock.vendor.seen().len(), requests);
     }
-    assert_eq!(mock.vendor.seen().len(), 10);
 }
 
 #[tokio::test(start_paused = true)]
