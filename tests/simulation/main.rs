@@ -29,6 +29,7 @@ mod receiver;
 mod run;
 mod scenario;
 mod senders;
+mod stories;
 mod table;
 mod without;
 

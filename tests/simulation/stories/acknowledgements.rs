@@ -1,0 +1,139 @@
+//! Silences whose comment begins with `ACK!`.
+
+use serde_json::Value;
+
+use super::site::{DAY, HOUR, MINUTE, Site, second};
+
+on_one_node_and_three!(
+    it_lasts_while_the_alert_fires,
+    it_runs_out_after_the_alert_resolves,
+    a_flapping_alert_notifies_nobody,
+    it_ends_after_24_hours,
+    an_end_beyond_24_hours_is_not_moved,
+    it_outlasts_an_inhibition,
+    expiring_it_wins_over_later_extensions,
+    after_a_partition_the_later_end_holds,
+    it_is_over_after_all_nodes_were_down,
+    other_comments_make_ordinary_silences,
+    an_alert_that_does_not_match_does_not_extend_it,
+);
+
+/// `Disk/a` was notified at 30, and is acknowledged from 60 until `end`.
+fn acknowledged(nodes: usize, end: u64) -> (Site, Value) {
+    let mut site = Site::notified(nodes);
+    let id = site.silence("ACK! new disk ordered", end);
+    (site, id)
+}
+
+fn it_lasts_while_the_alert_fires(nodes: usize) {
+    let (mut site, id) = acknowledged(nodes, 16 * MINUTE);
+    site.until(HOUR + 2 * MINUTE);
+    let [ack] = site.silences(["active"]);
+    assert_eq!((&ack["id"], second(&ack["endsAt"])), (&id, 71 * MINUTE));
+    site.assert_sent(&[(30, "Disk/a")]);
+}
+
+fn it_runs_out_after_the_alert_resolves(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, 16 * MINUTE);
+    site.until(13 * MINUTE);
+    site.resolve("Disk/a");
+    site.until(24 * MINUTE);
+    assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), 21 * MINUTE);
+    site.assert_sent(&[(30, "Disk/a"), (21 * MINUTE + 30, "Disk/a resolved")]);
+}
+
+fn a_flapping_alert_notifies_nobody(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, 6 * MINUTE);
+    for _ in 0..4 {
+        site.resolve("Disk/a");
+        site.until(site.now() + 3 * MINUTE);
+        site.fire("Disk/a");
+        site.until(site.now() + 3 * MINUTE);
+    }
+    site.silences(["active"]);
+    site.assert_sent(&[(30, "Disk/a")]);
+}
+
+fn it_ends_after_24_hours(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, DAY - 6 * MINUTE);
+    site.skip_to(DAY - 8 * MINUTE);
+    site.until(DAY + 4 * MINUTE);
+    assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), DAY + MINUTE);
+    site.assert_sent(&[(30, "Disk/a"), (DAY + 90, "Disk/a")]);
+}
+
+fn an_end_beyond_24_hours_is_not_moved(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, 30 * HOUR);
+    site.skip_to(30 * HOUR);
+    assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), 30 * HOUR);
+}
+
+fn it_outlasts_an_inhibition(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, 7 * MINUTE);
+    site.fire("Outage/a");
+    site.until(13 * MINUTE);
+    assert_eq!(site.get(0, "/alerts?inhibited=false").len(), 1);
+    site.resolve("Outage/a");
+    site.until(16 * MINUTE);
+    site.silences(["active"]);
+    site.assert_sent(&[(30, "Disk/a"), (90, "Outage/a"), (13 * MINUTE + 30, "Outage/a resolved")]);
+}
+
+fn expiring_it_wins_over_later_extensions(nodes: usize) {
+    let (mut site, id) = acknowledged(nodes, 8 * MINUTE);
+    site.until(170);
+    site.isolate_first();
+    site.expire(&id);
+    site.until(4 * MINUTE);
+    for peer in 1..nodes {
+        assert_eq!(second(&site.get(peer, "/silences")[0]["endsAt"]), 13 * MINUTE);
+    }
+    site.heal();
+    site.until(7 * MINUTE);
+    assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), 170);
+    site.assert_sent(&[(30, "Disk/a"), (210, "Disk/a")]);
+}
+
+fn after_a_partition_the_later_end_holds(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, 11 * MINUTE);
+    site.until(70);
+    site.isolate_first();
+    site.targets = vec![0];
+    site.until(8 * MINUTE);
+    for peer in 1..nodes {
+        assert_eq!(second(&site.get(peer, "/silences")[0]["endsAt"]), 11 * MINUTE);
+    }
+    site.heal();
+    site.until(10 * MINUTE);
+    assert_eq!(second(&site.silences(["active"])[0]["endsAt"]), 16 * MINUTE);
+    site.assert_sent(&[(30, "Disk/a")]);
+}
+
+fn it_is_over_after_all_nodes_were_down(nodes: usize) {
+    let (mut site, _) = acknowledged(nodes, 16 * MINUTE);
+    site.until(110);
+    site.kill_all();
+    site.until(110 + 20 * MINUTE);
+    site.start();
+    site.until(25 * MINUTE);
+    site.silences(["expired"]);
+    site.assert_sent_to("on-call", 30, &[(30, "Disk/a"), (22 * MINUTE, "Disk/a")]);
+}
+
+fn other_comments_make_ordinary_silences(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    site.silence("ack! mine", 180);
+    site.silence("see ACK!", 180);
+    site.until(240);
+    site.silences(["expired"; 2]);
+    site.assert_sent(&[(30, "Disk/a"), (210, "Disk/a")]);
+}
+
+fn an_alert_that_does_not_match_does_not_extend_it(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    site.resolve("Disk/a");
+    site.fire("Load/a");
+    site.silence("ACK!", 120);
+    site.until(130);
+    site.silences(["expired"]);
+}

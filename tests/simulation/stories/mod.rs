@@ -1,0 +1,21 @@
+//! The rules of docs/on-call.md as scripted tests, each on one node and on three, through the HTTP API.
+
+/// Makes two tests of each function, which takes the number of nodes.
+macro_rules! on_one_node_and_three {
+    ($($story:ident),+ $(,)?) => {
+        mod one_node {
+            $(#[test] fn $story() { super::$story(1); })+
+        }
+        mod three_nodes {
+            $(#[test] fn $story() { super::$story(3); })+
+        }
+    };
+}
+
+mod acknowledgements;
+mod escalation;
+mod expected_alerts;
+mod karma;
+mod recurring;
+mod silence_ends;
+mod site;

@@ -1,0 +1,412 @@
+//! Simulated nodes with any configuration, a Prometheus and receivers, driven by a script. Times are in seconds since
+//! Saturday, 20 March 2027, 12:00 UTC.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::Path,
+    sync::{Arc, mpsc},
+};
+
+use bytes::Bytes;
+use carillon::{
+    alert::{
+        Alert,
+        text::{format_api_time, parse_time},
+    },
+    clock::Time,
+    cluster::sim::SimNet,
+    config::{self, LoadOptions},
+    notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
+    on_call::{self, ExpectedState},
+};
+use chrono::TimeDelta;
+use http_body_util::{BodyExt as _, Full};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tracing::subscriber::DefaultGuard;
+
+use crate::{
+    chance::Rng,
+    node::{Node, Surrounding, wall},
+    receiver::Receiver,
+    scenario::{CLASSES, Ms, SECOND, Scenario, Together},
+};
+
+pub const MINUTE: u64 = 60;
+pub const HOUR: u64 = 60 * MINUTE;
+pub const DAY: u64 = 24 * HOUR;
+const STEP: Ms = 100;
+/// The nodes run for this long before second 0, to form their cluster.
+const WARM_UP: Ms = 30 * SECOND;
+/// How many seconds a notification may be later than a test says.
+const SLACK: u64 = 3;
+
+/// An alert that fires from the start is flushed at second 30 of each minute.
+pub const PLAIN: &str = "
+route: {receiver: on-call, group_by: [alertname], group_wait: 30s, group_interval: 1m, repeat_interval: 48h}
+inhibit_rules: [{source_matchers: [alertname=Outage], target_matchers: [alertname=Disk]}]
+receivers: [{name: on-call, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+
+pub fn moment(second: u64) -> Time {
+    parse_time("2027-03-20T12:00:00Z").unwrap() + TimeDelta::seconds(second.cast_signed())
+}
+
+/// A second as the API writes it.
+pub fn time(second: u64) -> String {
+    format_api_time(moment(second))
+}
+
+/// The second of a time in a response.
+pub fn second(time: &Value) -> u64 {
+    (parse_time(time.as_str().unwrap()).unwrap() - moment(0)).num_seconds().cast_unsigned()
+}
+
+/// The labels of `NAME/INSTANCE`.
+pub fn labels(alert: &str) -> Value {
+    let (name, instance) = alert.split_once('/').unwrap();
+    json!({"alertname": name, "instance": instance, "severity": if name == "Watchdog" { "none" } else { "critical" }})
+}
+
+/// A notification that a receiver accepted.
+#[derive(Clone)]
+pub struct Sent {
+    receiver: Arc<str>,
+    pub at: u64,
+    /// Like `Disk/a, Disk/b resolved`.
+    pub text: String,
+    pub reason: &'static str,
+    pub alerts: Vec<Alert>,
+}
+
+#[derive(Clone, Copy)]
+pub enum Failure {
+    Status500,
+    Hang,
+}
+
+#[derive(Default)]
+struct Receivers {
+    sent: Mutex<Vec<Sent>>,
+    failing: Mutex<BTreeMap<&'static str, Failure>>,
+}
+
+impl Notifier for Receivers {
+    fn notify<'a>(&'a self, n: &'a Notification) -> NotifyFuture<'a> {
+        let failure = self.failing.lock().get(&*n.receiver).copied();
+        let result = match failure {
+            Some(Failure::Hang) => return Box::pin(std::future::pending()),
+            Some(Failure::Status500) => Err(NotifyError {
+                message: "unexpected status code 500".to_owned(),
+                retry: true,
+                reason: FailureReason::ServerError,
+                progress: Progress::Refused,
+                retry_after: None,
+                counts_at_once: false,
+            }),
+            None => {
+                self.sent.lock().push(Sent::of(n));
+                Ok(Receipt::default())
+            }
+        };
+        Box::pin(std::future::ready(result))
+    }
+}
+
+impl Sent {
+    fn of(n: &Notification) -> Sent {
+        let text = |alert: &Alert| {
+            let instance = alert.labels.get("instance").or(alert.labels.get("from_site")).unwrap();
+            format!("{}/{instance}{}", alert.name(), if alert.resolved_at(n.now) { " resolved" } else { "" })
+        };
+        Sent {
+            receiver: Arc::clone(&n.receiver),
+            at: (n.now - moment(0)).num_seconds().cast_unsigned(),
+            text: n.alerts.iter().map(text).collect::<Vec<_>>().join(", "),
+            reason: n.reason.as_str(),
+            alerts: n.alerts.clone(),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Log(Mutex<Vec<u8>>);
+
+impl io::Write for &Log {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+pub struct Site {
+    nodes: Vec<Node>,
+    around: Arc<Surrounding>,
+    receivers: Arc<Receivers>,
+    now: Ms,
+    /// What Prometheus posts at each full minute, with 4 minutes of life, and since when.
+    firing: BTreeMap<&'static str, u64>,
+    /// The nodes that Prometheus reaches.
+    pub targets: Vec<usize>,
+    log: Arc<Log>,
+    _logging: DefaultGuard,
+}
+
+fn surrounding(scenario: &Scenario, net: &SimNet, config: &str, receivers: &Arc<Receivers>) -> Arc<Surrounding> {
+    Arc::new(Surrounding {
+        loaded: config::parse(config, Path::new("/"), &LoadOptions::default()).unwrap(),
+        notifier: Some(Arc::clone(receivers) as _),
+        ..Surrounding::new(scenario, &Receiver::new(1), net)
+    })
+}
+
+impl Site {
+    pub fn new(nodes: usize, config: &str) -> Site {
+        let together = if nodes == 1 { Together::Not } else { Together::Cluster };
+        let scenario = Scenario { nodes, ..Scenario::drawn(1, CLASSES[0], together, 10) };
+        let (receivers, log) = (Arc::default(), Arc::<Log>::default());
+        let logger = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(Arc::clone(&log));
+        let mut site = Site {
+            nodes: (0..nodes).map(|index| Node::new(index, (moment(0) - wall(WARM_UP)).num_milliseconds())).collect(),
+            around: surrounding(&scenario, &SimNet::new(1), config, &receivers),
+            receivers,
+            now: 0,
+            firing: BTreeMap::new(),
+            targets: (0..nodes).collect(),
+            log,
+            _logging: tracing::subscriber::set_default(logger.finish()),
+        };
+        site.start();
+        while site.now < WARM_UP {
+            site.step();
+        }
+        site
+    }
+
+    /// [`PLAIN`], one minute after `Disk/a` began to fire. It was notified at 30.
+    pub fn notified(nodes: usize) -> Site {
+        let mut site = Site::new(nodes, PLAIN);
+        site.fire("Disk/a");
+        site.until(MINUTE);
+        site
+    }
+
+    // Time.
+
+    pub fn now(&self) -> u64 {
+        (self.now - WARM_UP) / SECOND
+    }
+
+    fn step(&mut self) {
+        self.now += STEP;
+        self.nodes.iter().filter_map(|node| node.life.as_ref()).for_each(|life| life.run_until(self.now));
+    }
+
+    pub fn until(&mut self, second: u64) {
+        while self.now() < second {
+            self.step();
+            if (self.now - WARM_UP).is_multiple_of(MINUTE * SECOND) {
+                self.firing.clone().into_keys().for_each(|alert| self.fire(alert));
+            }
+        }
+    }
+
+    /// Like [`Site::until`] for hours or days: the nodes are suspended until two minutes before `second`.
+    pub fn skip_to(&mut self, second: u64) {
+        self.until(self.now() + 2);
+        self.now = WARM_UP + (second - 2 * MINUTE) * SECOND;
+        self.nodes.iter_mut().filter_map(|node| node.life.as_mut()).for_each(|life| life.go_on(self.now));
+        self.until(second);
+    }
+
+    // Nodes and network.
+
+    /// Starts the nodes that are down.
+    pub fn start(&mut self) {
+        self.nodes.iter_mut().filter(|node| node.life.is_none()).for_each(|node| node.start(&self.around, self.now));
+        self.step();
+    }
+
+    pub fn kill(&mut self, node: usize) {
+        self.around.net.kill(self.nodes[node].ip);
+        self.nodes[node].kill(&mut Rng::new(1, 1));
+    }
+
+    pub fn kill_all(&mut self) {
+        (0..self.nodes.len()).for_each(|node| self.kill(node));
+    }
+
+    pub fn restart_all(&mut self) {
+        self.kill_all();
+        self.start();
+    }
+
+    /// Kills a node for good if it has peers. A single node is started again.
+    pub fn lose(&mut self, node: usize) {
+        self.kill(node);
+        if self.nodes.len() == 1 {
+            self.start();
+        }
+    }
+
+    pub fn isolate_first(&self) {
+        self.nodes[1..].iter().for_each(|peer| self.around.net.cut(self.nodes[0].ip, peer.ip));
+    }
+
+    pub fn heal(&self) {
+        self.around.net.heal();
+    }
+
+    pub fn reload(&mut self, config: &str) {
+        self.around = surrounding(&self.around.scenario, &self.around.net, config, &self.receivers);
+        for (life, program) in self.nodes.iter().filter_map(|node| node.life.as_ref().zip(node.program())) {
+            program.api.config.store(Arc::new(self.around.loaded.clone()));
+            life.inside(|| program.reload(&self.around));
+        }
+    }
+
+    fn running(&self) -> Vec<usize> {
+        self.nodes.iter().filter(|node| node.program().is_some()).map(|node| node.index).collect()
+    }
+
+    /// What the first node's Status page lists.
+    pub fn expected_states(&self) -> Vec<ExpectedState> {
+        let api = self.nodes[0].program().unwrap().api;
+        let list = on_call::expected_alerts(&self.around.loaded.config, &api.alerts, moment(self.now()));
+        list.iter().map(|expected| expected.state).collect()
+    }
+
+    /// How often the nodes have logged a warning with this text.
+    pub fn warnings(&self, text: &str) -> usize {
+        String::from_utf8_lossy(&self.log.0.lock()).matches(text).count()
+    }
+
+    // Requests.
+
+    /// Returns status and body. `uri` is below `/api/v2`; `Null` stands for no body.
+    pub fn request(&mut self, node: usize, method: &str, uri: &str, body: &Value) -> (u16, Value) {
+        let body = Full::new(if body.is_null() { Bytes::new() } else { body.to_string().into() });
+        let request = http::Request::builder().method(method).uri(uri).header("content-type", "application/json");
+        let (request, api) = (request.body(body).unwrap(), self.nodes[node].program().unwrap().api);
+        let (sender, response) = mpsc::channel();
+        let life = self.nodes[node].life.as_ref().unwrap();
+        life.spawn(async move {
+            let path = request.uri().path().to_owned();
+            let (parts, body) = api.handle(&path, &path, request).await.into_parts();
+            let json: Value = serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap_or_default();
+            sender.send((parts.status.as_u16(), json)).unwrap();
+        });
+        life.run_until(self.now);
+        for _ in 0..100 {
+            match response.try_recv() {
+                Ok(response) => return response,
+                Err(_) => self.step(),
+            }
+        }
+        panic!("no response to {method} {uri}");
+    }
+
+    /// A request that must succeed.
+    pub fn ok(&mut self, node: usize, method: &str, uri: &str, body: &Value) -> Value {
+        let (status, response) = self.request(node, method, uri, body);
+        assert_eq!(status, 200, "{method} {uri}: {response}");
+        response
+    }
+
+    pub fn get(&mut self, node: usize, uri: &str) -> Vec<Value> {
+        self.ok(node, "GET", uri, &Value::Null).as_array().unwrap().clone()
+    }
+
+    /// Posts to all targets that run.
+    pub fn post_alerts(&mut self, alerts: &Value) {
+        for node in self.running() {
+            if self.targets.contains(&node) {
+                self.ok(node, "POST", "/alerts", alerts);
+            }
+        }
+    }
+
+    fn post_alert(&mut self, alert: &str, start: u64, end: u64) {
+        self.post_alerts(&json!([{
+            "labels": labels(alert), "startsAt": time(start), "endsAt": time(end), "generatorURL": "http://prometheus/",
+        }]));
+    }
+
+    pub fn fire(&mut self, alert: &'static str) {
+        let now = self.now();
+        let start = *self.firing.entry(alert).or_insert(now);
+        self.post_alert(alert, start, now + 4 * MINUTE);
+    }
+
+    pub fn resolve(&mut self, alert: &str) {
+        let start = self.firing.remove(alert).unwrap();
+        self.post_alert(alert, start, self.now());
+    }
+
+    pub fn stop_sending(&mut self, alert: &str) {
+        self.firing.remove(alert).unwrap();
+    }
+
+    /// A silence of the alerts named `Disk`, from now until `end`.
+    pub fn draft(&self, comment: &str, end: u64) -> Value {
+        json!({
+            "matchers": [{"name": "alertname", "value": "Disk", "isRegex": false}], "annotations": {"ticket": "7"},
+            "startsAt": time(self.now()), "endsAt": time(end), "createdBy": "minh", "comment": comment,
+        })
+    }
+
+    /// Posts to the first node, and returns the id.
+    pub fn post_silence(&mut self, silence: &Value) -> Value {
+        self.ok(0, "POST", "/silences", silence)["silenceID"].clone()
+    }
+
+    pub fn silence(&mut self, comment: &str, end: u64) -> Value {
+        self.post_silence(&self.draft(comment, end))
+    }
+
+    pub fn expire(&mut self, id: &Value) {
+        self.ok(0, "DELETE", &format!("/silence/{}", id.as_str().unwrap()), &Value::Null);
+    }
+
+    /// The silences, two seconds from now. Asserts that they have these states, and that all nodes have the same.
+    #[track_caller]
+    pub fn silences<const N: usize>(&mut self, states: [&str; N]) -> [Value; N] {
+        self.until(self.now() + 2);
+        let mut lists: Vec<_> = self.running().into_iter().map(|node| self.get(node, "/silences")).collect();
+        lists.dedup();
+        assert_eq!(lists.len(), 1, "the nodes differ: {lists:#?}");
+        let found: Vec<_> = lists[0].iter().map(|silence| silence["status"]["state"].as_str().unwrap()).collect();
+        assert_eq!(found, states, "{:#?}", lists[0]);
+        lists.remove(0).try_into().unwrap()
+    }
+
+    // Receivers.
+
+    pub fn fail(&self, receiver: &'static str, failure: Failure) {
+        self.receivers.failing.lock().insert(receiver, failure);
+    }
+
+    pub fn sent(&self, receiver: &str) -> Vec<Sent> {
+        self.receivers.sent.lock().iter().filter(|sent| &*sent.receiver == receiver).cloned().collect()
+    }
+
+    /// Asserts all notifications to `on-call` so far, with their times.
+    #[track_caller]
+    pub fn assert_sent(&self, expected: &[(u64, &str)]) {
+        self.assert_sent_to("on-call", 0, expected);
+    }
+
+    /// The same for any receiver. Each may be up to `delay` seconds later.
+    #[track_caller]
+    pub fn assert_sent_to(&self, receiver: &str, delay: u64, expected: &[(u64, &str)]) {
+        let sent: Vec<_> = self.sent(receiver).into_iter().map(|sent| (sent.at, sent.text)).collect();
+        let mut pairs = sent.iter().zip(expected);
+        let all_match = pairs.all(|(sent, &(at, text))| sent.1 == text && (at..=at + delay + SLACK).contains(&sent.0));
+        assert!(all_match && sent.len() == expected.len(), "{receiver} got {sent:?}, not {expected:?}");
+    }
+}
