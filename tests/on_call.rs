@@ -3,7 +3,7 @@
 
 mod support;
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, process::Command, time::Duration};
 
 use carillon::clock::Clock;
 use chrono::TimeDelta;
@@ -106,6 +106,20 @@ fn a_route_that_expects_nothing_loads_with_a_warning() {
     let dir = dir_with(&EXPECTED.replacen("Watchdog|NightlyBackup", ".*", 1));
     let server = Server::start(dir.path(), &[]);
     assert!(server.log().lines().any(|line| line.contains("WARN") && line.contains("lists no names")));
+}
+
+#[test]
+fn carillonctl_prints_the_times_of_a_new_schedule() {
+    let dir = dir_with(EXPECTED);
+    let node = start(CARILLON, dir.path());
+    let id = node.post_silence(&silence("a", "once")).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
+        .arg(format!("--alertmanager.url=http://{}", node.web))
+        .args(["silence", "update", &id, "-o", "json", "-c", "EVERY! day 02:00-04:00 UTC"])
+        .output()
+        .unwrap();
+    let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(printed[0]["endsAt"].as_str().unwrap().ends_with("T04:00:00.000Z"), "{printed}");
 }
 
 #[test]

@@ -6,13 +6,16 @@ use std::{collections::BTreeMap, io::Write};
 use serde_json::{Value, value::RawValue};
 
 use super::{lasting, print};
-use crate::carillonctl::{
-    Context,
-    args::SilenceUpdateArgs,
-    error::CtlError,
-    model::{Item, Silence},
-    output::json_text,
-    parse,
+use crate::{
+    carillonctl::{
+        Context,
+        args::SilenceUpdateArgs,
+        error::CtlError,
+        model::{Item, Silence},
+        output::json_text,
+        parse,
+    },
+    silence::Schedule,
 };
 
 /// In the order of Alertmanager's JSON.
@@ -33,6 +36,13 @@ pub async fn run(args: &SilenceUpdateArgs, context: &Context, out: &mut dyn Writ
         let mut fields = changed(&silence, args)?;
         let whole: Value = serde_json::from_str(text(&fields).as_str()).map_err(CtlError::NotJson)?;
         let id = server.post_silence(&posted(&whole)).await?;
+        // With a new schedule the server chooses the times. Behind a load balancer a new id may not be known yet.
+        if matches!(Schedule::parse(&args.comment), Ok(Some(_)))
+            && let Ok(stored) = server.silence(&id).await
+        {
+            updated.push(stored);
+            continue;
+        }
         set(&mut fields, "id", &id)?;
         let raw = RawValue::from_string(text(&fields)).map_err(CtlError::NotJson)?;
         updated.push(Item::read(raw).map_err(CtlError::NotJson)?);
