@@ -84,6 +84,9 @@ impl Flusher {
             return Vec::new();
         };
         let flush = state.flush(tick);
+        // Another node has made this flush already. Alerts that resolved since then belong to the next one.
+        let is_logged = |candidate: &Candidate| candidate.entry.as_ref().is_some_and(|entry| entry.due_at == tick);
+        let resolved_by = if tick < state.tick && candidates.iter().any(is_logged) { tick } else { now };
         let (due, not_due) = self.partition_due(state, &found, candidates, flush);
         if found.facts.iter().any(|fact| !fact.resolved) {
             self.deliveries.wake_if_holding_ends(due.iter().chain(&not_due).map(|candidate| &candidate.key));
@@ -96,7 +99,7 @@ impl Flusher {
         let attempts = self.submit(group, state, due, &found, flush, &span);
 
         if found.facts.iter().any(|fact| fact.resolved) {
-            self.remove_resolved(group, state, now);
+            self.remove_resolved(group, state, resolved_by);
         }
         self.schedule_next(group, state, now);
         if found.facts.iter().any(|fact| fact.unconfirmed) {

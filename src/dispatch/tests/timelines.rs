@@ -482,3 +482,27 @@ async fn muted_by_follows_the_clock_between_flushes() {
         assert_eq!(w.shown()[0].muted_by.join(","), expected, "at {second} s");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn moving_to_the_schedule_of_another_node_drops_no_resolved_alert() {
+    use crate::nflog::{ListedBatch, LogEntry, Nflog};
+    let w = World::new(Setup::new(1.0, 10.0, 1e6));
+    w.fire(&["a"]);
+    w.at(2.0).await;
+    let (key, entry) = w.nflog.all().remove(0);
+    let (firing, resolved) = entry.listed();
+    let batch = ListedBatch {
+        timestamp: w.time(1.5),
+        expires_at: entry.expires_at,
+        firing,
+        resolved,
+        memory: entry.memory.clone(),
+    };
+    w.nflog.merge(&Nflog::encode(&key, &LogEntry::from_alertmanager(&batch, None))).unwrap();
+    w.fire(&["b"]);
+    w.at(5.0).await;
+    w.resolve(&["a", "b"]);
+    w.at(12.0).await;
+    let last = w.hook(0).requests().remove(1);
+    assert_eq!((last.at > 11.4, last.resolved.len(), w.groups()), (true, 2, 0));
+}
