@@ -16,7 +16,7 @@ use super::{
     digest::Digest,
     env::{Env, Event},
     frames::{Frames, StreamError},
-    handshake,
+    handshake::{self, Expect},
     memberlist::streams::{self, StreamEvent},
     metrics::FULL_STATE,
     wire::{Digests, Hello, Message, Purpose, Records},
@@ -28,43 +28,57 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Records merged between yields.
 const MERGE_STEP: usize = 64;
 
+/// Which program a successful exchange was with.
+enum Answered {
+    Carillon { peer: Box<Hello>, newest: u64, changed: usize },
+    Alertmanager,
+}
+
 /// Dials `to` and exchanges state. Reports the result unless aborted.
 pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
         let started = env.clock.monotonic();
-        match timeout(EXCHANGE_TIMEOUT, call(&env, to)).await.unwrap_or(Err(StreamError::Timeout)) {
-            Ok((peer, newest, changed)) => {
+        match timeout(EXCHANGE_TIMEOUT, call_either(&env, to)).await.unwrap_or(Err(StreamError::Timeout)) {
+            Ok(Answered::Carillon { peer, newest, changed }) => {
                 env.metrics.exchanges_total.inc();
                 let took = env.clock.monotonic().saturating_duration_since(started);
                 env.metrics.exchange_seconds.observe(took.as_secs_f64());
-                let peer = Box::new(peer);
                 env.report(Event::Exchanged { to: Some(to), peer, newest, changed, started }).await;
             }
-            Err(StreamError::NoPreface) => match call_alertmanager(&env, to).await {
-                Ok(()) => env.report(Event::Memberlist(StreamEvent::Joined { to, started })).await,
-                Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
-            },
+            Ok(Answered::Alertmanager) => env.report(Event::Memberlist(StreamEvent::Joined { to, started })).await,
             Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
         }
     });
     task.abort_handle()
 }
 
-/// Tries memberlist. An Alertmanager refuses without a message, so the errors name the likely cause.
-async fn call_alertmanager(env: &Env, to: SocketAddr) -> Result<(), StreamError> {
-    if env.seal.is_on() {
-        let why = "no answer; if the peer is an Alertmanager, it cannot join a cluster with --cluster.secret-file";
-        return Err(io::Error::other(why).into());
+/// Falls back to memberlist. An Alertmanager refuses without a message, so the errors name the likely cause.
+async fn call_either(env: &Arc<Env>, to: SocketAddr) -> Result<Answered, StreamError> {
+    let is_peer = env.shared().names.values().any(|(address, _)| *address == to);
+    match call(env, to, if is_peer || env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram }).await {
+        Err(StreamError::NoPreface) if env.seal.is_on() => {
+            let why =
+                "connection closed; if the peer is an Alertmanager, it cannot join a node with --cluster.secret-file";
+            return Err(io::Error::other(why).into());
+        }
+        Err(StreamError::NoPreface) => {}
+        other => return other,
     }
-    streams::push_pull(env, to).await.map_err(|error| {
-        let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
-        if error.is_closed() { io::Error::other(why).into() } else { error }
-    })
+    match streams::push_pull(env, to).await {
+        Ok(()) => Ok(Answered::Alertmanager),
+        // A Carillon node that was only slow.
+        Err(StreamError::NoPreface | StreamError::Stranger(_)) => call(env, to, Expect::Carillon).await,
+        Err(error) if error.is_closed() => {
+            let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
+            Err(io::Error::other(why).into())
+        }
+        Err(error) => Err(error),
+    }
 }
 
-async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), StreamError> {
-    let (mut frames, peer) = handshake::dial(env, to, Purpose::Exchange).await?;
+async fn call(env: &Arc<Env>, to: SocketAddr, expect: Expect) -> Result<Answered, StreamError> {
+    let (mut frames, peer) = handshake::dial(env, to, Purpose::Exchange, expect).await?;
     // Read before the digests, so that they cover every delta up to this number.
     let newest = env.shared().newest;
     let digests = own_digests(env, &peer.kinds);
@@ -73,7 +87,7 @@ async fn call(env: &Arc<Env>, to: SocketAddr) -> Result<(Hello, u64, usize), Str
     let changed = receive(env, &mut frames, &peer).await?;
     send(env, &mut frames, &theirs).await?;
     match frames.reader.read().await? {
-        Message::Done => Ok((peer, newest, changed)),
+        Message::Done => Ok(Answered::Carillon { peer: Box::new(peer), newest, changed }),
         _ => Err(StreamError::Malformed),
     }
 }

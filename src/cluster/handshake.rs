@@ -22,6 +22,14 @@ const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Under TLS, a node that sends no preface for this long plus some round trips may be an Alertmanager.
 const TLS_SILENCE: Duration = Duration::from_millis(300);
 
+/// What may run at a dialed address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Expect {
+    Carillon,
+    /// Under TLS, gives up after [`TLS_SILENCE`].
+    EitherProgram,
+}
+
 /// An incoming stream, by the protocol that its first bytes show.
 pub(super) enum Accepted {
     Carillon(Box<(Frames, Hello)>),
@@ -42,13 +50,13 @@ async fn connect(
     env: &Arc<Env>,
     to: SocketAddr,
     purpose: Purpose,
+    expect: Expect,
     limit: Duration,
 ) -> Result<(Frames, Handshake), StreamError> {
     let handshake = async {
         let began = env.clock.monotonic();
         let stream = open_stream(env, to).await?;
-        let is_peer = || env.shared().names.values().any(|(address, _)| *address == to);
-        let silence = if env.config.tls.is_some() && purpose == Purpose::Exchange && !is_peer() {
+        let silence = if env.config.tls.is_some() && expect == Expect::EitherProgram {
             TLS_SILENCE + 2 * env.clock.monotonic().saturating_duration_since(began)
         } else {
             Duration::MAX
@@ -70,8 +78,13 @@ async fn connect(
 }
 
 /// Opens a stream and reports the other side as a member.
-pub(super) async fn dial(env: &Arc<Env>, to: SocketAddr, purpose: Purpose) -> Result<(Frames, Hello), StreamError> {
-    let (frames, handshake) = connect(env, to, purpose, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
+pub(super) async fn dial(
+    env: &Arc<Env>,
+    to: SocketAddr,
+    purpose: Purpose,
+    expect: Expect,
+) -> Result<(Frames, Hello), StreamError> {
+    let (frames, handshake) = connect(env, to, purpose, expect, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
     check_name(env, &handshake.hello).await.map_err(StreamError::Refused)?;
     let hello = handshake.hello.clone();
     env.report(Event::Connected(Box::new(handshake))).await;
@@ -80,7 +93,7 @@ pub(super) async fn dial(env: &Arc<Env>, to: SocketAddr, purpose: Purpose) -> Re
 
 /// Whether a suspected member is alive after all.
 pub(super) async fn probe(env: &Arc<Env>, identity: &Identity, limit: Duration) -> Verdict {
-    match connect(env, identity.address, Purpose::Probe, limit).await {
+    match connect(env, identity.address, Purpose::Probe, Expect::Carillon, limit).await {
         Ok((_, handshake)) if handshake.hello.identity.name == identity.name => {
             env.report(Event::Connected(Box::new(handshake))).await;
             Verdict::Alive
@@ -150,7 +163,7 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     if instance == Some(hello.instance) || address == identity.address {
         return Ok(());
     }
-    match connect(env, address, Purpose::Probe, NAME_PROBE_TIMEOUT).await {
+    match connect(env, address, Purpose::Probe, Expect::Carillon, NAME_PROBE_TIMEOUT).await {
         Ok((_, found)) if found.hello.identity.name == identity.name && found.hello.instance != hello.instance => {
             env.metrics.peer_name_conflicts_total.inc();
             Err(Refused::NameTaken { address })

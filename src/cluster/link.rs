@@ -12,7 +12,7 @@ use super::{
     env::{Env, Event, Process},
     exchange,
     frames::{Frames, StreamError},
-    handshake::{self, Accepted},
+    handshake::{self, Accepted, Expect},
     memberlist,
     network::{Listener, Stream},
     wire::{Hello, Message, Purpose},
@@ -32,7 +32,7 @@ pub(super) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
     let (env, own_sender) = (Arc::clone(env), sender.clone());
     tokio::spawn(async move {
-        let error = match handshake::dial(&env, to, Purpose::Messages).await {
+        let error = match handshake::dial(&env, to, Purpose::Messages, Expect::Carillon).await {
             Ok((frames, hello)) => run_outgoing(&env, frames, &hello, receiver, own_sender).await.err(),
             Err(error) => Some(error),
         };

@@ -46,6 +46,11 @@ impl Alertmanagers {
         self.view().map_or(Duration::ZERO, |view| delay(&view, roster, self.is_their_group(key)))
     }
 
+    /// Whether there are live Alertmanagers, and the group is theirs.
+    pub fn go_first(&self, key: &LogKey) -> bool {
+        self.view().is_some_and(|view| view.live_alertmanagers().next().is_some()) && self.is_their_group(key)
+    }
+
     /// For display: inserts the live Alertmanagers into the order of the Carillon nodes.
     pub fn insert_into(&self, order: &mut Vec<Name>, key: &LogKey) {
         let Some(view) = self.view() else { return };
@@ -81,8 +86,12 @@ impl Alertmanagers {
                 cluster.read_alertmanagers(reason).await;
             }
         };
-        // A duplicate is better than a late notification.
-        let _ = timeout(READ_LIMIT, read).await;
+        let limit = match reason {
+            // The notification has to be done before the next Alertmanager's turn.
+            ReadReason::Routine => READ_LIMIT.min(roster.patience / 4),
+            ReadReason::Takeover => READ_LIMIT,
+        };
+        let _ = timeout(limit, read).await;
     }
 
     /// Reads on behalf of a peer. Returns false if this node does not reach every Alertmanager in time.

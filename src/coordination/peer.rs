@@ -55,6 +55,10 @@ impl Neighbours for ClusterPeer {
         claims.others(key, log_count, base, &roster, self.clock.monotonic())
     }
 
+    fn follows_alertmanagers(&self, key: &LogKey) -> bool {
+        self.alertmanagers.go_first(key)
+    }
+
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
         self.asker.ask(question)
     }

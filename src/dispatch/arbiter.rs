@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::{
@@ -12,11 +13,11 @@ use super::{
     attempt::{Attempt, NotDue, Target, Wait, WaitReason},
     content::{Batch, Content},
     delivery::Deliveries,
-    log_notes, report,
+    flush_times, log_notes, report,
     views::HeldEnds,
 };
 use crate::{
-    clock::Clock,
+    clock::{Clock, delta},
     nflog::Nflog,
     notify::{
         Peer,
@@ -29,6 +30,8 @@ use crate::{
 /// After this many rounds of asking without getting the claim, the attempt waits for [`PAUSE`].
 const ROUNDS_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(1);
+/// A flush that runs this much after its time still counts as on time.
+const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
 pub(super) struct Arbiter {
     clock: Clock,
@@ -75,7 +78,8 @@ impl Arbiter {
         };
         let (mut asked, mut rounds) = (false, 0);
         let (until, reason) = loop {
-            let others = self.peer.others(&target.key, content.log_count(), retry_at.unwrap_or(since));
+            let base = retry_at.unwrap_or_else(|| self.first_base(target, &content, since));
+            let others = self.peer.others(&target.key, content.log_count(), base);
             let now = self.clock.monotonic();
             match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {
                 Decision::Skip => return self.nothing_to_send(content),
@@ -125,6 +129,18 @@ impl Arbiter {
         let admitted = notifier.admit(&content.notification, nodes).await;
         // The wait may take minutes. Alerts that resolve meanwhile have to stay due, also after a restart.
         admitted.inspect_err(|_| log_notes::missed(&self.nflog, &target.key, content.firing(), self.clock.now()))
+    }
+
+    /// The instant from which positions count. A node that has just started lacks some alerts, so it may start a group
+    /// over that the Alertmanagers continue. Their positions count from their next flush.
+    fn first_base(&self, target: &Target, content: &Content, since: Instant) -> Instant {
+        let Some(entry) = content.seen.as_ref().filter(|_| self.peer.follows_alertmanagers(&target.key)) else {
+            return since;
+        };
+        let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
+        let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);
+        let flush = flush_times::next_after(entry.due_at, after, target.route.route.group_interval);
+        since + (flush - due_at).to_std().unwrap_or_default()
     }
 
     fn nothing_to_send(&self, content: Content) -> Verdict {

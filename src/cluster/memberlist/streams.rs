@@ -37,7 +37,7 @@ pub(in crate::cluster) enum StreamEvent {
     Ack(Ack),
     /// A packet that came over TLS.
     Packet(Vec<u8>, SocketAddr),
-    /// Records that an Alertmanager has just broadcast, and that were new here.
+    /// Records of one Alertmanager that were new here, so that the others may lack them too.
     Merged(Vec<Record>),
     /// An Alertmanager answered at an address that the dialer tried.
     Joined {
@@ -75,7 +75,8 @@ pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize,
     let request = || StreamMessage::PushPull { join: false, nodes: Vec::new(), state: FullState::default() };
     let (nodes, state) = swap(env, to, request).await?;
     members(env, nodes).await?;
-    merge_state(env, &state).await;
+    let changed = merge_state(env, &state).await;
+    env.report(Event::Memberlist(StreamEvent::Merged(changed))).await;
     Ok(state.encoded_len())
 }
 
@@ -154,9 +155,10 @@ fn own_state(env: &Env, join: bool, nodes: Nodes) -> StreamMessage {
     StreamMessage::PushPull { join, nodes, state }
 }
 
-async fn merge_state(env: &Env, state: &FullState) {
+async fn merge_state(env: &Env, state: &FullState) -> Vec<Record> {
     let changed = records::merge_all(env, &state.parts, FULL_STATE).await;
     env.metrics.exchanged_records_total.inc_by(changed.len() as u64);
+    changed
 }
 
 fn count_sent(env: &Env, msg_type: &str, bytes: usize) {

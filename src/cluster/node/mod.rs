@@ -546,7 +546,7 @@ impl Node {
             StreamEvent::Exchanged { to, succeeded: false, .. } => self.readiness.on_exchange_failed(to),
             _ => {}
         }
-        self.alertmanagers.on_event(event, now);
+        self.alertmanagers.on_event(event, &mut self.transport, now);
     }
 
     fn on_handshake(&mut self, mut handshake: Handshake, now: Instant) {

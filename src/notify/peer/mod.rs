@@ -50,6 +50,10 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
         Vec::new()
     }
 
+    fn follows_alertmanagers(&self, _key: &LogKey) -> bool {
+        false
+    }
+
     fn ends_wait_until(&self, _key: &LogKey) -> Option<Instant> {
         None
     }
@@ -173,6 +177,12 @@ impl Peer {
             Some(neighbours) => neighbours.others(key, log_count, base),
             None => Others { claim_until: None, turn: base },
         }
+    }
+
+    /// Whether live Alertmanagers have been notifying this open group, and so go first (docs/mixed-cluster.md).
+    #[must_use]
+    pub fn follows_alertmanagers(&self, key: &LogKey) -> bool {
+        self.0.as_ref().is_some_and(|neighbours| neighbours.follows_alertmanagers(key))
     }
 
     /// Asks all peers before sending. Returns when all have answered or timed out.

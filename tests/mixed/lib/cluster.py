@@ -41,6 +41,7 @@ class Notification:
     sender: Process
     group: str
     alerts: dict                    # status by the label `alert`
+    took: float                     # seconds until the answer
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -49,8 +50,10 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         alerts = {alert["labels"]["alert"]: alert["status"] for alert in body["alerts"]}
         sender = cluster.processes[int(self.path[1:])]
-        cluster.notifications.append(Notification(time.time(), sender, body["groupLabels"]["alertname"], alerts))
+        notification = Notification(time.time(), sender, body["groupLabels"]["alertname"], alerts, cluster.options.delay)
+        cluster.notifications.append(notification)
         time.sleep(cluster.options.delay)
+        notification.took = time.time() - notification.at
         try:
             self.send_response(200)
             self.end_headers()
@@ -89,7 +92,7 @@ class Node:
         if options.start_delay and program == "alertmanager" and self.process.is_replacement:
             command.append(f"--dispatch.start-delay={options.start_delay}s")
         with open(self.directory / "log", "a") as log:
-            self.child = subprocess.Popen(command, stdout=log, stderr=log)
+            self.child = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
 
     def stop(self, kill=False):
         self.process.stopped = time.time()
@@ -142,7 +145,8 @@ class Cluster:
         for node in self.nodes:
             if node.child:
                 node.stop(kill=True)
-        lines = (f"{one.group} {stamp(one.at)} {one.sender.program} {one.sender.node} {one.alerts}\n" for one in self.notifications)
+        lines = (f"{one.group} {stamp(one.at)} {one.sender.program} {one.sender.node} {one.alerts} {one.took:.2f}s\n"
+                 for one in self.notifications)
         (self.directory / "notifications").write_text("".join(sorted(lines)))
 
     def is_complete(self, silences):

@@ -42,11 +42,11 @@ def duplicate_cause(one, earlier, cluster):
     if not earlier:
         return None
     options, last = cluster.options, earlier[-1]
-    logged = last.at + options.delay + GOSSIP_SECONDS
+    logged = last.at + last.took + GOSSIP_SECONDS
     alertmanagers = [sender for sender in (last.sender, one.sender) if sender.program == "alertmanager"]
     if last.sender.stopped < logged and (options.kill or last.sender.program == "alertmanager"):
         return "first sender stopped during its request"
-    if one.at < logged and alertmanagers and options.delay + GOSSIP_SECONDS > options.peer_timeout:
+    if one.at < logged and alertmanagers and last.took + GOSSIP_SECONDS > options.peer_timeout:
         return "receiver slower than the peer timeout"
     if one.at < logged and any(sender.is_replacement for sender in alertmanagers):
         return "restarted Alertmanager has its own flush times"

@@ -13,6 +13,9 @@ use crate::cluster::{
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// The pause after a read or an exchange, as a multiple of its duration.
 pub(super) const PAUSE_FACTOR: u32 = 9;
+/// A slow read of a small state was delayed by the network, and then gossip is being lost too.
+const PAUSE_PER_BYTE_MAX: Duration = Duration::from_micros(5);
+const PAUSE_AFTER_FAILURE_MAX: Duration = Duration::from_secs(5);
 /// Routine reads average at most this, which costs an Alertmanager about a thousandth of a core.
 const ROUTINE_BYTES_PER_SECOND: f64 = 16_384.0;
 /// How far routine reads may run ahead of that average.
@@ -113,7 +116,8 @@ impl Link {
     /// `bytes` is `None` if the read failed.
     pub fn on_read(&mut self, bytes: Option<usize>, now: Instant) {
         let Some((began, _)) = self.reading.take() else { return };
-        self.read_at = now + now.saturating_duration_since(began) * PAUSE_FACTOR;
+        let pause_max = bytes.map_or(PAUSE_AFTER_FAILURE_MAX, |bytes| PAUSE_PER_BYTE_MAX.mul_f64(bytes as f64));
+        self.read_at = now + (now.saturating_duration_since(began) * PAUSE_FACTOR).min(pause_max);
         self.tcp_works = Some(bytes.is_some());
         if self.budget_at <= now + ROUTINE_BURST {
             let cost = Duration::from_secs_f64(bytes.unwrap_or(0) as f64 / ROUTINE_BYTES_PER_SECOND);
@@ -140,6 +144,8 @@ mod tests {
         assert_eq!(link.read(ReadReason::Takeover, &guard, at(1000)), Read::Start);
         link.on_read(Some(2 << 20), at(1100));
         assert_eq!(link.read(ReadReason::Routine, &guard, at(69_000)), Read::Start);
+        link.on_read(Some(1000), at(70_000));
+        assert_eq!(link.read(ReadReason::Takeover, &guard, at(70_006)), Read::Start);
     }
 
     #[test]

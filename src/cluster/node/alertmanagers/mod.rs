@@ -34,8 +34,11 @@ use crate::cluster::{
     peers::{Peer, Peers, Status},
 };
 
-/// How long records of one Alertmanager wait for more before they go to all, whose gossip may have missed some.
+/// More records than this are forwarded in a batch, which waits this long for further ones.
+const FORWARDED_PACKETS_MAX: usize = 8;
 const FORWARD_WAIT: Duration = Duration::from_millis(100);
+/// Under TLS a packet is lost only with its connection, while each batch costs a handshake.
+const TLS_BATCH_WAIT: Duration = Duration::from_secs(5);
 /// How long an address that no member advertises counts as reached after an Alertmanager answered there.
 const ALIAS_REACHED_FOR: Duration = Duration::from_secs(60);
 /// UDP counts as broken after this long without an ack.
@@ -124,14 +127,10 @@ impl Alertmanagers {
     /// Sends a local change to every live Alertmanager.
     pub fn send(&mut self, change: &Change, transport: &mut Transport, now: Instant) {
         let Some(key) = records::key_of(&self.env, change.kind).filter(|_| !self.links.is_empty()) else { return };
-        if change.urgency == Urgency::AtOnce && change.record.len() < PACKET_BYTES_MAX {
-            // A packet needs no new connection, and does not wait behind a stalled batch.
-            let packet = Message::User(Part::new(key, [&change.record])).encode(&self.env.config.label);
-            if packet.len() <= PACKET_BYTES_MAX {
-                self.links.keys().for_each(|to| transport.send_memberlist(*to, &packet));
-            }
-        }
-        self.queue(&[(key, change.record.clone())], now);
+        let record = (key, change.record.clone());
+        // A packet needs no new connection, and does not wait behind a stalled batch.
+        let is_sent = change.urgency == Urgency::AtOnce && self.send_packet(&record, transport);
+        self.queue(&[record], if is_sent && !transport.has_udp() { now + TLS_BATCH_WAIT } else { now });
     }
 
     /// Merges the state of each Alertmanager that may be read now.
@@ -167,7 +166,7 @@ impl Alertmanagers {
         }
     }
 
-    pub fn on_event(&mut self, event: StreamEvent, now: Instant) {
+    pub fn on_event(&mut self, event: StreamEvent, transport: &mut Transport, now: Instant) {
         match event {
             // Another node has this node's name.
             StreamEvent::Members(..) | StreamEvent::Ping(..) if !self.env.shared().open => {}
@@ -179,7 +178,7 @@ impl Alertmanagers {
             StreamEvent::Ping(ping, reply) => _ = reply.send(self.guest.on_ping(&ping, now)),
             StreamEvent::Ack(ack) => self.guest.on_stream_ack(ack, now),
             StreamEvent::Packet(packet, from) => self.on_packet(&packet, from, now),
-            StreamEvent::Merged(records) => self.forward(&records, now),
+            StreamEvent::Merged(records) => self.forward(records, transport, now),
             StreamEvent::Joined { to, .. } => _ = self.aliases.insert(to, now),
             StreamEvent::Exchanged { to, started, succeeded } => self.on_exchanged(to, started, succeeded, now),
             StreamEvent::Sent { to, succeeded } => {
@@ -300,7 +299,7 @@ impl Alertmanagers {
             Output::PushPull(to) => self.exchanges.request(to, now),
             Output::Records(part) => {
                 let changed: Vec<_> = records::merge(&self.env, &part, UPDATE).flatten().collect();
-                self.forward(&changed, now);
+                self.forward(changed, transport, now);
             }
             Output::LimitReached => self.env.limit_reached("memberlist_table"),
         }
@@ -316,10 +315,25 @@ impl Alertmanagers {
         });
     }
 
-    fn forward(&mut self, records: &[Record], now: Instant) {
-        if self.links.len() > 1 {
-            self.queue(records, now + FORWARD_WAIT);
+    /// Sends one Alertmanager's records to all, because their gossip loses some.
+    fn forward(&mut self, mut records: Vec<Record>, transport: &mut Transport, now: Instant) {
+        if self.links.len() < 2 {
+            return;
         }
+        if records.len() <= FORWARDED_PACKETS_MAX {
+            records.retain(|record| !self.send_packet(record, transport));
+        }
+        self.queue(&records, now + FORWARD_WAIT);
+    }
+
+    /// Returns false if the record does not fit.
+    fn send_packet(&self, (key, record): &Record, transport: &mut Transport) -> bool {
+        let packet = Message::User(Part::new(key, [record])).encode(&self.env.config.label);
+        let fits = packet.len() <= PACKET_BYTES_MAX;
+        if fits {
+            self.links.keys().for_each(|to| transport.send_memberlist(*to, &packet));
+        }
+        fits
     }
 
     fn queue(&mut self, records: &[Record], send_at: Instant) {
