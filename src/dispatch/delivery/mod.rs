@@ -295,7 +295,7 @@ impl Deliveries {
         }
         let (now, instant) = (self.clock.now(), self.clock.monotonic());
         let mut table = self.table.lock();
-        table.refusals.prune(instant, |key| self.notifications_logged(key));
+        table.refusals.prune(instant, |key| self.notified_at(key));
         let failed = table.by_key.iter().filter(|(_, delivery)| delivery.failures.count() > 0);
         let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
         let waiting = table.by_key.iter().filter(|(key, delivery)| {
@@ -308,7 +308,7 @@ impl Deliveries {
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
         let Table { by_key, refusals, .. } = &mut *self.table.lock();
-        refusals.prune(self.clock.monotonic(), |key| self.notifications_logged(key));
+        refusals.prune(self.clock.monotonic(), |key| self.notified_at(key));
         if by_key.capacity() > 4 * by_key.len().max(64) {
             by_key.shrink_to(2 * by_key.len());
         }
@@ -391,7 +391,7 @@ impl Deliveries {
         let limit = failures.attempt_limit;
         if !failure.error.retry {
             table.remove(lane, key);
-            table.refusals.add(key, failure.error.message.clone(), log_count, interval, now);
+            table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now);
             // Each peer tries once; this node waits for the next flush.
             let retry_at = now + interval / 2;
             return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });
@@ -423,6 +423,11 @@ impl Deliveries {
             limit,
             log_count,
         }
+    }
+
+    fn notified_at(&self, key: &LogKey) -> Option<Time> {
+        // An entry that has only notes is dated 1970.
+        self.nflog.peek(key).map(|entry| entry.notified_at).filter(|at| *at > Time::UNIX_EPOCH)
     }
 
     fn notifications_logged(&self, key: &LogKey) -> u64 {

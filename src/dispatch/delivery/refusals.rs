@@ -25,23 +25,30 @@ struct Refusal {
     until: Instant,
     count: u32,
     error: String,
-    /// The log entry's count of notifications. It grows when any node succeeds.
-    log_count: u64,
+    /// The time of the last notification. It changes when any node succeeds, an Alertmanager too.
+    notified_at: Option<Time>,
 }
 
 impl Refusals {
-    pub fn add(&mut self, key: &LogKey, error: String, log_count: u64, group_interval: Duration, now: Instant) {
-        let earlier = self.0.remove(key).filter(|earlier| earlier.until > now && earlier.log_count == log_count);
+    pub fn add(
+        &mut self,
+        key: &LogKey,
+        error: String,
+        notified_at: Option<Time>,
+        group_interval: Duration,
+        now: Instant,
+    ) {
+        let earlier = self.0.remove(key).filter(|earlier| earlier.until > now && earlier.notified_at == notified_at);
         let (since, count) = earlier.map_or((now, 1), |earlier| (earlier.since, earlier.count.saturating_add(1)));
         if self.0.len() < KEYS_MAX {
             let until = now + group_interval + MARGIN;
-            self.0.insert(key.clone(), Refusal { since, until, count, error, log_count });
+            self.0.insert(key.clone(), Refusal { since, until, count, error, notified_at });
         }
     }
 
     /// Forgets notifications that have been delivered or are no longer tried.
-    pub fn prune(&mut self, now: Instant, log_count: impl Fn(&LogKey) -> u64) {
-        self.0.retain(|key, refusal| refusal.until > now && refusal.log_count == log_count(key));
+    pub fn prune(&mut self, now: Instant, notified_at: impl Fn(&LogKey) -> Option<Time>) {
+        self.0.retain(|key, refusal| refusal.until > now && refusal.notified_at == notified_at(key));
     }
 
     /// `now` and `instant` are the same moment on the two clocks.
