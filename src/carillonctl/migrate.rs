@@ -26,6 +26,7 @@ use crate::{
     template::Templates,
 };
 
+const WAY_BACK: &str = "way back";
 const SAME: &str = "as in Alertmanager";
 
 /// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
@@ -101,7 +102,10 @@ pub fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result
         writeln!(out, "\n{}", Paint::of_output().bad("Carillon would not start with these flags and files."))?;
         return Err(CtlError::AlreadyPrinted);
     }
-    writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. The way back is the same.")?;
+    let has_own_keys = report.findings.iter().any(|(_, finding)| finding.about == WAY_BACK);
+    let back =
+        if has_own_keys { "To go back, first remove the keys named above." } else { "The way back is the same." };
+    writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. {back}")?;
     Ok(())
 }
 
@@ -192,7 +196,7 @@ impl Report {
 
     fn sections(&mut self, config: &Config, options: &Options) {
         if let Some(text) = config::refused_by_alertmanager(config) {
-            self.add(Severity::Note, "way back", text);
+            self.add(Severity::Note, WAY_BACK, text);
         }
         if config.tracing.is_some() {
             self.add(Severity::Good, "tracing", "spans are exported; some have other names than Alertmanager's");

@@ -77,6 +77,7 @@ fn check_config_and_migrate_say_when_alertmanager_will_not_load_a_file() {
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
             let says_so = text.contains("Alertmanager will not load this file: it does not know dingtalk_configs\n");
             assert!(output.status.success() && says_so == is_refused, "{text}");
+            assert!(!is_refused || !text.contains("The way back is the same"), "{text}");
         }
         if let Some(amtool) = peer("amtool") {
             let output = Command::new(amtool).args(["check-config", "am.yml"]).current_dir(&dir).output().unwrap();
