@@ -79,14 +79,14 @@ impl Flusher {
         self.reporter.evaluated(state, &found);
 
         let candidates = self.candidates(group, state, &found.facts);
-        let Some(tick) = align_with_log(state, &candidates) else {
+        let Some(tick) = align_with_log(state, &candidates, now) else {
             self.schedule_next(group, state, now);
             return Vec::new();
         };
         let flush = state.flush(tick);
         // Another node has made this flush already. Alerts that resolved since then belong to the next one.
         let is_logged = |candidate: &Candidate| candidate.entry.as_ref().is_some_and(|entry| entry.due_at == tick);
-        let resolved_by = if tick < state.tick && candidates.iter().any(is_logged) { tick } else { now };
+        let keep_after = (tick < state.tick && candidates.iter().any(is_logged)).then_some(tick);
         let (due, not_due) = self.partition_due(state, &found, candidates, flush);
         if found.facts.iter().any(|fact| !fact.resolved) {
             self.deliveries.wake_if_holding_ends(due.iter().chain(&not_due).map(|candidate| &candidate.key));
@@ -99,7 +99,7 @@ impl Flusher {
         let attempts = self.submit(group, state, due, &found, flush, &span);
 
         if found.facts.iter().any(|fact| fact.resolved) {
-            self.remove_resolved(group, state, resolved_by);
+            self.remove_resolved(group, state, keep_after, now);
         }
         self.schedule_next(group, state, now);
         if found.facts.iter().any(|fact| fact.unconfirmed) {
@@ -112,7 +112,7 @@ impl Flusher {
     pub fn notified(&self, group: &Arc<Group>) {
         let mut state = group.lock();
         if !state.removed {
-            self.remove_resolved(group, &mut state, self.clock.now());
+            self.remove_resolved(group, &mut state, None, self.clock.now());
         }
     }
 
@@ -178,8 +178,8 @@ impl Flusher {
     }
 
     /// Removes resolved alerts that are due for no integration, and the group if that empties it. All stay while a
-    /// delivery is in progress, because its next attempt sends the whole group.
-    fn remove_resolved(&self, group: &Arc<Group>, state: &mut GroupState, now: Time) {
+    /// delivery is in progress, because its next attempt sends the whole group. So do those that ended after `keep_after`.
+    fn remove_resolved(&self, group: &Arc<Group>, state: &mut GroupState, keep_after: Option<Time>, now: Time) {
         let resolved = state.members.iter().filter(|member| member.entry.resolved_at(now)).count();
         if resolved > 0 {
             let any_firing = resolved < state.members.len();
@@ -195,7 +195,7 @@ impl Flusher {
             state.members.retain(|member| {
                 let mut fact = Fact::of(&member.entry.lock(), member.hash, now);
                 fact.muted = member.muted;
-                if !fact.resolved {
+                if !fact.resolved || keep_after.is_some_and(|after| fact.ends_at > Some(after)) {
                     return true;
                 }
                 if is_busy || is_due(&fact) {
@@ -234,7 +234,7 @@ impl Flusher {
 
 /// Moves an open group to the schedule of its last notification, whichever node sent it. Returns the flush time on that
 /// schedule that this flush stands for; `None` if the group is new here and has to wait for the next one.
-fn align_with_log(state: &mut GroupState, candidates: &[Candidate]) -> Option<Time> {
+fn align_with_log(state: &mut GroupState, candidates: &[Candidate], now: Time) -> Option<Time> {
     let is_new = state.anchor_source == AnchorSource::Unknown;
     state.has_flushed = true;
     let reset_at = state.flush(state.tick).reset_at;
@@ -252,7 +252,8 @@ fn align_with_log(state: &mut GroupState, candidates: &[Candidate]) -> Option<Ti
         }
         return Some(state.tick);
     };
-    let tick = last(anchor);
+    // Timers are a little late. A flush time between this one and now would otherwise be skipped.
+    let tick = flush_times::last_until(anchor, now.max(state.tick), state.route.route.group_interval);
     (state.anchor_source, state.anchor) = (AnchorSource::LastNotification, anchor);
     (!is_new).then_some(tick)
 }

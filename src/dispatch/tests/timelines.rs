@@ -485,14 +485,23 @@ async fn muted_by_follows_the_clock_between_flushes() {
 
 #[tokio::test(start_paused = true)]
 async fn moving_to_the_schedule_of_another_node_drops_no_resolved_alert() {
+    flush_after_another_node_has_notified(1.0, 1.5).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn moving_to_a_schedule_that_is_less_than_a_millisecond_later_skips_no_flush() {
+    flush_after_another_node_has_notified(1.0002, 1.0005).await;
+}
+
+async fn flush_after_another_node_has_notified(own_flush: f64, their_flush: f64) {
     use crate::nflog::{ListedBatch, LogEntry, Nflog};
-    let w = World::new(Setup::new(1.0, 10.0, 1e6));
+    let w = World::new(Setup::new(own_flush, 10.0, 1e6));
     w.fire(&["a"]);
     w.at(2.0).await;
     let (key, entry) = w.nflog.all().remove(0);
     let (firing, resolved) = entry.listed();
     let batch = ListedBatch {
-        timestamp: w.time(1.5),
+        timestamp: w.time(their_flush),
         expires_at: entry.expires_at,
         firing,
         resolved,
@@ -504,5 +513,5 @@ async fn moving_to_the_schedule_of_another_node_drops_no_resolved_alert() {
     w.resolve(&["a", "b"]);
     w.at(12.0).await;
     let last = w.hook(0).requests().remove(1);
-    assert_eq!((last.at > 11.4, last.resolved.len(), w.groups()), (true, 2, 0));
+    assert_eq!((last.at > their_flush + 9.9, last.resolved.len(), w.groups()), (true, 2, 0));
 }
