@@ -247,7 +247,7 @@ pub struct Member {
     /// Its clock minus ours.
     pub clock_offset: Option<TimeDelta>,
     pub round_trip: Option<Duration>,
-    /// Whether its UDP packets arrive; `None` if it joined too recently to know.
+    /// Whether its UDP packets arrive; `None` if it joined too recently to know, and with TLS, which uses none.
     pub udp: Option<bool>,
     /// Whether its TCP port answers; `None`: not tried yet.
     pub tcp: Option<bool>,

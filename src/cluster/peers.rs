@@ -199,7 +199,7 @@ impl Peer {
         let udp = if is_recent(self.path.udp_received_at) {
             Some(true)
         } else {
-            (!is_recent(self.live_since)).then_some(false)
+            (udp_timeout.is_some() && !is_recent(self.live_since)).then_some(false)
         };
         Member {
             name: self.identity.name.to_string(),

@@ -57,7 +57,7 @@ impl Pair<'_> {
         }
     }
 
-    fn cell(self) -> Cell {
+    fn cell(self, has_tls: bool) -> Cell {
         let dim = |class, words: &str| Cell { class, content: Html(format!("<span class=\"dim\">{words}</span>")) };
         let peer = match self {
             Pair::Itself => return dim("self", "itself"),
@@ -80,7 +80,8 @@ impl Pair<'_> {
             (_, Some(false), _) | (_, _, Some(false)) => "meh",
             _ => "",
         };
-        Cell { class, content: Html(way(peer.udp, peer.udp_took, "UDP") + &way(peer.tcp, peer.tcp_took, "TCP")) }
+        let udp = if has_tls { String::new() } else { way(peer.udp, peer.udp_took, "UDP") };
+        Cell { class, content: Html(udp + &way(peer.tcp, peer.tcp_took, "TCP")) }
     }
 }
 
@@ -137,8 +138,9 @@ impl Matrix {
             Row {
                 name: row_name(name, cluster),
                 no_report: sees.is_none().then(|| no_report_reason(name, cluster)),
-                cells: sees
-                    .map_or_else(Vec::new, |sees| columns.iter().map(|to| pair(name, sees, to).cell()).collect()),
+                cells: sees.map_or_else(Vec::new, |sees| {
+                    columns.iter().map(|to| pair(name, sees, to).cell(cluster.setup.has_tls)).collect()
+                }),
             }
         };
         let mut rows: Vec<Row> = rows.iter().map(row).collect();
