@@ -46,6 +46,12 @@ impl Alertmanagers {
         self.view().map_or(Duration::ZERO, |view| delay(&view, roster, self.is_their_group(key)))
     }
 
+    /// How much longer the delay is for a group of theirs than for another.
+    pub fn delay_to_go_last(&self, roster: &Roster) -> Duration {
+        self.view()
+            .map_or(Duration::ZERO, |view| delay(&view, roster, true).saturating_sub(delay(&view, roster, false)))
+    }
+
     /// Whether there are live Alertmanagers, and the group is theirs.
     pub fn go_first(&self, key: &LogKey) -> bool {
         self.view().is_some_and(|view| view.live_alertmanagers().next().is_some()) && self.is_their_group(key)
@@ -119,7 +125,7 @@ impl Alertmanagers {
             groups.remove(&id);
             return false;
         };
-        let is_last = entry.has_notification_by(Writer::UNKNOWN, entry.notified_at);
+        let is_last = entry.has_notification_by(Writer::UNKNOWN, entry.due_at);
         if is_last && groups.len() < THEIR_GROUPS_MAX {
             groups.insert(id);
         }

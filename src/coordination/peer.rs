@@ -59,6 +59,10 @@ impl Neighbours for ClusterPeer {
         self.alertmanagers.go_first(key)
     }
 
+    fn delay_to_go_last(&self) -> Duration {
+        self.alertmanagers.delay_to_go_last(&self.membership.roster())
+    }
+
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
         self.asker.ask(question)
     }

@@ -17,10 +17,10 @@ use super::{
     views::HeldEnds,
 };
 use crate::{
-    clock::{Clock, delta},
+    clock::{Clock, Time, delta},
     nflog::Nflog,
     notify::{
-        Peer,
+        Peer, Reason,
         decide::{Decision, Situation, decide},
         peer::{End, Question},
     },
@@ -35,6 +35,7 @@ const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
 pub(super) struct Arbiter {
     clock: Clock,
+    started_at: Time,
     peer: Peer,
     nflog: Arc<Nflog>,
     silences: Arc<Silences>,
@@ -60,6 +61,7 @@ impl Arbiter {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
         Arbiter {
             clock: parts.clock.clone(),
+            started_at: parts.clock.now(),
             peer: parts.peer.clone(),
             nflog: parts.nflog.clone(),
             silences: parts.silences.clone(),
@@ -135,7 +137,10 @@ impl Arbiter {
     /// over that the Alertmanagers continue. Their positions count from their next flush.
     fn first_base(&self, target: &Target, content: &Content, since: Instant) -> Instant {
         let Some(entry) = content.seen.as_ref().filter(|_| self.peer.follows_alertmanagers(&target.key)) else {
-            return since;
+            // The Alertmanagers got these alerts first, so their turns have begun already.
+            let is_late = content.reason == Some(Reason::FirstNotification)
+                && content.notification.alerts.iter().any(|alert| alert.starts_at < self.started_at);
+            return if is_late { since + self.peer.delay_to_go_last() } else { since };
         };
         let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
         let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);

@@ -50,6 +50,10 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
         Vec::new()
     }
 
+    fn delay_to_go_last(&self) -> Duration {
+        Duration::ZERO
+    }
+
     fn follows_alertmanagers(&self, _key: &LogKey) -> bool {
         false
     }
@@ -183,6 +187,12 @@ impl Peer {
     #[must_use]
     pub fn follows_alertmanagers(&self, key: &LogKey) -> bool {
         self.0.as_ref().is_some_and(|neighbours| neighbours.follows_alertmanagers(key))
+    }
+
+    /// What to add to this node's wait so that every live Alertmanager goes first.
+    #[must_use]
+    pub fn delay_to_go_last(&self) -> Duration {
+        self.0.as_ref().map_or(Duration::ZERO, |neighbours| neighbours.delay_to_go_last())
     }
 
     /// Asks all peers before sending. Returns when all have answered or timed out.

@@ -27,8 +27,8 @@ def judge(cluster, alerts):
     for key, (start, end) in alerts.items():
         if key not in status or (end and status[key] == "firing"):
             # Carillon has to make up for what an Alertmanager drops, as long as one of its nodes runs.
-            has_carillon = any(process.program == "carillon" and process.stopped > (end or start) + 2 * GROUP_INTERVAL
-                               for process in cluster.processes)
+            due = (end or start) + GROUP_INTERVAL + 3 * cluster.options.peer_timeout
+            has_carillon = any(process.program == "carillon" and process.stopped > due for process in cluster.processes)
             kind = "resolution missing" if key in status else "never notified"
             findings.append((kind, None if has_carillon else "no Carillon node left", key[0], end or start))
     lines = (f"{group} {stamp(at)} {kind}: {cause or 'FAULT'}\n" for kind, cause, group, at in findings)
@@ -50,6 +50,12 @@ def duplicate_cause(one, earlier, cluster):
         return "receiver slower than the peer timeout"
     if one.at < logged and any(sender.is_replacement for sender in alertmanagers):
         return "restarted Alertmanager has its own flush times"
+    if one.at < logged and len(alertmanagers) == 2 and any(0 < one.at - process.started < 1 + 3 * options.peer_timeout
+                                                           for process in cluster.processes):
+        return "two Alertmanagers had one position while a node joined"
+    if len(earlier) > 1 and last.at < earlier[-2].at + earlier[-2].took and last.alerts != earlier[-2].alerts:
+        # The order of two overlapping requests is unknown, so the state is sent once more.
+        return duplicate_cause(last, earlier[:-1], cluster)
     if one.sender.program == "alertmanager" and any(is_from_starting_alertmanager(sent, options) for sent in (last, one)):
         return "Alertmanager notified while starting"
     if len(alertmanagers) == 2 and all(process.program == "alertmanager" or not process.started < last.at < process.stopped
