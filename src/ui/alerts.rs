@@ -121,7 +121,7 @@ pub fn page(
         notes.push(empty_lists::all_suppressed(&writer, matching.len()));
     }
 
-    let overview = Overview::of(cx, &query, &matching);
+    let overview = Overview::of(cx, &query, &matching, true);
     let live = query.after.iter().fold(query.fragment(request, "ui/live"), |to, key| to.with("after", &key.text()));
     let page = AlertsPage {
         layout: cx.layout(Tab::Alerts, overview.title.clone()),

@@ -207,10 +207,16 @@ fn mark_exact(groups: &mut [ListGroup<'_>], filter: &Filter, snapshot: &Snapshot
     let mut matched: FingerprintMap<usize> = named().map(|labels| (labels.fingerprint(), 0)).collect();
     let name_sets: HashSet<Vec<&str>> = named().map(|labels| labels.names().collect()).collect();
     for names in &name_sets {
-        for labels in snapshot.alerts.iter().map(ShownAlert::labels) {
-            let pairs = names.iter().map(|name| (*name, labels.get(name).unwrap_or_default()));
-            if let Some(count) = matched.get_mut(&fingerprint_of(pairs)) {
-                *count += usize::from(filter.matchers().all(|matcher| matcher.matches(labels)));
+        let id_of =
+            |labels: &Labels| fingerprint_of(names.iter().map(|name| (*name, labels.get(name).unwrap_or_default())));
+        // An alert's routing group usually has all these labels, which saves reading its own.
+        let has_all = |labels: &&Labels| names.iter().all(|name| labels.get(name).is_some());
+        let routed: Vec<_> =
+            snapshot.groups.iter().map(|group| Some(&group.info.labels).filter(has_all).map(id_of)).collect();
+        for alert in &snapshot.alerts {
+            let id = routed.get(alert.group).copied().flatten().unwrap_or_else(|| id_of(alert.labels()));
+            if let Some(count) = matched.get_mut(&id) {
+                *count += usize::from(filter.matchers().all(|matcher| matcher.matches(alert.labels())));
             }
         }
     }

@@ -12,9 +12,9 @@ use xxhash_rust::xxh64::xxh64;
 use super::{
     actions,
     context::Context,
-    failing,
     grouping::{self, GroupPage, ListGroup, Member, ROWS_MAX},
-    html::{self, Html, number},
+    html::{self, Html},
+    layout::{Layout, Tab},
     list_query::{ListQuery, View},
     overview::Overview,
     request::PageRequest,
@@ -29,13 +29,14 @@ use crate::{
 
 /// Ids read from one request: more than a page shows, and few enough for the URL limits of proxies.
 const NAMED_MAX: usize = 400;
+/// In a longer list, the counts by label stay as the page was loaded. They would double the cost of an update.
+const FACETS_ALERTS_MAX: usize = 2_000;
 
 #[derive(Template)]
 #[template(path = "live.html")]
 struct LiveFragment {
     overview: Overview,
-    failing: String,
-    firing: String,
+    layout: Layout,
     groups: Vec<LiveGroup>,
     /// Of the table.
     rows: Vec<LiveAlert>,
@@ -86,9 +87,8 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let shown = Shown::read(request);
     let is_table = query.view == View::Flat;
     let fragment = LiveFragment {
-        overview: Overview::of(cx, &query, &matching),
-        failing: failing::badge(&snapshot.failing),
-        firing: number(snapshot.firing()),
+        overview: Overview::of(cx, &query, &matching, matching.len() <= FACETS_ALERTS_MAX),
+        layout: cx.layout(Tab::Alerts, ""),
         groups: if is_table { Vec::new() } else { groups(&writer, &shown, &matching) },
         rows: if is_table { table(&writer, &shown, &matching) } else { Vec::new() },
     };

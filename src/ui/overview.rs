@@ -13,6 +13,7 @@ use super::{
     severities::{SEVERITY_FILTERS, Severity},
     snapshot::AlertState,
 };
+use crate::alert::Column;
 
 /// A shorter list needs no counts by label.
 const FACETS_FROM: usize = 10;
@@ -99,7 +100,7 @@ impl Counts {
 
 impl Overview {
     /// `matching`: the alerts that match the filter, in any state.
-    pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>]) -> Self {
+    pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>], with_facets: bool) -> Self {
         let (request, counts) = (cx.request, Counts::of(matching));
         let is_counted = |member: &Member<'_>| {
             if query.filter.states.is_empty() { member.is_active() } else { member.is_wanted(&query.filter) }
@@ -122,7 +123,7 @@ impl Overview {
             title,
             severities: severity_links(request, query, &counts),
             suppressed: suppressed.collect(),
-            facets: facet_names(&counted).into_iter().map(|name| facet(request, query, &counted, name)).collect(),
+            facets: if with_facets { facets(request, query, &counted) } else { Vec::new() },
             critical,
             critical_cutoff,
         }
@@ -179,11 +180,22 @@ fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
     names.into_iter().take(FACETS_MAX).map(|(.., name)| name).collect()
 }
 
-fn facet(request: &PageRequest, query: &ListQuery, members: &[Member<'_>], name: &str) -> Facet {
-    let mut counts: HashMap<&str, usize> = HashMap::new();
-    for value in members.iter().filter_map(|member| member.alert.labels().get(name)) {
-        *counts.entry(value).or_default() += 1;
+fn facets(request: &PageRequest, query: &ListQuery, members: &[Member<'_>]) -> Vec<Facet> {
+    let mut labels: Vec<(&str, Column<'_>, HashMap<&str, usize>)> =
+        facet_names(members).into_iter().map(|name| (name, Column::new(name), HashMap::new())).collect();
+    // Neighbours are usually in one routing group, so they share most values.
+    for neighbours in members.chunks(256) {
+        for (_, column, counts) in &mut labels {
+            let values: Vec<&str> = neighbours.iter().filter_map(|member| column.get(member.alert.labels())).collect();
+            for run in values.chunk_by(|a, b| a == b) {
+                *counts.entry(run[0]).or_default() += run.len();
+            }
+        }
     }
+    labels.into_iter().map(|(name, _, counts)| facet(request, query, name, counts)).collect()
+}
+
+fn facet(request: &PageRequest, query: &ListQuery, name: &str, counts: HashMap<&str, usize>) -> Facet {
     let mut counts: Vec<_> = counts.into_iter().collect();
     counts.sort_unstable_by_key(|(value, n)| (Reverse(*n), *value));
     let values = counts.iter().take(FACET_VALUES_MAX).map(|(value, n)| CountLink {

@@ -288,8 +288,11 @@ fn check_every_page(device: Device, narrow: u32) {
     let pages = [tasks::pages(&server), list::pages(&server)].concat();
     let mut found = Vec::new();
     let window = driver.open(device);
-    for (name, path) in &pages {
-        window.go(&format!("http://{}{path}", server.address));
+    let empty_dir = dir_with(&config(&hook));
+    let empty = Server::start(empty_dir.path(), &[]);
+    let urls = pages.iter().map(|(name, path)| (*name, format!("http://{}{path}", server.address)));
+    for (name, url) in urls.chain([("alerts-empty", format!("http://{}/", empty.address))]) {
+        window.go(&url);
         window.see("main");
         window.run("document.querySelector('.a summary')?.click()", &[]);
         let mut check = |variant: &str, violations: Option<Vec<String>>| {

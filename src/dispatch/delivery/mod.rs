@@ -391,7 +391,9 @@ impl Deliveries {
         let limit = failures.attempt_limit;
         if !failure.error.retry {
             table.remove(lane, key);
-            table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now);
+            if !table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
+                self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
+            }
             // Each peer tries once; this node waits for the next flush.
             let retry_at = now + interval / 2;
             return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });

@@ -30,6 +30,7 @@ struct Refusal {
 }
 
 impl Refusals {
+    /// Returns false at the limit.
     pub fn add(
         &mut self,
         key: &LogKey,
@@ -37,13 +38,15 @@ impl Refusals {
         notified_at: Option<Time>,
         group_interval: Duration,
         now: Instant,
-    ) {
+    ) -> bool {
         let earlier = self.0.remove(key).filter(|earlier| earlier.until > now && earlier.notified_at == notified_at);
         let (since, count) = earlier.map_or((now, 1), |earlier| (earlier.since, earlier.count.saturating_add(1)));
-        if self.0.len() < KEYS_MAX {
+        let has_room = self.0.len() < KEYS_MAX;
+        if has_room {
             let until = now + group_interval + MARGIN;
             self.0.insert(key.clone(), Refusal { since, until, count, error, notified_at });
         }
+        has_room
     }
 
     /// Forgets notifications that have been delivered or are no longer tried.
@@ -63,5 +66,30 @@ impl Refusals {
             };
             (key.clone(), status)
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do")]
+    fn refusals_are_counted_limited_and_forgotten() {
+        let key = |n: usize| LogKey {
+            group_key: n.to_string().into(),
+            receiver: "r".into(),
+            integration: "webhook".into(),
+            index: 0,
+        };
+        let (mut refusals, start, interval) = (Refusals::default(), Instant::now(), Duration::from_secs(300));
+        let mut add = |n, now| refusals.add(&key(n), "401".into(), None, interval, now);
+        assert!((0..KEYS_MAX).all(|n| add(n, start)) && !add(KEYS_MAX, start));
+        assert!(add(0, start + interval) && add(1, start + interval));
+
+        let (now, instant) = (Time::UNIX_EPOCH + delta(interval + MARGIN), start + interval + MARGIN);
+        refusals.prune(instant, |delivered| (*delivered == key(1)).then_some(now));
+        let left: Vec<_> = refusals.statuses(now, instant).map(|(key, s)| (key, s.since, s.failures)).collect();
+        assert_eq!(left, [(key(0), Time::UNIX_EPOCH, 2)]);
     }
 }

@@ -89,7 +89,7 @@ async function replaceList() {
   }
   const page = await fragment(url);
   applyFold(page);
-  putContent($('#results'), $('#results', page));
+  for (const part of ['#facets', '#results']) putContent($(part), $(part, page));
   restore();
 }
 
@@ -115,7 +115,7 @@ function showNews(critical, changes) {
 }
 
 async function applyUpdate(update, rows) {
-  for (const part of ['#failing', '#sum', '#facets', '[data-firing]', '[data-failing]']) putContent($(part), $(part, update));
+  for (const part of ['#failing', '#sum', '#facets', '[data-firing]', '#health']) putContent($(part), $(part, update));
   document.title = document.title.replace(/^.*? ·/, $('#sum h1').textContent + ' ·');
   const critical = newCriticalText($('#critical'), $('#critical', update));
   if (!isWall) return showNews(critical, updateInPlace(update, rows));
