@@ -54,6 +54,7 @@ fn parse_query(
         text.map(|text| time_or_age(text, now)).transpose().map_err(|error| bad(name, &error))
     };
     Ok(Query {
+        words: Vec::new(),
         matchers: matchers(parameters, "filter", mode).map_err(BadParameter)?,
         fingerprint,
         labels,

@@ -217,6 +217,11 @@ impl Api {
         let _ = self.receiver_tests.set(tests);
     }
 
+    /// How to test a receiver; `None` if tests need a login and the caller has none.
+    pub fn receiver_tester(&self, is_authenticated: bool) -> Option<&TestReceiver> {
+        self.receiver_tests.get().filter(|tests| tests.open || is_authenticated).map(|tests| &tests.run)
+    }
+
     /// Sets how the nodes are asked for their reports. Later calls have no effect.
     pub fn set_reachability_source(&self, source: ReachabilitySource) {
         let _ = self.reachability.set(source);

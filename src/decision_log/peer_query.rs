@@ -16,7 +16,7 @@ use crate::{
     clock::Time,
 };
 
-/// Limit of matchers and outcomes in a query.
+/// Limit of matchers, words and outcomes in a query.
 const CONDITIONS_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -41,6 +41,8 @@ struct QueryMessage {
     limit: u64,
     #[prost(uint64, optional, tag = "9")]
     below: Option<u64>,
+    #[prost(string, repeated, tag = "10")]
+    words: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -91,6 +93,7 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
         until: until.map(|until| until.timestamp_micros()),
         limit: query.page_size() as u64,
         below,
+        words: query.words.clone(),
     }
     .encode_to_vec()
 }
@@ -98,7 +101,7 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
 /// Decodes a query, and the number below which decisions are wanted; `None` if it is invalid.
 pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
     let message = QueryMessage::decode(bytes).ok()?;
-    if message.matchers.len() + message.outcomes.len() > CONDITIONS_MAX {
+    if message.matchers.len() + message.words.len() + message.outcomes.len() > CONDITIONS_MAX {
         return None;
     }
     let matcher = |matcher: MatcherMessage| {
@@ -116,6 +119,7 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
         until: message.until.and_then(Time::from_timestamp_micros),
         limit: usize::try_from(message.limit).unwrap_or(usize::MAX),
         cursor: None,
+        words: message.words,
     };
     Some((query, message.below))
 }

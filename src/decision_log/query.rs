@@ -26,6 +26,9 @@ pub struct Query {
     /// At least one alert of the decision has to match all of them. If not all alerts are listed, the labels of the
     /// group may match instead, as far as it has them.
     pub matchers: Vec<Matcher>,
+    /// In lower case. The same alert has to have each in a name or value of its labels. Peers of the first release
+    /// ignore them, so check what is returned with [`Query::matches`].
+    pub words: Vec<String>,
     pub fingerprint: Option<Fingerprint>,
     /// The labels of the alert with `fingerprint`. If not all alerts are listed, they tell whether it belongs to the
     /// group.
@@ -73,6 +76,13 @@ impl Query {
         if self.limit == 0 { LIMIT_DEFAULT } else { self.limit.min(LIMIT_MAX) }
     }
 
+    /// Whether an alert with these labels matches the matchers and the words.
+    #[must_use]
+    pub fn matches(&self, labels: &Labels) -> bool {
+        self.matchers.iter().all(|matcher| matcher.matches(labels))
+            && self.words.iter().all(|word| labels.iter().any(|(name, value)| has(value, word) || has(name, word)))
+    }
+
     /// Whether the decision matches. `records` is the file that contains it.
     #[must_use]
     pub fn wants(&self, message: &DecisionMessage, records: &Records) -> bool {
@@ -84,12 +94,13 @@ impl Query {
     }
 
     fn wants_alerts(&self, message: &DecisionMessage, records: &Records) -> bool {
-        if self.fingerprint.is_none() && self.matchers.is_empty() {
+        let any_labels = self.matchers.is_empty() && self.words.is_empty();
+        if self.fingerprint.is_none() && any_labels {
             return true;
         }
         let fits = |fingerprint: Fingerprint| {
             self.fingerprint.is_none_or(|wanted| wanted == fingerprint)
-                && (self.matchers.is_empty() || self.fits_set(fingerprint, records))
+                && (any_labels || self.fits_set(fingerprint, records))
         };
         message.alerts().any(fits)
             || (message.totals().all() as usize > message.alerts().len()
@@ -99,18 +110,27 @@ impl Query {
     fn fits_set(&self, fingerprint: Fingerprint, records: &Records) -> bool {
         let Some(set) = records.set(fingerprint) else { return false };
         self.matchers.iter().all(|matcher| matcher.matches_value(set.get(matcher.name())))
+            && self.words.iter().all(|word| set.texts().any(|text| has(text, word)))
     }
 
     /// Whether a group of which not all alerts are listed may contain a matching one.
     fn may_be_in(&self, group: &Labels) -> bool {
         let fits = |matcher: &Matcher| group.get(matcher.name()).is_none_or(|value| matcher.matches_value(value));
         let is_there = match (&self.fingerprint, &self.labels) {
-            (None, _) => true,
+            (None, _) => self.words.is_empty(),
             (Some(_), None) => false,
             (Some(_), Some(labels)) => group.iter().all(|(name, value)| labels.get(name).unwrap_or("") == value),
         };
         is_there && self.matchers.iter().all(fits)
     }
+}
+
+/// Whether `text` contains the lower-case `word`, in any case.
+fn has(text: &str, word: &str) -> bool {
+    if !text.is_ascii() {
+        return text.to_lowercase().contains(word);
+    }
+    word.is_empty() || text.as_bytes().windows(word.len()).any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
 }
 
 /// A search through the files of one node, newest first.

@@ -133,6 +133,27 @@ impl Reader {
         page(query, answers)
     }
 
+    /// Up to `pages_max` pages of [`Self::everywhere`] as one.
+    pub async fn pages(&self, query: &Query, pages_max: usize) -> Page {
+        let mut decisions = Vec::new();
+        let last = self.for_each(query, pages_max, |decision| decisions.push(decision)).await;
+        Page { decisions, ..last }
+    }
+
+    /// Passes on the decisions of up to `pages_max` pages. Returns the last page without its decisions.
+    pub async fn for_each(&self, query: &Query, pages_max: usize, mut each: impl FnMut(Decision)) -> Page {
+        let (mut query, mut page) = (query.clone(), Page::default());
+        for _ in 0..pages_max {
+            page = self.everywhere(&query).await;
+            page.decisions.drain(..).for_each(&mut each);
+            if page.next.is_none() {
+                break;
+            }
+            query.cursor.clone_from(&page.next);
+        }
+        page
+    }
+
     async fn own(&self, query: &Query) -> (Arc<str>, Answered, Findings) {
         let node = Arc::clone(&self.node);
         let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(&node));

@@ -420,12 +420,15 @@ async fn a_query_is_the_same_after_decoding() {
         until: Some(node.clock.now()),
         limit: 5,
         cursor: None,
+        words: vec!["alertn".to_owned()],
     };
     let bytes = peer_query::write_query(&query, "n1");
     let (read, below) = peer_query::read_query(&bytes).unwrap();
     assert_eq!((&read.matchers, &read.labels, read.since, below), (&query.matchers, &query.labels, query.since, None));
     assert_eq!(peer_query::write_query(&read, "n1"), bytes);
     assert_eq!(names(&node.reader.local(&read).await), ["told a"]);
+    assert_eq!(read.words, query.words);
+    assert_eq!(node.find(Query { words: vec!["absent".to_owned()], ..read }).await.len(), 0);
 }
 
 #[tokio::test]

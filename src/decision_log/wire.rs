@@ -425,6 +425,12 @@ impl<'a> Set<'a> {
         index.and_then(|index| self.value(index)).unwrap_or("")
     }
 
+    /// All names and values.
+    pub fn texts(self) -> impl Iterator<Item = &'a str> {
+        let values = (0..self.names.len()).filter_map(move |index| self.value(index));
+        values.chain(self.names.iter().map(String::as_str))
+    }
+
     /// `None` if a value is missing.
     fn labels(self) -> Option<Labels> {
         let value = |(index, name): (usize, &'a String)| Some((name.as_str(), self.value(index)?));

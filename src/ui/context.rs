@@ -1,9 +1,12 @@
 //! What every page gets: the request, the alerts and the configuration of this moment, and the layout.
 
+use std::sync::Arc;
+
 use askama::Template;
 use http::StatusCode;
 
 use super::{
+    done::Done,
     failing,
     html::{self, number},
     layout::{Health, Layout, Tab},
@@ -16,6 +19,7 @@ use crate::{
     api::{Answer, ClusterStatus, Handles},
     clock::Time,
     config::Config,
+    silence::Silence,
 };
 
 /// Read-only. A page that needs a store or the dispatcher gets it as an argument from the router.
@@ -38,6 +42,11 @@ impl<'a> Context<'a> {
         (self.handles.cluster)()
     }
 
+    /// A silence in any state, as long as it is retained.
+    pub fn silence(&self, id: &str) -> Option<Arc<Silence>> {
+        self.handles.silences.get(id).map(|(silence, _)| silence)
+    }
+
     /// Whether writes to the disk fail.
     pub fn store_is_degraded(&self) -> bool {
         self.handles.metrics.store_degraded.get() != 0
@@ -50,6 +59,7 @@ impl<'a> Context<'a> {
             title: title.into(),
             root: request.root,
             tab,
+            done: Done::of(self, &self.handles.silences, &self.handles.dispatcher),
             assets: assets_version(),
             failing: failing::badge(&snapshot.failing),
             firing: number(snapshot.firing()),

@@ -1,72 +1,127 @@
 //! Formats entries of the decision log, one line each.
 
-use std::fmt::Write as _;
-
 use super::{
     context::Context,
     html::{Html, Icon, Plain, Shown, count, cut, number},
     request::PageRequest,
-    rows::alert_summary,
+    rows::{alert_summary, silence_summary},
     times::{Moment, took},
+    why_results::outcome_for,
 };
 use crate::{
     alert::Fingerprint,
-    clock::delta,
-    decision_log::{Answered, Decision, Muted, Outcome, Page, Phase, Why},
+    clock::{Time, delta},
+    decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Status, Why},
 };
 
 /// For `event.html`.
 pub struct Event {
     pub at: Moment,
-    pub node: Html,
+    /// `None` without peers.
+    pub node: Option<Html>,
     pub icon: Icon,
     pub text: Html,
     pub small: Html,
 }
 
-/// `about` is the alert that the page explains. Without one, each line names its group.
-pub fn events(request: &PageRequest, found: &Page, about: Option<Fingerprint>) -> Vec<Event> {
+/// Equal attempts in a row.
+struct Run<'d> {
+    newest: &'d Decision,
+    first_at: Time,
+    count: u64,
+}
+
+/// Up to `limit` lines for `decisions`, which come from `found` newest first, as they concern the alert `about`.
+pub fn events<'d>(
+    cx: &Context<'_>,
+    decisions: impl Iterator<Item = &'d Decision>,
+    about: Fingerprint,
+    found: &Page,
+    limit: usize,
+) -> Vec<Event> {
+    let time = &cx.request.time;
     let several = found.nodes.len() > 1;
-    found.decisions.iter().map(|decision| event(request, decision, about, several)).collect()
-}
-
-fn event(request: &PageRequest, decision: &Decision, about: Option<Fingerprint>, several: bool) -> Event {
-    let (icon, text, mut small) = words(request, decision, about, several);
-    if decision.count > 1 {
-        small.insert(
-            0,
-            format!(
-                "{} times, last at {}",
-                number(usize::try_from(decision.count).unwrap_or(usize::MAX)),
-                request.time.clock(decision.last)
-            ),
-        );
-    }
-    let subject = if about.is_some() { String::new() } else { subject(request, decision) };
-    Event {
-        at: request.time.clock(decision.at),
-        node: Html(format!("<bdi>{}</bdi>", Shown(&decision.node))),
-        icon,
-        text: Html(format!("{text}{subject}")),
-        small: Html(small.join("; ")),
-    }
-}
-
-/// The decision's group, linked to the Why page of its first alert.
-fn subject(request: &PageRequest, decision: &Decision) -> String {
-    let labels = &decision.group.labels;
-    let name = labels.get("alertname").map(|name| cut(name, 60));
-    let rest: Vec<String> =
-        labels.iter().filter(|(name, _)| *name != "alertname").map(|(_, value)| cut(value, 40)).collect();
-    let words = [name.unwrap_or_default(), rest.join(" ")].join(" ");
-    let words = if words.trim().is_empty() { "all alerts".to_owned() } else { words };
-    match decision.alerts.first() {
-        Some(alert) => {
-            let href = request.to(&format!("why/{}", alert.fingerprint)).done();
-            format!(" · <a href=\"{}\"><bdi>{}</bdi></a>", Plain(&href), Shown(words.trim()))
+    let event = |run: Run<'_>| {
+        let (icon, text, mut small) = words(cx, run.newest, about, several);
+        if run.count > 1 {
+            let times = number(usize::try_from(run.count).unwrap_or(usize::MAX));
+            small.insert(
+                0,
+                format!("{times} times from {} to {}", time.clock(run.first_at), time.clock(run.newest.last)),
+            );
         }
-        None => format!(" · <bdi>{}</bdi>", Shown(words.trim())),
+        Event {
+            at: time.clock(run.newest.at),
+            node: several.then(|| Html::of(Shown(&run.newest.node))),
+            icon,
+            text: Html(text),
+            small: Html(small.join("; ")),
+        }
+    };
+    runs(decisions, about, limit).into_iter().map(event).collect()
+}
+
+/// Folds the retries of a delivery, and the waits between them.
+fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, limit: usize) -> Vec<Run<'d>> {
+    let delivery =
+        |decision: &'d Decision| (&decision.node, &decision.group.key, &decision.receiver, &decision.integration);
+    let result = |decision: &'d Decision| (decision.outcome, decision.why, error(decision), listed(decision, about));
+    let mut runs: Vec<Run<'d>> = Vec::new();
+    for decision in decisions {
+        let same = runs
+            .iter_mut()
+            .rev()
+            .filter(|run| delivery(run.newest) == delivery(decision))
+            .take_while(|run| matches!(run.newest.outcome, Outcome::Failed | Outcome::Deferred))
+            .find(|run| result(run.newest) == result(decision));
+        if let Some(run) = same {
+            (run.first_at, run.count) = (decision.at, run.count.saturating_add(decision.count));
+        } else if runs.len() < limit {
+            runs.push(Run { newest: decision, first_at: decision.at, count: decision.count });
+        } else {
+            break;
+        }
     }
+    runs
+}
+
+/// What the pages call an outcome.
+pub fn name(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Notified => "notified",
+        Outcome::Failed => "not delivered",
+        Outcome::Muted => "suppressed",
+        Outcome::LoggedOnly => "recorded only",
+        Outcome::Deferred => "postponed, or sent by another node",
+        Outcome::NotDue => "with nothing new to send",
+        Outcome::Stopped => "interrupted by a restart",
+    }
+}
+
+/// The `outcome` of a decision for the alert `about`, in a few words and without links.
+pub fn brief(cx: &Context<'_>, outcome: Outcome, decision: &Decision, about: Fingerprint) -> Html {
+    let alert = listed(decision, about);
+    let (icon, class, text) = match (outcome, alert.and_then(|alert| alert.muted.as_deref())) {
+        (Outcome::Notified, _) if alert.is_some_and(|alert| alert.status == Status::Resolved) => {
+            ("ok", "good", "notified as resolved")
+        }
+        (Outcome::Notified, _) => ("ok", "good", name(outcome)),
+        (Outcome::Failed, _) => ("fail", "crit", name(outcome)),
+        (Outcome::Muted, Some(Muted::Silences(_))) => ("silenced", "suppressed", "silenced"),
+        (Outcome::Muted, Some(Muted::Inhibited { .. })) => ("inhibited", "suppressed", "inhibited"),
+        (Outcome::Muted, Some(_)) => ("muted", "suppressed", "muted by time"),
+        (Outcome::NotDue, _) => ("wait", "dim", "nothing new to send"),
+        _ => ("wait", "dim", name(outcome)),
+    };
+    Html(format!("<span class=\"tag {class}\">{}{text} {}</span>", Icon(icon, ""), cx.request.time.short(decision.at)))
+}
+
+fn listed(decision: &Decision, about: Fingerprint) -> Option<&Alert> {
+    decision.alerts.iter().find(|alert| alert.fingerprint == about)
+}
+
+fn error(decision: &Decision) -> Option<&str> {
+    decision.attempt.as_ref()?.error.as_deref()
 }
 
 fn target(decision: &Decision) -> String {
@@ -84,24 +139,25 @@ fn totals(decision: &Decision) -> String {
     parts.join(", ")
 }
 
-fn words(
-    request: &PageRequest,
-    decision: &Decision,
-    about: Option<Fingerprint>,
-    several: bool,
-) -> (Icon, String, Vec<String>) {
+fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: bool) -> (Icon, String, Vec<String>) {
+    let request = cx.request;
+    let alert = listed(decision, about);
     let (time, to) = (&request.time, target(decision));
     let until = |words: &str| decision.until.map(|at| format!("{words} {}", time.clock(at)));
     let took = decision.attempt.as_ref().map(|attempt| took(attempt.took));
-    let attempt = decision.attempt.as_ref().map(|attempt| format!("attempt {}", attempt.number));
-    let ended = decision.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(request, id)));
+    let attempt = decision
+        .attempt
+        .as_ref()
+        .filter(|attempt| attempt.number > 1)
+        .map(|attempt| format!("attempt {}", attempt.number));
+    let ended = decision.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(cx, id)));
     let reason = ended.unwrap_or_else(|| Shown(decision.why.as_str()).to_string());
     let mut small: Vec<String> = Vec::new();
-    let (icon, text) = match decision.outcome {
+    let (icon, text) = match alert.map_or(decision.outcome, |alert| outcome_for(decision, alert)) {
         Outcome::Notified => {
             small.extend(attempt);
             small.extend([reason, totals(decision)]);
-            let fault = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref());
+            let fault = error(decision);
             small.extend(fault.map(|fault| format!("a fallback text was sent: {}", Shown(&cut(fault, 200)))));
             let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
             (icon, format!("<b>Delivered to {to}</b>{}", took.map(|took| format!(" in {took}")).unwrap_or_default()))
@@ -111,10 +167,9 @@ fn words(
             (Icon("ok", "dim"), format!("Recorded as resolved for {to}, nothing sent"))
         }
         Outcome::Failed => {
-            let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).unwrap_or("no answer");
-            small.extend(attempt);
+            let error = error(decision).unwrap_or("no answer");
             small.extend(took.map(|took| format!("after {took}")));
-            small.extend(until("next at"));
+            small.extend(until("next at").filter(|_| decision.count == 1));
             if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
                 small.push("the next node may try at once".to_owned());
             }
@@ -122,25 +177,19 @@ fn words(
         }
         Outcome::Muted => {
             small.push(totals(decision));
-            let alert = about
-                .and_then(|about| decision.alerts.iter().find(|alert| alert.fingerprint == about))
-                .or_else(|| decision.alerts.first());
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
-                .map_or(("silenced", String::new()), |muted| muted_by(request, muted));
+                .map_or(("silenced", String::new()), |muted| muted_by(cx, muted));
             (Icon(icon, "suppressed"), format!("Not sent to {to}{by}"))
         }
         Outcome::Deferred => deferred(request, decision, &to, &mut small),
         Outcome::NotDue => {
-            small.extend(until("not due before"));
+            small.extend(until("not due before").filter(|_| decision.outcome == Outcome::NotDue));
             let words = if decision.why == Why::NoLongerDue { "no longer due" } else { "nothing new" };
             (Icon("wait", "dim"), format!("Checked {to}: {words}"))
         }
         Outcome::Stopped => (Icon("fail", "warn"), format!("Sending to {to} was interrupted by a restart")),
     };
-    if let Some(log) = &decision.log {
-        small.push(format!("recorded at {}", time.clock(log.at)));
-    }
     if decision.omitted() > 0 {
         small.push(format!("{} not listed", count(decision.omitted(), "alert is", "alerts are")));
     }
@@ -172,23 +221,24 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
     }
 }
 
-fn muted_by(request: &PageRequest, muted: &Muted) -> (&'static str, String) {
+fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
     match muted {
         Muted::Silences(ids) => {
-            let links: Vec<String> = ids.iter().take(3).map(|id| silence(request, id)).collect();
+            let links: Vec<String> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
             ("silenced", format!(": silenced by {}", links.join(", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
             let name = labels.as_ref().map_or_else(|| "an alert".to_owned(), alert_summary);
-            let href = request.to(&format!("why/{source}")).done();
+            let href = cx.request.to(&format!("why/{source}")).done();
+            // The log has only the rule's position, which a reload may have given to another rule.
+            let current = cx.config.inhibit_rules.get(*rule as usize).filter(|current| {
+                let is_source = |labels| current.source.iter().all(|matcher| matcher.matches(labels));
+                !current.name.is_empty() && labels.as_ref().is_some_and(is_source)
+            });
+            let rule = current.map_or_else(|| (u64::from(*rule) + 1).to_string(), |rule| Shown(&rule.name).to_string());
             (
                 "inhibited",
-                format!(
-                    ": inhibited by <a href=\"{}\"><bdi>{}</bdi></a>, rule {}",
-                    Plain(&href),
-                    Shown(&name),
-                    rule + 1
-                ),
+                format!(": inhibited by <a href=\"{}\"><bdi>{}</bdi></a>, rule {}", Plain(&href), Shown(&name), rule),
             )
         }
         Muted::MuteIntervals(names) => ("muted", format!(": muted by {}", named(names))),
@@ -196,10 +246,11 @@ fn muted_by(request: &PageRequest, muted: &Muted) -> (&'static str, String) {
     }
 }
 
-/// A link to the silence.
-fn silence(request: &PageRequest, id: &str) -> String {
-    let href = request.to(&format!("silences/{}", super::request::escaped(id))).done();
-    format!("<a href=\"{}\">{}</a>", Plain(&href), Shown(&cut(id, 8)))
+/// A link with the silence's comment and author, or its id if it is no longer retained.
+fn silence(cx: &Context<'_>, id: &str) -> String {
+    let Some(silence) = cx.silence(id) else { return format!("{} (deleted since)", Shown(&cut(id, 8))) };
+    let href = cx.request.to(&format!("silences/{}", super::request::escaped(id))).done();
+    format!("<a href=\"{}\">{}</a>", Plain(&href), silence_summary(&silence))
 }
 
 fn named(names: &[std::sync::Arc<str>]) -> String {
@@ -213,26 +264,40 @@ pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
         let names = found.nodes.iter().filter(|node| node.state == state);
         names.map(|node| format!("<bdi>{}</bdi>", Shown(&node.node))).collect::<Vec<_>>().join(", ")
     };
-    let mut out = String::from("newest first");
+    let mut parts = Vec::new();
     if found.nodes.len() > 1 {
-        let _ = write!(out, "; from {}", of(Answered::Yes));
+        parts.push(format!("from {}", of(Answered::Yes)));
     }
     let answered = found.nodes.iter().filter(|node| node.state == Answered::Yes);
     if let Some(oldest) = answered.filter_map(|node| node.oldest).max() {
-        let _ = write!(out, "; the record begins {}", request.time.short(oldest));
+        parts.push(format!("the record begins {}", request.time.short(oldest)));
     }
     for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
-        let _ = write!(out, "; <b class=\"warn\"><bdi>{}</bdi> did not answer</b>", Shown(&silent.node));
         // Its notifications up to the last exchange are known to the other nodes.
         let members = cx.cluster().members.into_iter();
-        if let Some(ago) = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange)
-        {
-            let _ = write!(out, ", last contact at {}", request.time.clock(request.time.now - delta(ago)));
-        }
+        let ago = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange);
+        let contact = ago.map(|ago| format!(", last contact at {}", request.time.clock(request.time.now - delta(ago))));
+        let name = Shown(&silent.node);
+        parts.push(format!("<b class=\"warn\"><bdi>{name}</bdi> did not answer</b>{}", contact.unwrap_or_default()));
     }
     let off = of(Answered::Off);
     if !off.is_empty() {
-        let _ = write!(out, "; {off} keeps no record");
+        parts.push(format!("{off} keeps no record"));
     }
-    Html(out)
+    Html(parts.join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ui::testing::decision;
+
+    #[test]
+    fn retries_are_folded_but_not_across_a_delivery() {
+        use Outcome::{Deferred, Failed, Notified};
+        let all = [Failed, Deferred, Failed, Failed, Notified, Notified, Failed].map(|each| decision(each, 0, 0));
+        let runs = runs(all.iter(), all[0].alerts[0].fingerprint, 10);
+        let counts: Vec<_> = runs.iter().map(|run| (run.newest.outcome, run.count)).collect();
+        assert_eq!(counts, [(Failed, 3), (Deferred, 1), (Notified, 1), (Notified, 1), (Failed, 1)]);
+    }
 }

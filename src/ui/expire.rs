@@ -7,15 +7,16 @@ use http::StatusCode;
 
 use super::{
     context::Context,
+    done::{self, Change},
     forecast,
     html::{self, Html, Shown, count, number},
     last_silenced::LastSilenced,
     layout::{Layout, Tab},
     request::escaped,
     response::{render, see_other},
+    saving,
     silences::{Effects, SilenceView},
     snapshot::ShownAlert,
-    undo,
 };
 use crate::{
     api::Answer,
@@ -36,6 +37,7 @@ struct ExpirePage {
     ids: Vec<String>,
     action: String,
     keep: String,
+    back: String,
     error: Option<Html>,
 }
 
@@ -72,6 +74,7 @@ fn confirmation(
         .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
         .collect();
     let title = match &*views {
+        [one] if one.skip.is_some() => format!("Stop repeating “{}”?", one.plain),
         [one] => format!("Expire “{}”?", one.plain),
         _ => format!("Expire {} silences?", number(views.len())),
     };
@@ -87,11 +90,11 @@ fn confirmation(
         ids: chosen.iter().map(|(silence, _)| silence.id.as_str().to_owned()).collect(),
         silences: views,
         action: request.to(&path).done(),
-        keep: if single {
-            request.to(&format!("silences/{}", escaped(ids.first().unwrap_or(&"")))).done()
-        } else {
-            request.to("silences").done()
+        keep: match ids {
+            [id] if single => request.back_or(&format!("silences/{}", escaped(id))),
+            _ => request.back_or("silences"),
         },
+        back: request.back_field(),
         title,
         error,
     };
@@ -110,7 +113,7 @@ pub async fn submit(
     let request = cx.request;
 
     if !trusted {
-        return confirmation(cx, silences, dispatcher, ids, single, Some(super::editor::stale_form()));
+        return confirmation(cx, silences, dispatcher, ids, single, Some(saving::stale_form()));
     }
     let chosen = to_expire(silences, ids);
     for (silence, _) in &chosen {
@@ -123,16 +126,13 @@ pub async fn submit(
                     "<b>Not kept.</b> {}. The end is in effect on this node; a restart may undo it.",
                     Shown(&error.to_string())
                 );
-                return confirmation(cx, silences, dispatcher, ids, single, Some(Html(words)));
+                return saving::refused(cx, (StatusCode::INTERNAL_SERVER_ERROR, Html(words)));
             }
         }
     }
 
-    let to = match &*chosen {
-        [(silence, _)] => request.to(&format!("silences/{}", escaped(silence.id.as_str()))).with("done", "expired"),
-        _ => request.to("silences").with("expired", &chosen.len().to_string()),
-    };
-    see_other(&undo::remembered(to, &chosen).done())
+    let former: Vec<_> = chosen.into_iter().map(|(silence, _)| silence).collect();
+    see_other(&done::undoable_address(request, Change::Expired, &former).done())
 }
 
 /// Which alerts become active, and their receivers.

@@ -16,7 +16,7 @@ use crate::{
     clock::{Time, delta},
     config::{Config, Route},
     dispatch::Dispatcher,
-    silence::SilenceId,
+    silence::{ACK_MAX, Silence, SilenceId},
 };
 
 /// An alert, and the start of the silence that ends.
@@ -76,7 +76,13 @@ pub fn after_silence(cx: &Context<'_>, dispatcher: &Dispatcher, alerts: &[Releas
 pub fn stays_suppressed(cx: &Context<'_>, alert: &ShownAlert, own: Option<&SilenceId>, end: Time) -> bool {
     let others = alert.silenced_by.iter().filter(|id| Some(*id) != own);
     alert.inhibited_by.is_some()
-        || others.filter_map(|id| cx.snapshot.silences.get(id)).any(|other| other.ends_at > end)
+        || others.filter_map(|id| cx.snapshot.silences.get(id)).any(|other| latest_end(other) > end)
+}
+
+/// When the silence ends if its alerts keep firing. An acknowledgement is extended until then.
+pub fn latest_end(silence: &Silence) -> Time {
+    let extended = silence.acknowledgement().and_then(|_| silence.starts_at.checked_add_signed(ACK_MAX));
+    extended.map_or(silence.ends_at, |extended| extended.max(silence.ends_at))
 }
 
 /// When the group's repeat is due; `None` if the first flush after `end` notifies.

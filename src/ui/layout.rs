@@ -19,6 +19,8 @@ pub struct Layout {
     pub title: String,
     pub root: &'static str,
     pub tab: Tab,
+    /// Confirms the change that led to this page.
+    pub done: Option<super::done::Done>,
     pub assets: &'static str,
     pub firing: String,
     pub silences: String,

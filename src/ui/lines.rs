@@ -45,16 +45,17 @@ impl Line {
         MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
     }
 
-    /// Input fields have one line, so line breaks are written as `\n`.
-    pub fn has_breaks(&self) -> bool {
-        self.value.contains(['\n', '\r'])
+    /// Whether the fields are written with `\n`, `\r` and `\0`, which inputs cannot hold, and read without trimming.
+    pub fn is_escaped(&self) -> bool {
+        self.name != self.name.trim() || [&self.name, &self.value].iter().any(|text| text.contains(['\n', '\r', '\0']))
     }
 
-    pub fn field(&self) -> String {
-        if self.has_breaks() {
-            self.value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r")
+    /// The line's name or value as its input shows it.
+    pub fn field(&self, text: &str) -> String {
+        if self.is_escaped() {
+            text.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r").replace('\0', "\\0")
         } else {
-            self.value.clone()
+            text.to_owned()
         }
     }
 
@@ -92,7 +93,7 @@ impl Line {
 
 impl Lines {
     /// From a form: `on` has the numbers of those that are ticked, `n`, `o`, `v` come once for each; `e` has the numbers
-    /// of those whose value is written with `\n`.
+    /// of those that are escaped.
     pub fn read(pairs: &Pairs) -> Self {
         let on: Vec<&str> = pairs.all("on").collect();
         let escaped: Vec<&str> = pairs.all("e").collect();
@@ -102,8 +103,12 @@ impl Lines {
                 .into_iter()
                 .find(|known| known.as_str() == op);
             let index = index.to_string();
-            let value = if escaped.contains(&&*index) { with_breaks(value) } else { value.to_owned() };
-            Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), name.trim(), &value)
+            let (name, value) = if escaped.contains(&&*index) {
+                (unescaped(name), unescaped(value))
+            } else {
+                (name.trim().to_owned(), value.to_owned())
+            };
+            Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), &name, &value)
         });
         Lines(lines.collect())
     }
@@ -123,6 +128,11 @@ impl Lines {
 
     pub fn chosen(&self) -> impl Iterator<Item = &Line> {
         self.0.iter().filter(|line| line.on)
+    }
+
+    /// The ticked lines.
+    pub fn matchers(&self) -> Vec<MatcherText> {
+        self.chosen().map(Line::text).collect()
     }
 
     /// What is wrong with ticked lines.
@@ -202,7 +212,7 @@ impl Lines {
 }
 
 /// The opposite of [`Line::field`].
-fn with_breaks(field: &str) -> String {
+fn unescaped(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
     let mut chars = field.chars();
     while let Some(c) = chars.next() {
@@ -212,6 +222,7 @@ fn with_breaks(field: &str) -> String {
         }
         match chars.next() {
             Some('n') => out.push('\n'),
+            Some('0') => out.push('\0'),
             Some('r') => out.push('\r'),
             Some('\\') | None => out.push('\\'),
             Some(other) => out.extend(['\\', other]),
@@ -278,9 +289,9 @@ mod tests {
     fn a_value_with_line_breaks_survives_a_field_of_one_line() {
         for value in ["a\nb\r\n\\n c\\", "\n", r"C:\new\dir"] {
             let line = Line::new(true, MatchOp::Equal, "n", value);
-            assert!(!line.field().contains(['\n', '\r']));
-            let escaped = if line.has_breaks() { "&e=0" } else { "" };
-            let field: String = url::form_urlencoded::byte_serialize(line.field().as_bytes()).collect();
+            assert!(!line.field(&line.value).contains(['\n', '\r']));
+            let escaped = if line.is_escaped() { "&e=0" } else { "" };
+            let field: String = url::form_urlencoded::byte_serialize(line.field(&line.value).as_bytes()).collect();
             let lines = Lines::read(&Pairs::parse(format!("on=0&n=n&o=%3D&v={field}{escaped}").as_bytes()));
             assert_eq!(lines.0, [line]);
         }

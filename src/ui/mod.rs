@@ -12,14 +12,19 @@
 //! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
 //! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
 
+mod acknowledge;
 mod actions;
 mod alerts;
+mod back;
 mod cluster;
 mod context;
 mod csrf;
 mod decision_text;
 mod deliveries;
+mod distinct;
+mod done;
 mod editor;
+mod editor_form;
 mod empty_lists;
 mod expire;
 mod failing;
@@ -28,6 +33,7 @@ mod forecast;
 mod form_body;
 mod grouping;
 mod help;
+mod history;
 mod html;
 mod last_silenced;
 mod layout;
@@ -40,11 +46,15 @@ mod preview;
 mod reachability;
 mod ready;
 mod receivers;
+mod repeat;
 mod request;
+mod reschedule;
 mod response;
 mod routes;
 mod rows;
+mod saving;
 mod selection;
+mod send_test;
 mod severities;
 mod silences;
 mod snapshot;
@@ -54,7 +64,9 @@ mod suggest;
 mod times;
 mod title;
 mod undo;
+mod untouched;
 mod why;
+mod why_results;
 mod why_search;
 
 #[cfg(test)]
@@ -69,6 +81,7 @@ use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use hyper::body::Body as HttpBody;
 
 use self::{
+    back::Back,
     context::Context,
     csrf::{Secret, is_same_origin},
     form_body::FormReader,
@@ -159,6 +172,7 @@ impl Ui {
         let zone = zone(&form, &query, &parts.headers);
         let request = PageRequest {
             base_url: base_url(&parts, endpoint, &self.origin),
+            back: Back::of(form.last("back").or_else(|| query.last("back")), &parts.headers, &self.origin),
             query,
             form,
             time: LocalTime::new(self.api.clock.now(), zone.as_deref()),
@@ -204,7 +218,8 @@ impl Ui {
         };
         let loaded = self.api.config.load_full();
         let cx = &Context::new(&self.api, &loaded.config, request, &snapshot);
-        let ids = || if trusted.is_some() { &request.form } else { &request.query }.all("id").collect::<Vec<_>>();
+        let ids = || request.form.all("id").chain(request.query.all("id")).collect::<Vec<_>>();
+        let tester = self.api.receiver_tester(request.visitor.login.is_some()).filter(|_| request.may_write());
         match (endpoint, trusted) {
             (Endpoint::Alerts, None) => {
                 alerts::page(cx, dispatcher, self.api.last_received_at(), self.external_url.as_deref())
@@ -229,15 +244,21 @@ impl Ui {
             (Endpoint::ExpireSilences, Some(trusted)) => {
                 expire::submit(cx, silences, dispatcher, &ids(), false, trusted).await
             }
-            (Endpoint::RestoreSilences, Some(trusted)) => undo::restore(cx, silences, dispatcher, trusted).await,
+            (_, Some(false)) => saving::refused(cx, (StatusCode::FORBIDDEN, saving::stale_form())),
+            (Endpoint::RestoreSilences, Some(true)) => undo::restore(cx, silences, dispatcher).await,
+            (Endpoint::Acknowledge, Some(true)) => acknowledge::submit(cx, silences).await,
+            (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,
+            (Endpoint::SkipSilence(id), Some(true)) => reschedule::skip(cx, silences, &decoded(id)).await,
+            (Endpoint::SendTest, Some(true)) => send_test::submit(cx, tester).await,
             (Endpoint::Why, None) => why_search::page(cx, decisions).await,
-            (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id).await,
+            (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id, tester.is_some()).await,
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),
             (Endpoint::Routes, None) => routes::page(cx, dispatcher),
             (Endpoint::Status, None) => {
                 let (flags, config_text) = (&self.flags, &loaded.original);
-                let node = status::NodeInfo { build: *build, flags, config_text, metrics, silences, dispatcher };
-                status::page(cx, decisions, node).await
+                let node =
+                    status::NodeInfo { build: *build, flags, config_text, metrics, alerts, silences, dispatcher };
+                status::page(cx, decisions, node, tester.is_some()).await
             }
             (Endpoint::Help, None) => help::page(cx),
             _ => not_allowed(endpoint),

@@ -10,17 +10,23 @@ pub enum Endpoint<'p> {
     NewSilence,
     /// Several at once.
     ExpireSilences,
-    /// Undoes an expiry.
+    /// Undoes a change.
     RestoreSilences,
+    Acknowledge,
     Silence(&'p str),
     EditSilence(&'p str),
     ExpireSilence(&'p str),
+    ExtendSilence(&'p str),
+    /// Skips the next window of a repeated silence.
+    SkipSilence(&'p str),
     Why,
     /// With a fingerprint.
     WhyAlert(&'p str),
     Cluster,
     Routes,
     Status,
+    /// Sends a test notification.
+    SendTest,
     Help,
     /// `/ui/`, where Alertmanager has its second web interface. Redirects to the start page.
     UiRoot,
@@ -48,10 +54,12 @@ impl<'p> Endpoint<'p> {
             "/silences/new" => Endpoint::NewSilence,
             "/silences/expire" => Endpoint::ExpireSilences,
             "/silences/restore" => Endpoint::RestoreSilences,
+            "/silences/acknowledge" => Endpoint::Acknowledge,
             "/why" => Endpoint::Why,
             "/cluster" => Endpoint::Cluster,
             "/routes" => Endpoint::Routes,
             "/status" => Endpoint::Status,
+            "/status/test" => Endpoint::SendTest,
             "/help" => Endpoint::Help,
             "/ui/" => Endpoint::UiRoot,
             "/ui/style.css" => Endpoint::Style,
@@ -76,6 +84,8 @@ impl<'p> Endpoint<'p> {
             None => Some(Endpoint::Silence(id)),
             Some("edit") => Some(Endpoint::EditSilence(id)),
             Some("expire") => Some(Endpoint::ExpireSilence(id)),
+            Some("extend") => Some(Endpoint::ExtendSilence(id)),
+            Some("skip") => Some(Endpoint::SkipSilence(id)),
             Some(_) => None,
         }
     }
@@ -92,11 +102,15 @@ impl<'p> Endpoint<'p> {
             Endpoint::Silence(_) => "/silences/:id",
             Endpoint::EditSilence(_) => "/silences/:id/edit",
             Endpoint::ExpireSilence(_) => "/silences/:id/expire",
+            Endpoint::ExtendSilence(_) => "/silences/:id/extend",
+            Endpoint::SkipSilence(_) => "/silences/:id/skip",
+            Endpoint::Acknowledge => "/silences/acknowledge",
             Endpoint::Why => "/why",
             Endpoint::WhyAlert(_) => "/why/:fingerprint",
             Endpoint::Cluster => "/cluster",
             Endpoint::Routes => "/routes",
             Endpoint::Status => "/status",
+            Endpoint::SendTest => "/status/test",
             Endpoint::Help => "/help",
             Endpoint::UiRoot => "/ui/",
             Endpoint::Style => "/ui/style.css",
@@ -116,7 +130,11 @@ impl<'p> Endpoint<'p> {
             Endpoint::NewSilence | Endpoint::EditSilence(_) | Endpoint::ExpireSilence(_) | Endpoint::ExpireSilences => {
                 &[Method::GET, Method::HEAD, Method::POST]
             }
-            Endpoint::RestoreSilences => &[Method::POST],
+            Endpoint::RestoreSilences
+            | Endpoint::Acknowledge
+            | Endpoint::ExtendSilence(_)
+            | Endpoint::SkipSilence(_)
+            | Endpoint::SendTest => &[Method::POST],
             _ => &[Method::GET, Method::HEAD],
         }
     }
@@ -125,10 +143,15 @@ impl<'p> Endpoint<'p> {
     #[must_use]
     pub fn root(self) -> &'static str {
         match self {
-            Endpoint::EditSilence(_) | Endpoint::ExpireSilence(_) => "../../",
+            Endpoint::EditSilence(_)
+            | Endpoint::ExpireSilence(_)
+            | Endpoint::ExtendSilence(_)
+            | Endpoint::SkipSilence(_) => "../../",
             Endpoint::NewSilence
             | Endpoint::ExpireSilences
             | Endpoint::RestoreSilences
+            | Endpoint::Acknowledge
+            | Endpoint::SendTest
             | Endpoint::Silence(_)
             | Endpoint::WhyAlert(_)
             | Endpoint::UiRoot

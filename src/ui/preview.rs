@@ -2,7 +2,7 @@
 
 use super::{
     context::Context,
-    forecast,
+    distinct, forecast,
     html::{Html, Plain, Shown, count, number},
     lines::Lines,
     receivers,
@@ -11,7 +11,12 @@ use super::{
     severities::Severity,
     snapshot::{ShownAlert, Snapshot},
 };
-use crate::{alert::matcher::Matcher, clock::Time, dispatch::Dispatcher, silence::SilenceId};
+use crate::{
+    alert::{Labels, matcher::Matcher},
+    clock::Time,
+    dispatch::Dispatcher,
+    silence::{Schedule, SilenceId},
+};
 
 /// Alerts that are listed.
 const SHOWN: usize = 8;
@@ -44,6 +49,9 @@ pub struct Times {
     /// `None`: now.
     pub start: Option<Time>,
     pub end: Option<Time>,
+    pub schedule: Option<Schedule>,
+    /// The comment makes it an acknowledgement, whose end moves.
+    pub is_acknowledgement: bool,
 }
 
 /// The result of one pass over all alerts.
@@ -150,14 +158,15 @@ impl Preview {
             self.already = Some(Html(format!("{are} already silenced, by <a href=\"{}\">{words}</a>.", Plain(&href))));
         }
         let shown = tally.matching.iter().take(SHOWN);
-        self.alerts = shown.map(|alert| listed(alert)).collect();
+        let labels: Vec<&Labels> = shown.clone().map(|alert| alert.labels()).collect();
+        self.alerts = shown.map(|alert| listed(alert, &labels)).collect();
         self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
         if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
             self.receivers = Html(format!("No longer notified: {names}."));
         }
     }
 
-    /// Adds who is notified after the end.
+    /// Adds what depends on the times: whether it silences now, and who is notified after the end.
     fn predict(
         &mut self,
         cx: &Context<'_>,
@@ -167,14 +176,17 @@ impl Preview {
         own: Option<&SilenceId>,
     ) {
         let now = cx.request.time.now;
-        let Some(end) = times.end.filter(|end| *end > now) else { return };
+        if times.start.is_some_and(|start| start > now) {
+            self.headline = format!("Would silence {} now", count(tally.matching.len(), "alert", "alerts"));
+        }
+        let Some(end) = times.end.filter(|end| *end > now && !times.is_acknowledgement) else { return };
         let active = tally.matching.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, own, end));
         let released: Vec<_> = active.map(|alert| (*alert, times.start.unwrap_or(now))).collect();
         self.end = Html(format!("{} {}", self.end, forecast::after_silence(cx, dispatcher, &released, end)));
     }
 
     /// Repeats the times, because the browser may format date fields differently from the page.
-    fn describe_times(&mut self, request: &PageRequest, Times { start, end }: Times) {
+    fn describe_times(&mut self, request: &PageRequest, Times { start, end, schedule, is_acknowledgement }: Times) {
         let Some(end) = end else { return };
         let time = &request.time;
         let start = start.filter(|start| *start > time.now);
@@ -183,6 +195,12 @@ impl Preview {
         self.end_short = Html(format!("{long}, until {}", time.short(end)));
         self.end =
             Html(format!("{}Ends <b>{}</b>, in {}.", begins.unwrap_or_default(), time.short(end), time.until(end)));
+        if let Some(schedule) = schedule {
+            self.end_short = Html::of(Shown(&schedule.describe()));
+            self.end = Html(format!("Repeats <b>{}</b>. {}", self.end_short, self.end));
+        } else if is_acknowledgement {
+            self.end.0 += " As an acknowledgement it is extended while its alerts fire, for up to 24 h.";
+        }
         if end <= time.now {
             self.end = Html(format!("<b class=\"crit\">Ends in the past</b>, {}.", time.clock(end)));
             self.end_short = Html("<b class=\"crit\">ends in the past</b>".to_owned());
@@ -213,8 +231,7 @@ impl Preview {
             self.warnings.push(Html(format!("<b>{words}</b> Tick a more specific line, or confirm it below.")));
         } else if tally.matching.is_empty() {
             self.warnings.push(Html(
-                "<b>No alert matches now.</b> That is right for work that is planned; else look for a mistake."
-                    .to_owned(),
+                "<b>No alert matches now.</b> That is fine for planned work. Otherwise check the labels.".to_owned(),
             ));
         }
     }
@@ -255,10 +272,7 @@ impl<'s> Tally<'s> {
     }
 }
 
-fn listed(alert: &ShownAlert) -> (Html, Html, Html) {
+fn listed(alert: &ShownAlert, all: &[&Labels]) -> (Html, Html, Html) {
     let name = if alert.name().is_empty() { "no name" } else { alert.name() };
-    let apart = alert.labels().get("instance").map(|value| ("instance", value));
-    let apart = apart.or_else(|| alert.labels().iter().find(|(name, _)| !matches!(*name, "alertname" | "severity")));
-    let apart = apart.map(|(name, value)| Html::of(super::html::label(name, value))).unwrap_or_default();
-    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Shown(name))), apart)
+    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Shown(name))), distinct::labels(alert.labels(), all))
 }

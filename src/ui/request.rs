@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use http::{HeaderMap, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::times::LocalTime;
+use super::{back::Back, times::LocalTime};
 
 /// Escapes everything except common characters that are harmless in a query.
 const KEPT: &AsciiSet =
@@ -20,6 +20,10 @@ impl Pairs {
     #[must_use]
     pub fn parse(text: &[u8]) -> Self {
         Pairs(url::form_urlencoded::parse(text).into_owned().collect())
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     pub fn all<'p>(&'p self, name: &'p str) -> impl Iterator<Item = &'p str> {
@@ -114,6 +118,8 @@ pub struct PageRequest {
     pub visitor: Visitor,
     /// The author of this browser's last silence.
     pub author: Option<String>,
+    /// The page to return to after a change.
+    pub back: Option<Back>,
     /// The relative path to the start page: `./`, `../`.
     pub root: &'static str,
     /// The CSRF token for the page's forms.
@@ -125,6 +131,18 @@ impl PageRequest {
     #[must_use]
     pub fn to(&self, path: &str) -> Address {
         Address::new(format!("{}{path}", self.root))
+    }
+
+    /// The value of the field `back`, which passes [`Self::back`] on to the next request.
+    #[must_use]
+    pub fn back_field(&self) -> String {
+        self.back.as_ref().map(|back| back.address("").done()).unwrap_or_default()
+    }
+
+    /// The URL of the page that the user came from, or else of `path`.
+    #[must_use]
+    pub fn back_or(&self, path: &str) -> String {
+        self.back.as_ref().map_or_else(|| self.to(path), |back| back.address(self.root)).done()
     }
 
     #[must_use]

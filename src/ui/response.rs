@@ -9,9 +9,11 @@ use xxhash_rust::xxh64::xxh64;
 use super::paths::Endpoint;
 use crate::api::{Answer, Body};
 
-pub const STYLE: &str = concat!(include_str!("assets/style.css"), include_str!("assets/alerts.css"));
+pub const STYLE: &str =
+    concat!(include_str!("assets/style.css"), include_str!("assets/alerts.css"), include_str!("assets/pages.css"));
 pub const SCRIPT: &str = concat!(
     include_str!("assets/script.js"),
+    include_str!("assets/editor.js"),
     include_str!("assets/views.js"),
     include_str!("assets/wall.js"),
     include_str!("assets/live.js")

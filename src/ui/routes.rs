@@ -35,7 +35,7 @@ struct RoutesPage {
     error: Option<String>,
     tree: Html,
     ends: Vec<End>,
-    rules: Vec<(Html, Html, String, usize)>,
+    rules: Vec<(String, Html, Html, String, usize)>,
     weeks: Vec<Week>,
     zone: String,
     now: String,
@@ -102,7 +102,13 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     };
     let rules = config.inhibit_rules.iter().enumerate().map(|(index, rule)| {
         let equal = if rule.equal.is_empty() { String::new() } else { format!(", equal: {}", rule.equal.join(", ")) };
-        (side(&rule.source), side(&rule.target), html::shown_text(&equal), inhibited(index))
+        (
+            html::shown_text(&rule.name),
+            side(&rule.source),
+            side(&rule.target),
+            html::shown_text(&equal),
+            inhibited(index),
+        )
     });
     let page = RoutesPage {
         layout: cx.layout(Tab::Routes, "Routes"),

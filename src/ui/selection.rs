@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
+    filter::Filter,
     html::{count, cut, shown_text},
     lines::{Line, Lines, alternatives},
     request::PageRequest,
@@ -56,6 +57,20 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     Some(Lines(present.chain(absent.into_iter().map(|name| alternatives(true, name, &[""]))).collect()))
 }
 
+/// The matchers of `filter`, narrowed to the names, severities and common labels of its alerts, `selected`. They also
+/// match a pod that replaces one of several. `None` without alerts.
+pub fn shared_lines(selected: &[&ShownAlert], filter: &Filter) -> Option<Lines> {
+    const ALWAYS: [&str; 2] = ["alertname", "severity"];
+    let names = selected.first()?.labels().names().chain(ALWAYS);
+    let mut values: BTreeMap<&str, BTreeSet<&str>> =
+        names.map(|name| (name, selected.iter().map(|alert| value(alert, name)).collect())).collect();
+    values.retain(|name, values| values.len() == 1 || ALWAYS.contains(name));
+    // The other matchers follow from the values.
+    let needed: Vec<_> = filter.matchers().filter(|matcher| !values.contains_key(matcher.name())).cloned().collect();
+    let shared = values.into_iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values)));
+    Some(Lines(shared.chain(Lines::of_matchers(&needed).0).collect()))
+}
+
 /// The choices for one alert, narrowest first. Ticks `lines`, its exact lines, as the URL's `scope` asks.
 pub fn scopes(snapshot: &Snapshot, request: &PageRequest, alert: &ShownAlert, lines: &mut Lines) -> Vec<Scope> {
     let labels = alert.labels();
@@ -82,7 +97,10 @@ pub fn scopes(snapshot: &Snapshot, request: &PageRequest, alert: &ShownAlert, li
     choices.dedup_by(|a, b| a.2 == b.2);
 
     let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
-    let editor = request.to("silences/new").with("from", &alert.entry.fingerprint().to_string());
+    let editor = request
+        .to("silences/new")
+        .with("from", &alert.entry.fingerprint().to_string())
+        .with("back", &request.back_field());
     let mut scopes = Vec::new();
     for (index, (id, text, ticks)) in choices.iter().enumerate() {
         if index == chosen {

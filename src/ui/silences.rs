@@ -19,10 +19,9 @@ use super::{
     snapshot::{ShownAlert, Snapshot},
     times::{LocalTime, Moment},
     title::Title,
-    undo::undoable,
 };
 use crate::{
-    api::{Answer, ClusterStatus},
+    api::Answer,
     clock::Time,
     decision_log::Reader,
     dispatch::Dispatcher,
@@ -31,6 +30,8 @@ use crate::{
 
 /// Silences of a page.
 const PAGE: usize = 100;
+/// Schedules below the active silences. The list of pending silences has all.
+const REPEATED_MAX: usize = 20;
 /// Alerts that are listed under one silence.
 const ALERTS_MAX: usize = 50;
 /// A silence that has alerts and ends within this time gets a warning.
@@ -53,6 +54,8 @@ pub struct SilenceView {
     pub edit: Option<String>,
     pub extend: Option<String>,
     pub expire: Option<String>,
+    pub hand_back: Option<String>,
+    pub skip: Option<String>,
     pub recreate: Option<String>,
     /// Shown on its own page, without checkbox and link.
     pub is_alone: bool,
@@ -67,8 +70,8 @@ struct SilencesPage {
     chips: Vec<(String, String)>,
     kept: Vec<(&'static str, String)>,
     sorts: Vec<(&'static str, &'static str, bool)>,
-    done: Option<Html>,
-    was: Vec<String>,
+    /// Schedules, shown below the active silences.
+    repeated: Vec<SilenceView>,
     silences: Vec<SilenceView>,
     foot: String,
     next: Option<String>,
@@ -81,9 +84,6 @@ struct SilencesPage {
 struct SilencePage {
     layout: Layout,
     silence: SilenceView,
-    note: Option<Html>,
-    undo: Option<String>,
-    was: Vec<String>,
     facts: Vec<(&'static str, Html)>,
     rows: Vec<RowView>,
     alerts: String,
@@ -130,7 +130,11 @@ impl SilenceView {
         let is_over = state == State::Expired;
         // The editor cannot show several matcher sets.
         let editable = silence.matchers().is_some();
-        let comment = silence.comment.trim();
+        let is_acknowledged = state == State::Active && silence.acknowledgement().is_some();
+        let schedule = silence.schedule().filter(|_| state == State::Pending);
+        // `timing` explains the first words of these comments.
+        let note = silence.acknowledgement().filter(|_| is_acknowledged).or(schedule.map(|(_, text)| text));
+        let comment = note.unwrap_or(&silence.comment).trim();
         SilenceView {
             id: silence.id.as_str().to_owned(),
             href: request.to(&path).done(),
@@ -149,9 +153,11 @@ impl SilenceView {
             },
             made: request.time.short(silence.updated_at),
             time: timing(&request.time, silence, state),
-            left: (state == State::Active).then(|| left(&request.time, silence)),
+            left: (state == State::Active && !is_acknowledged).then(|| left(&request.time, silence)),
             edit: to("/edit").filter(|_| editable && !is_over),
-            extend: to("/edit?extend=2h#long").filter(|_| editable && state == State::Active),
+            extend: to("/extend").filter(|_| editable && state == State::Active && !is_acknowledged),
+            hand_back: to("/expire").filter(|_| is_acknowledged),
+            skip: to("/skip").filter(|_| editable && schedule.is_some()),
             expire: to("/expire").filter(|_| !is_over),
             recreate: to("/edit").filter(|_| editable && is_over),
             is_alone: false,
@@ -166,7 +172,17 @@ fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
 }
 
 fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
+    if let (State::Pending, Some((schedule, _))) = (state, silence.schedule()) {
+        let (wait, start) = (time.until(silence.starts_at), time.short(silence.starts_at));
+        return Html(format!("<b>{}</b><br>next in {wait}, {start}", Shown(&schedule.describe())));
+    }
     Html(match state {
+        State::Active if silence.acknowledgement().is_some() => format!(
+            "<b><bdi>{}</bdi> is on it</b> since {}<br>until resolved, {} at the latest",
+            Shown(&cut(&silence.created_by, 40)),
+            time.short(silence.starts_at),
+            time.short(forecast::latest_end(silence))
+        ),
         State::Active => format!("ends in <b>{}</b>, {}", time.until(silence.ends_at), time.short(silence.ends_at)),
         State::Pending => format!(
             "starts in <b>{}</b>, {}; ends {}",
@@ -204,7 +220,7 @@ fn effect(
                 return Html(format!("<span class=\"warn\">{} silences nothing now</span>{before}", Icon("warn", "f")));
             }
             let words = list(n, format!("silences <b>{}</b> now", number(n)));
-            let soon = if silence.ends_at - request.time.now <= SOON {
+            let soon = if forecast::latest_end(silence) - request.time.now <= SOON {
                 format!("; <span class=\"warn\">{} ends soon</span>", Icon("wait", ""))
             } else {
                 String::new()
@@ -255,6 +271,11 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
     let states =
         states.map(|(each, word)| (address(each, &texts).done(), number(of(each)), word, each == state)).into();
+    let repeated = (all.iter())
+        .filter(|(silence, each)| state == State::Active && *each == State::Pending && silence.schedule().is_some())
+        .take(REPEATED_MAX)
+        .map(|(silence, each)| SilenceView::of(request, snapshot, silence, *each, &effects, &LastSilenced::default()))
+        .collect();
     all.retain(|(_, each)| *each == state);
     match sort {
         "new" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(silence.updated_at)),
@@ -289,8 +310,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Silences most")]
             .map(|(value, word)| (value, word, value == sort))
             .into(),
-        done: several_note(request),
-        was: undoable(silences, request),
+        repeated,
         foot: format!(
             "{} of {}.",
             number(shown.len()),
@@ -327,7 +347,7 @@ pub async fn detail_page(
     };
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: Vec::new() };
-    let title = Title::without(&["severity"]);
+    let title = Title::without(&common_labels(&alerts));
     let rows = alerts.iter().take(ALERTS_MAX).filter_map(|alert| {
         let group = snapshot.groups.get(alert.group)?;
         let mut row = writer.row(alert, group, alert.state(), &title);
@@ -344,13 +364,8 @@ pub async fn detail_page(
         State::Pending => format!("Would silence {} now", count(alerts.len(), "alert", "alerts")),
         State::Expired => "Silences nothing any more".to_owned(),
     };
-    let made = matches!(request.query.text("done"), Some("created" | "changed")) && state != State::Expired;
     let page = SilencePage {
         layout: cx.layout(Tab::Silences, format!("Silence: {}", view.plain)),
-        note: done_note(cx, dispatcher, &silence, state, alerts.len())
-            .map(|note| Html(note.0 + &unreachable_note(cx.cluster()))),
-        undo: view.expire.clone().filter(|_| made),
-        was: undoable(silences, request),
         facts: facts(request, &silence, state, &history),
         rows: rows.collect(),
         alerts: words,
@@ -365,14 +380,14 @@ pub async fn detail_page(
     render(StatusCode::OK, &page)
 }
 
-/// Names the nodes that are down and so have not received the change.
-fn unreachable_note(cluster: ClusterStatus) -> String {
-    let gone = cluster.members.into_iter().filter(|member| member.state == "down");
-    let names: Vec<String> = gone.map(|member| format!("<bdi>{}</bdi>", Shown(&member.name))).collect();
-    if names.is_empty() {
-        return String::new();
+/// The labels that do not help to tell the rows apart.
+fn common_labels<'s>(alerts: &[&'s ShownAlert]) -> Vec<&'s str> {
+    let mut common = vec!["severity"];
+    if let [first, _, ..] = *alerts {
+        let is_shared = |name: &str| alerts.iter().all(|alert| alert.labels().get(name) == first.labels().get(name));
+        common.extend(first.labels().names().filter(|name| *name != "alertname" && is_shared(name)));
     }
-    format!(" Not known yet on {}: unreachable.", names.join(", "))
+    common
 }
 
 fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastSilenced) -> Vec<(&'static str, Html)> {
@@ -389,44 +404,4 @@ fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastS
         facts.push(("annotation", Html(format!("<span class=\"m\">{}</span>: {}", Shown(name), Linked(value)))));
     }
     facts
-}
-
-/// Confirms the change that led to this page.
-fn done_note(
-    cx: &Context<'_>,
-    dispatcher: &Dispatcher,
-    silence: &Silence,
-    state: State,
-    alerts: usize,
-) -> Option<Html> {
-    let request = cx.request;
-    let until = request.time.short(silence.ends_at);
-    let alerts = count(alerts, "alert", "alerts");
-    let words = match (request.query.text("done")?, state) {
-        ("created", State::Active) => format!("<b>Silence created; silences {alerts}</b> until {until}."),
-        ("created", _) => format!("<b>Silence created</b>; it begins {}.", request.time.short(silence.starts_at)),
-        ("changed", _) => format!("<b>Silence changed</b>; it ends {until} and silences {alerts} now."),
-        ("expired", State::Expired) => {
-            let active = matching(cx.snapshot, silence)
-                .into_iter()
-                .filter(|alert| !forecast::stays_suppressed(cx, alert, None, silence.ends_at));
-            let released: Vec<_> = active.map(|alert| (alert, silence.starts_at)).collect();
-            format!("<b>Silence expired.</b> {}", forecast::after_silence(cx, dispatcher, &released, silence.ends_at))
-        }
-        _ => return None,
-    };
-    Some(Html(words))
-}
-
-/// Confirms a change of several silences.
-fn several_note(request: &PageRequest) -> Option<Html> {
-    let of = |name: &str| {
-        let n = request.query.text(name)?.parse::<usize>().ok()?;
-        Some(count(n, "silence", "silences"))
-    };
-    let expired = of("expired").map(|n| Html(format!("<b>{n} expired.</b>")));
-    let created = of("created").map(|n| Html(format!("<b>{n} created,</b> one for each alert.")));
-    expired
-        .or(created)
-        .or_else(|| Some(Html(format!("<b>{} made again,</b> until the same time as before.", of("restored")?))))
 }

@@ -1,31 +1,35 @@
 //! The Status page: deliveries by receiver, this node's state, flags and configuration.
 
-use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    sync::Arc,
+};
 
 use askama::Template;
-use chrono::TimeDelta;
 use http::StatusCode;
 
 use super::{
     context::Context,
+    history::{PERIOD, SLOTS, slot_of},
     html::{self, Html, Icon, Shown, cut, number},
     layout::{Layout, Tab},
     response::render,
     times::{LocalTime, took},
 };
 use crate::{
+    alert_store::Alerts,
     api::Answer,
     clock::Time,
     config::Config,
-    decision_log::{Answered, Decision, Outcome, Query, Reader},
+    decision_log::{Answered, Decision, LIMIT_MAX, Outcome, Query, Reader},
     dispatch::Dispatcher,
     metrics::{BuildInfo, Metrics},
+    on_call::{ExpectedState, expected_alerts},
     server_flags::ShownFlag,
     silence::Silences,
 };
 
-/// Half hours of a day.
-const SLOTS: usize = 48;
 /// Pages of decisions that are read, each of 500.
 const PAGES_MAX: usize = 6;
 
@@ -37,12 +41,15 @@ pub struct NodeInfo<'a> {
     /// With secrets masked.
     pub config_text: &'a str,
     pub metrics: &'a Metrics,
+    pub alerts: &'a Alerts,
     pub silences: &'a Silences,
     pub dispatcher: &'a Dispatcher,
 }
 
 struct Row {
-    receiver: Html,
+    receiver: String,
+    /// The receiver's first row has its anchor and its test button.
+    is_first: bool,
     integration: Html,
     outcome: Html,
     spark: Html,
@@ -58,6 +65,9 @@ struct Row {
 struct StatusPage {
     layout: Layout,
     rows: Vec<Row>,
+    may_test: bool,
+    /// Name, labels and state.
+    expected: Vec<(String, Vec<Html>, Html)>,
     since: Html,
     note: Option<Html>,
     facts: Vec<(&'static str, Html)>,
@@ -81,41 +91,28 @@ impl Default for Attempts {
     }
 }
 
-pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>) -> Answer {
+pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_test: bool) -> Answer {
     let request = cx.request;
     let now = request.time.now;
-    let (mut attempts, mut unanswered) = (BTreeMap::new(), Vec::new());
-    let mut query = Query {
-        outcomes: vec![Outcome::Notified, Outcome::LoggedOnly, Outcome::Failed],
-        since: Some(now - TimeDelta::hours(24)),
-        limit: 500,
-        ..Query::default()
-    };
-    let mut oldest = now;
-    let mut complete = false;
-    for _ in 0..PAGES_MAX {
-        let found = decisions.everywhere(&query).await;
-        unanswered =
-            found.nodes.iter().filter(|node| node.state == Answered::No).map(|node| node.node.clone()).collect();
-        for decision in &found.decisions {
+    let outcomes = vec![Outcome::Notified, Outcome::Failed];
+    let query = Query { outcomes, since: Some(now - PERIOD), limit: LIMIT_MAX, ..Query::default() };
+    let (mut attempts, mut oldest) = (BTreeMap::new(), now);
+    let found = decisions
+        .for_each(&query, PAGES_MAX, |decision| {
             oldest = oldest.min(decision.at);
-            note(&mut attempts, decision, now);
-        }
-        query.cursor = found.next;
-        complete = query.cursor.is_none();
-        if complete {
-            break;
-        }
-    }
-
-    let mut rows = rows(cx.config, &attempts, &request.time);
-    rows.sort_by(|a, b| a.order.cmp(&b.order));
+            note(&mut attempts, &decision, now);
+        })
+        .await;
+    let unanswered: Vec<_> =
+        found.nodes.iter().filter(|node| node.state == Answered::No).map(|node| node.node.clone()).collect();
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
     let page = StatusPage {
         layout: cx.layout(Tab::Status, "Status"),
-        rows,
-        since: if complete {
+        rows: rows(cx.config, &attempts, &request.time),
+        may_test,
+        expected: expected(cx, node.alerts),
+        since: if found.next.is_none() {
             Html("last 24 h".to_owned())
         } else {
             Html(format!("since {}", request.time.short(oldest)))
@@ -130,6 +127,27 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>) -> A
     render(StatusCode::OK, &page)
 }
 
+/// The expected alerts, those that do not arrive first.
+fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)> {
+    let time = &cx.request.time;
+    let mut expected = expected_alerts(cx.config, alerts, time.now);
+    expected.sort_by_key(|alert| matches!(alert.state, ExpectedState::Received { .. }));
+    let rows = expected.into_iter().map(|alert| {
+        let state = match alert.state {
+            ExpectedState::Received { at } => tag("good", "ok", &format!("received {} ago", time.ago(at))),
+            ExpectedState::Missing { since } => tag("crit", "fail", &format!("missing since {}", time.short(since))),
+            ExpectedState::NeverReceived => tag("warn", "warn", "never received, so not watched yet"),
+        };
+        let labels = alert.labels.iter().map(|(name, value)| Html::of(html::label(name, value))).collect();
+        (alert.name, labels, Html(state))
+    });
+    rows.collect()
+}
+
+fn tag(class: &str, icon: &'static str, text: &str) -> String {
+    format!("<span class=\"tag {class}\">{}{text}</span>", Icon(icon, ""))
+}
+
 fn log_note(decisions: &Reader, unanswered: &[Arc<str>]) -> Option<Html> {
     if !decisions.is_on() {
         return Some(Html("This node keeps no record of decisions (<code>--decisions.max-size</code> or <code>--decisions.max-age</code> is 0): what it sent is not in this table.".to_owned()));
@@ -141,9 +159,6 @@ fn log_note(decisions: &Reader, unanswered: &[Arc<str>]) -> Option<Html> {
 fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
     let Context { request, snapshot, .. } = *cx;
     let (metrics, time) = (node.metrics, &request.time);
-    let tag = |class: &str, icon: &'static str, word: &str| {
-        format!("<span class=\"tag {class}\">{}{word}</span>", Icon(icon, ""))
-    };
     let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
     let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| format!(" {}", time.clock(at))).unwrap_or_default();
     let reload = if metrics.config_last_reload_successful.get() == 1 {
@@ -240,17 +255,19 @@ type Key = (Arc<str>, String);
 fn note(attempts: &mut BTreeMap<Key, Attempts>, decision: &Decision, now: Time) {
     let Some(slot) = &decision.integration else { return };
     let entry = attempts.entry((decision.receiver.clone(), format!("{}/{}", slot.kind, slot.index))).or_default();
-    let age = usize::try_from((now - decision.at).num_minutes() / 30).unwrap_or(SLOTS);
     let slots = if decision.outcome == Outcome::Failed { &mut entry.failed } else { &mut entry.sent };
-    if let Some(slot) = SLOTS.checked_sub(age + 1).and_then(|index| slots.get_mut(index)) {
-        *slot += 1;
+    // Repeated failures are one decision with a count, which is spread over its time.
+    let covered = slots.get_mut(slot_of(now, decision.at)..=slot_of(now, decision.last)).unwrap_or_default();
+    let (count, parts) = (u32::try_from(decision.count).unwrap_or(u32::MAX) as usize, covered.len());
+    for (index, slot) in covered.iter_mut().enumerate() {
+        *slot += (count + index) / parts;
     }
     let Some(attempt) = &decision.attempt else { return };
     if decision.outcome == Outcome::Notified {
         entry.took.push(attempt.took);
     }
-    if entry.last.as_ref().is_none_or(|(at, _)| decision.at > *at) {
-        entry.last = Some((decision.at, attempt.error.clone()));
+    if entry.last.as_ref().is_none_or(|(at, _)| decision.last > *at) {
+        entry.last = Some((decision.last, attempt.error.clone().filter(|_| decision.outcome == Outcome::Failed)));
     }
 }
 
@@ -265,6 +282,11 @@ fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -
             rows.push(row(&receiver.name, &name, attempts, time));
         }
     }
+    rows.sort_by(|a, b| a.order.cmp(&b.order));
+    let mut seen = BTreeSet::new();
+    for row in &mut rows {
+        row.is_first = seen.insert(row.receiver.clone());
+    }
     rows
 }
 
@@ -276,8 +298,8 @@ fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row
         (_, _, true) => {
             format!("<span class=\"tag crit\">{}failing, {} failed</span>", Icon("fail", ""), number(failed))
         }
-        (_, 0, _) => format!("<span class=\"tag good\">{}all answered</span>", Icon("ok", "")),
-        _ => format!("<span class=\"tag warn\">{}answers, {} failed before</span>", Icon("half", ""), number(failed)),
+        (_, 0, _) => format!("<span class=\"tag good\">{}all delivered</span>", Icon("ok", "")),
+        _ => format!("<span class=\"tag warn\">{}works, {} failed before</span>", Icon("half", ""), number(failed)),
     };
     let mut times = attempts.took.clone();
     times.sort_unstable();
@@ -287,7 +309,8 @@ fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row
         format!("{} {words}", time.short(*at))
     });
     Row {
-        receiver: Html(format!("<bdi>{}</bdi>", Shown(receiver))),
+        receiver: receiver.to_owned(),
+        is_first: false,
         integration: Html(Shown(name).to_string()),
         outcome: Html(outcome),
         spark: spark(attempts),
@@ -330,4 +353,36 @@ fn config_lines(original: &str) -> Html {
         let _ = write!(out, "<span>{line}</span>");
     }
     Html(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        decision_log::{Attempt, Slot},
+        ui::testing::{decision, noon},
+    };
+
+    #[test]
+    fn repeated_failures_count_until_their_last_repetition() {
+        let (took, error) = (std::time::Duration::ZERO, Some("refused".to_owned()));
+        let failures = Decision {
+            count: 7,
+            integration: Some(Slot { kind: "email".into(), index: 0 }),
+            attempt: Some(Attempt {
+                number: 11,
+                sent: noon(),
+                took,
+                error: error.clone(),
+                kind: None,
+                handed_over: false,
+            }),
+            ..decision(Outcome::Failed, 70, 2)
+        };
+        let mut all = BTreeMap::new();
+        note(&mut all, &failures, noon());
+        let attempts = all.values().next().unwrap();
+        assert_eq!(attempts.failed[SLOTS - 4..], [0, 2, 2, 3]);
+        assert_eq!(attempts.last, Some((failures.last, error)));
+    }
 }

@@ -9,10 +9,13 @@ use http_body_util::Full;
 
 use super::request::escaped;
 use crate::{
+    alert::Labels,
     api::{
         Api,
         testing::{api, text},
     },
+    clock::Time,
+    decision_log::{Alert, Decision, Group, Muted, Outcome, Status, Why},
     silence::State,
     web::{WebOptions, testing::TestServer},
 };
@@ -149,6 +152,25 @@ pub(super) async fn post_many(api: &Arc<Api>, name: &str, count: usize) {
     let request = crate::api::testing::request("POST", "/alerts", &serde_json::to_string(&alerts).unwrap());
     let (status, body) = text(api.handle("/alerts", "/alerts", request).await).await;
     assert_eq!(status, 200, "{body}");
+}
+
+pub(super) fn noon() -> Time {
+    "2026-11-22T12:00:00Z".parse().unwrap()
+}
+
+/// A decision about one firing alert, first and last made so many minutes before [`noon`].
+pub(super) fn decision(outcome: Outcome, first: i64, last: i64) -> Decision {
+    let labels = Labels::from_pairs([("alertname", "A")]);
+    let alert = Alert {
+        fingerprint: labels.fingerprint(),
+        labels: Some(labels.clone()),
+        status: Status::Firing,
+        notified: matches!(outcome, Outcome::Notified | Outcome::Failed),
+        muted: (outcome == Outcome::Muted).then(|| Arc::new(Muted::Silences(Vec::new()))),
+    };
+    let group = Arc::new(Group { key: "{}".into(), labels, route: "{}".into() });
+    let [at, last] = [first, last].map(|minutes| noon() - chrono::TimeDelta::minutes(minutes));
+    Decision { at, last, alerts: vec![alert], ..Decision::new(outcome, Why::FirstNotification, "pager".into(), group) }
 }
 
 pub(super) fn unescaped(text: &str) -> String {

@@ -1,5 +1,6 @@
 //! Pages as their users see them, through the server: without a script, as every browser can.
 
+mod buttons;
 mod choices;
 mod list;
 mod live;
@@ -194,7 +195,8 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     let silence = resolved(&path, &made.location.unwrap());
     let shown = browser.page(&silence).await;
     assert!(
-        shown.contains("Silence created; silences 2 alerts") && shown.contains("href=\"https://tracker.example/1\""),
+        shown.contains("Silence</a> created; silences 2 alerts")
+            && shown.contains("href=\"https://tracker.example/1\""),
         "{shown}"
     );
     assert!(browser.page("/alerts").await.contains("2 silenced"));

@@ -11,12 +11,13 @@ use http::StatusCode;
 use super::{
     context::Context,
     decision_text::{self, Event},
-    forecast,
+    distinct, forecast,
+    history::{self, History},
     html::{self, Html, Icon, LabelLink, Plain, Shown, count, cut, is_web_url, listing, matcher},
     layout::{Layout, Tab},
     list_query::ListQuery,
     receivers,
-    request::PageRequest,
+    request::{PageRequest, escaped},
     response::render,
     rows::{RowWriter, annotations},
     snapshot::{AlertState, Group, ShownAlert},
@@ -28,7 +29,7 @@ use crate::{
     api::Answer,
     clock::{Time, delta},
     config::Route,
-    decision_log::{Cursor, Decision, Outcome, Query, Reader},
+    decision_log::{Cursor, Decision, LIMIT_MAX, Outcome, Query, Reader},
     dispatch::{Dispatcher, IntegrationStatus},
 };
 
@@ -42,15 +43,25 @@ const GROUPS_MAX: usize = 8;
 struct WhyPage {
     layout: Layout,
     name: Html,
+    identity: Html,
     labels: Vec<Html>,
     verdict: Verdict,
-    silence: Option<String>,
+    actions: Vec<Action>,
+    history: Option<History>,
     source: Option<String>,
     steps: Vec<Step>,
     events: Vec<Event>,
     events_note: Html,
     more: Option<String>,
     annotations: Vec<(Html, Html)>,
+}
+
+/// A button beside the verdict. The first one is highlighted.
+struct Action {
+    text: &'static str,
+    href: String,
+    /// The field that a POST sends; `None` for a link.
+    field: Option<(&'static str, String)>,
 }
 
 struct Verdict {
@@ -73,6 +84,7 @@ struct Explanation<'s> {
     cx: &'s Context<'s>,
     request: &'s PageRequest,
     writer: &'s RowWriter<'s>,
+    fingerprint: Fingerprint,
     alert: Option<Alert>,
     shown: Option<&'s ShownAlert>,
     /// Its groups, with the state of each integration.
@@ -81,7 +93,14 @@ struct Explanation<'s> {
 }
 
 /// Also explains a deleted alert, as long as the decision log has it.
-pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatcher: &Dispatcher, id: &str) -> Answer {
+pub async fn page(
+    cx: &Context<'_>,
+    alerts: &Alerts,
+    decisions: &Reader,
+    dispatcher: &Dispatcher,
+    id: &str,
+    may_test: bool,
+) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let Some(fingerprint) = u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16).map(Fingerprint) else {
         return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f.");
@@ -101,17 +120,25 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatc
     let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
         return cx.not_found("No alert of this fingerprint is known, and no decision about one is remembered.");
     };
+    let whole_day = if found.next.is_some() || log_query.cursor.is_some() {
+        let since = Some(request.time.now - history::PERIOD);
+        Some(decisions.pages(&Query { since, limit: LIMIT_MAX, cursor: None, ..log_query }, 2).await)
+    } else {
+        None
+    };
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: cx.node_names() };
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
     let groups = groups.map(|group| (group, dispatcher.integration_statuses_for(&group.info, Some(&labels)))).collect();
-    let explanation = Explanation { cx, request, writer: &writer, alert, shown, groups, decisions: &found.decisions };
+    let explanation =
+        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, decisions: &found.decisions };
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
     let page = WhyPage {
         layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
         name: Html(format!("<bdi>{}</bdi>", Shown(name))),
+        identity: distinct::labels(&labels, &[]),
         labels: labels
             .iter()
             .map(|(name, value)| {
@@ -122,11 +149,14 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts, decisions: &Reader, dispatc
                 })
             })
             .collect(),
-        silence: (request.may_write() && shown.is_some())
-            .then(|| request.to("silences/new").with("from", &fingerprint.to_string()).done()),
+        actions: explanation.actions(may_test),
+        history: decisions.is_on().then(|| {
+            let firing_since = shown.map(|shown| shown.starts_at);
+            History::of(&request.time, fingerprint, firing_since, whole_day.as_ref().unwrap_or(&found))
+        }),
         source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
         steps: explanation.steps(&labels, &route_paths(dispatcher, &cx.config.route, &labels)),
-        events: decision_text::events(request, &found, Some(fingerprint)),
+        events: decision_text::events(cx, found.decisions.iter(), fingerprint, &found, DECISIONS_MAX),
         events_note: decision_text::sources_note(cx, &found),
         more: found
             .next
@@ -162,6 +192,38 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
 }
 
 impl Explanation<'_> {
+    fn actions(&self, may_test: bool) -> Vec<Action> {
+        let Some(shown) = self.shown else { return Vec::new() };
+        let link = |text, path: &str| Action { text, href: self.request.to(path).done(), field: None };
+        let post =
+            |text, path: &str, name, value: &str| Action { field: Some((name, value.to_owned())), ..link(text, path) };
+        let mut actions = Vec::new();
+        let fails = |status: &IntegrationStatus| status.delivery.as_ref().is_some_and(|delivery| delivery.failures > 0);
+        let failing = self.integrations().find(|(_, status)| fails(status));
+        if let Some((group, _)) = failing.filter(|_| shown.state() == AlertState::Active) {
+            let receiver = &*group.info.receiver.name;
+            actions.push(link("Show the receiver", &format!("status#r-{}", escaped(receiver))));
+            actions.extend(may_test.then(|| post("Send a test", "status/test", "receiver", receiver)));
+        }
+        if !self.request.may_write() {
+            return actions;
+        }
+        let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
+        let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
+        actions.extend(match (self.cx.snapshot.acknowledgement(shown), silences.max_by_key(|each| each.ends_at)) {
+            (Some(silence), _) => [post("Hand back", "silences/expire", "id", silence.id.as_str()), editor],
+            (None, Some(silence)) => {
+                let id = silence.id.as_str();
+                let extend = format!("silences/{}/extend", escaped(id));
+                [post("Extend 2 h", &extend, "id", id), post("End silence", "silences/expire", "id", id)]
+            }
+            (None, None) => {
+                [post("Acknowledge", "silences/acknowledge", "from", &self.fingerprint.to_string()), editor]
+            }
+        });
+        actions
+    }
+
     /// The time of the last firing notification, and all integrations that got one, as HTML.
     fn notified(&self) -> Option<(Time, String)> {
         let last = self.integrations().filter_map(|(_, integration)| integration.fired).max()?;
@@ -218,9 +280,15 @@ impl Explanation<'_> {
         }
         if let Some((at, to)) = self.notified() {
             let repeats = self.groups.iter().filter_map(|(group, integrations)| {
-let interval = delta(group.info.route.repeat_interval);
-let repeat = integrations.iter().filter_map(|integration| integration.fired).max()? + interval;
-Some(Html(format!("<bdi>{}</bdi>: nothing until <b>{}</b> (repeat after {}), unless the group changes. Next check at {}.", Shown(&group.info.receiver.name), time.clock(repeat), length(interval), time.clock(group.info.next_flush)))) });
+                let interval = delta(group.info.route.repeat_interval);
+                let repeat = integrations.iter().filter_map(|integration| integration.fired).max()? + interval;
+                Some(Html(format!(
+                    "<bdi>{}</bdi>: next repeat at <b>{}</b> (after {}), unless the group changes.",
+                    Shown(&group.info.receiver.name),
+                    time.clock(repeat),
+                    length(interval)
+                )))
+            });
             let texts = repeats.collect();
             return Verdict {
                 class: "",
@@ -270,6 +338,14 @@ Some(Html(format!("<bdi>{}</bdi>: nothing until <b>{}</b> (repeat after {}), unl
                 self.request.time.clock(*at)
             )));
         }
+        if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
+            let time = &self.request.time;
+            let (since, until) = (time.short(silence.starts_at), time.short(forecast::latest_end(silence)));
+            let note = Shown(silence.acknowledgement().unwrap_or_default());
+            texts.insert(0, Html(format!("“{note}”. Silenced until it resolves, {until} at the latest.")));
+            let title = Html(format!("<bdi>{}</bdi> is on it since {since}.", Shown(&silence.created_by)));
+            return Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title, texts };
+        }
         let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
         if let Some(last) = silences.max_by_key(|silence| silence.ends_at).filter(|_| shown.inhibited_by.is_none()) {
             texts.push(forecast::after_silence(
@@ -288,7 +364,11 @@ Some(Html(format!("<bdi>{}</bdi>: nothing until <b>{}</b> (repeat after {}), unl
     /// The verdict for an alert that no longer fires.
     fn resolved(&self) -> Verdict {
         let time = &self.request.time;
-        let notified = self.decisions.iter().find(|decision| decision.outcome == Outcome::Notified);
+        let notified = self.decisions.iter().find(|decision| {
+            let is_left_out =
+                decision.alerts.iter().any(|alert| alert.fingerprint == self.fingerprint && !alert.notified);
+            decision.outcome == Outcome::Notified && !is_left_out
+        });
         let title = match &self.alert {
             Some(alert) => format!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
             None => "Resolved; only the decision log still has it.".to_owned(),

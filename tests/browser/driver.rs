@@ -174,6 +174,10 @@ impl Window<'_> {
         self.devtools("Emulation.setTimezoneOverride", &json!({"timezoneId": zone}));
     }
 
+    pub fn clear_cookies(&self) {
+        self.devtools("Network.clearBrowserCookies", &json!({}));
+    }
+
     pub fn set_colour_scheme(&self, scheme: &str) {
         self.devtools(
             "Emulation.setEmulatedMedia",

@@ -4,11 +4,14 @@
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
+mod clicks;
 mod cross_origin;
 mod driver;
 mod list;
 mod live;
+mod night;
 mod receivers;
+mod silencing;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;

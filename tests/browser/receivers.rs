@@ -73,7 +73,8 @@ fn the_end_of_a_silence_notifies_as_predicted() {
         "createdBy": "mira", "comment": "x", "startsAt": Utc::now().to_rfc3339(),
         "endsAt": (Utc::now() + TimeDelta::seconds(5)).to_rfc3339()});
     let created: Value = serde_json::from_str(&server.post("/api/v2/silences", &silence).unwrap().1).unwrap();
-    let path = format!("/silences/{}", created["silenceID"].as_str().unwrap());
+    let id = created["silenceID"].as_str().unwrap();
+    let path = format!("/silences/{id}");
     see(&server, &format!("/why/{alert}"), repeat);
     let page = see(&server, &format!("{path}/expire"), "mail is notified at");
     let at = page.split("gets a repeat at <time datetime=\"").nth(1).unwrap().split('"').next().unwrap();
@@ -81,6 +82,6 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     assert!((238..=240).contains(&minutes), "{minutes}");
 
     mail.wait("mail is notified again", |received| (received.len() == 2).then_some(()));
-    see(&server, &format!("{path}?done=expired"), repeat);
+    see(&server, &format!("{path}?done=expired&id={id}"), repeat);
     assert_eq!(pager.wait("the pager's notifications", |received| Some(received.len())), 1);
 }

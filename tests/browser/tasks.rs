@@ -38,6 +38,8 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
     };
     let silence = make("Alert03", "swap PSU, https://tracker.example.net/INFRA-4471");
     make("NoSuch", EVIL);
+    make("Alert04", "ACK! disk ordered");
+    make("Backup", "EVERY! tuesday 02:00-04:00 Europe/Berlin patch night");
     vec![
         ("alerts", "/alerts".to_owned()),
         ("alerts-flat", "/alerts?view=flat".to_owned()),
@@ -47,14 +49,14 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
         ("alerts-silenced", "/alerts?state=silenced&state=inhibited".to_owned()),
         ("silences", "/silences".to_owned()),
         ("silences-none", "/silences?state=pending".to_owned()),
-        ("silence", format!("/silences/{silence}")),
+        ("silence", format!("/silences/{silence}?done=created&id={silence}")),
         ("silence-new", format!("/silences/new?from={}", of("HostDown"))),
         ("silence-each", format!("/silences/new?pick={}&pick={}", of("HostDown"), of(EVIL))),
         ("silence-name", format!("/silences/new?from={}&scope=name", of("HostDown"))),
         ("silence-evil", format!("/silences/new?from={}", of(EVIL))),
         ("silence-edit", format!("/silences/{silence}/edit")),
         ("silence-expire", format!("/silences/{silence}/expire")),
-        ("why", "/why".to_owned()),
+        ("why", "/why?from=2024-01-01T00:00".to_owned()),
         ("why-notified", format!("/why/{}", of("PostgresDown"))),
         ("why-suppressed", format!("/why/{}", of("InstanceUnreachable"))),
         ("why-failing", format!("/why/{}", of("QueueNotDraining"))),
@@ -240,7 +242,6 @@ impl User<'_> {
         w.screenshot("editor");
         w.click_on(".sendbar .btn.go");
         w.see_text(".note.d", "Silence created; silences 2 alerts");
-        w.see_text(".cm a", "tracker.example.net");
         w.screenshot("silence-made");
         self.go("/alerts");
         w.see_text("#suppressed + .gs .meta", "2 silenced");
@@ -252,9 +253,11 @@ impl User<'_> {
         self.go("/alerts?filter=alertname%3D%22PostgresDown%22");
         w.click_on(".g-acts a[href*='silences/new']");
         w.see_text("#pn", "Silences 1 alert now");
-        // Author and comment are remembered by this browser.
+        // The last author is filled in. The last comment is only offered.
         let author = w.see("#au");
         assert_eq!(w.value(&author), "mira");
+        assert_eq!(w.value(&w.see("#cm")), "");
+        w.click(&w.see_text("#last-comment", "swap PSU"));
         w.click_on(".sendbar .btn.go");
         w.see_text(".note.d", "Silence created; silences 1 alert");
         let undo = w.see_text(".note.d button", "Undo");
@@ -283,9 +286,12 @@ impl User<'_> {
         let w = self.window;
         self.go("/silences");
         w.see_text(".sil", "swap PSU");
+        w.see_text(".cm a", "tracker.example.net");
         w.screenshot("silences");
         let extend = w.see_text(".sil .btn", "Extend");
         w.click(&extend);
+        w.see_text(".note.d", "Silence extended");
+        w.click(&w.see_text(".sil .btn", "Edit"));
         w.see_text("h1", "Edit silence");
         w.see_text("#endsay", "in 4 h");
         w.click_on(".sendbar .btn.go");
@@ -368,12 +374,14 @@ impl User<'_> {
         w.go(href.as_str().unwrap());
         w.see_text("h1", "Not delivered to broken");
         w.screenshot("why-failing");
+        w.see_text(".verdict .btn.go", "Show the receiver");
         self.go("/why");
-        w.see_text(".ev", "Delivered to");
+        w.see_text(".finding", "notified");
         w.type_into("#q", "InstanceUnreachable");
         w.type_into("#q", ENTER);
-        let alert = w.see_text(".lnk a", "InstanceUnreachable");
-        w.click(&alert);
+        w.see_text(".chip", "InstanceUnreachable");
+        w.click(&w.see_text(".finding summary", "InstanceUnreachable"));
+        w.click_on(".finding[open] .btn");
         w.see_text("h1", "inhibited by");
         w.see_text(".steps .stop", "HostDown");
         w.screenshot("why-suppressed");
@@ -459,6 +467,8 @@ impl User<'_> {
         w.click_on(".sendbar .btn.go");
         w.see_text(".note.d", "Silence created");
         self.go("/silences");
+        w.click(&w.see_text(".sil .btn", "Extend 2 h"));
+        w.see_text(".note.d", "Silence extended");
         let expire = w.see_text(".sil .btn", "Expire");
         w.click(&expire);
         let sure = w.see_text("button.stop", "Expire");
@@ -497,8 +507,9 @@ impl User<'_> {
     pub fn asks_why_on_three_nodes(&self) {
         let w = self.window;
         self.go("/why?filter=alertname%3D%22PostgresDown%22");
-        let alert = w.see_text(".lnk a", "PostgresDown");
-        w.click(&alert);
+        w.see_text(".chip", "PostgresDown");
+        w.click(&w.see_text(".finding summary", "PostgresDown"));
+        w.click_on(".finding[open] .btn");
         w.see_text("h1", "Notified at");
         w.see_text(".ev", "Delivered to");
         w.see_text(".steps", "The order is");

@@ -183,61 +183,6 @@ if (selbar) {
   });
 }
 
-// ---- 8. silence editor: the preview is requested 100 ms after the last key ----
-const ed = $('#ed');
-if (ed) {
-  const cm = $('#cm'), au = $('#au');
-  if (au && !au.value) au.value = store.get('defaultCreator') || '';
-  if ($('[data-remember]') && !cm.value) cm.value = store.get('carillonComment') || '';
-  ed.addEventListener('submit', () => { store.set('carillonComment', cm.value); if (!au.readOnly) store.set('defaultCreator', au.value); });
-  let timer, asked = 0;
-  const preview = async () => {
-    const mine = ++asked, url = new URL(ed.dataset.preview, location.href);
-    for (const [k, v] of new FormData(ed)) if (k !== 'token' && k !== 'comment') url.searchParams.append(k, v);
-    const showStatus = text => { if (mine === asked) $('#pn2').textContent = text; }, wait = setTimeout(showStatus, 400, 'Loading');
-    let found; try { found = await fragment(url); } catch { showStatus('No answer: the preview is old'); return; } finally { clearTimeout(wait); }
-    if (mine !== asked || !found) return;
-    const next = $('#preview', found); if (!next) return;
-    $('#preview').replaceWith(next);
-    $('#pn2').textContent = $('#pn').textContent;
-    $('#es').replaceChildren(...$('[data-end-short]', next).cloneNode(true).childNodes);
-    $('#endsay').replaceChildren(...$('[data-end]', next).cloneNode(true).childNodes);
-    $('#sure').hidden = !next.querySelector('.note.w b')?.textContent.startsWith('This');
-    const effects = $$('[data-effects] li', next); $$('.mrow', ed).forEach((r, i) => { const w = $('.w', r); if (w) w.textContent = effects[i]?.textContent || ''; });
-  };
-  const scopes = $$('[data-ticks]');
-  const soon = () => {
-    const ticks = $$('[name=on]:checked', ed).map(box => box.value).join(' ');
-    for (const a of scopes) a.setAttribute('aria-current', String(a.dataset.ticks === ticks));
-    clearTimeout(timer); timer = setTimeout(preview, 100);
-  };
-  // Ticks the lines in place, because following the link would lose what was typed.
-  for (const a of scopes) a.addEventListener('click', ev => {
-    ev.preventDefault();
-    for (const box of $$('[name=on]', ed)) box.checked = a.dataset.ticks.split(' ').includes(box.value);
-    if ($('#more [name=on]:checked')) $('#more').open = true;
-    soon();
-  });
-  ed.addEventListener('input', ev => {
-    const row = ev.target.closest('.mrow');
-    if (row && ev.target.matches('[name=n], [name=o], [name=v]')) {
-      const [n, o, v] = ['n', 'o', 'v'].map(k => $(`[name=${k}]`, row).value);
-      $('.lb .l', row).textContent = n + o + v; $('[name=on]', row).checked = true; ev.target.removeAttribute('aria-invalid');
-    }
-    if (ev.target.matches('#ea')) $('[name=d][value=x]').checked = true;
-    soon();
-  });
-  const add = $('[data-addrow]'); if (add) add.hidden = false;
-  add?.addEventListener('click', () => {
-    const rows = $$('.mrow', $('#rows')), i = rows.length, r = rows[0].cloneNode(true), on = $('[name=on]', r);
-    $$('.f input', r).forEach(f => { f.value = ''; f.removeAttribute('aria-invalid'); }); $('.w', r).textContent = '';
-    $('.lb', r).replaceChildren(make('span', { className: 'l' }, 'new line')); on.checked = true; on.value = String(i); on.id = 'm-' + i; $('.lb', r).htmlFor = on.id;
-    $('summary', r).setAttribute('aria-label', 'Edit new line'); $('[name=v]', r).setAttribute('aria-label', 'Value of new line'); $('[name=o]', r).value = '='; $('details', r).open = true;
-    $('#rows').append(r); $('[name=n]', r).focus();
-  });
-  if (location.hash === '#long') $('#ea')?.focus();
-}
-
 // ---- 9. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
 async function copyText(text) {
   try { await navigator.clipboard.writeText(text); return true; } catch { /* below */ }

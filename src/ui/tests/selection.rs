@@ -63,6 +63,10 @@ async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
     assert!(browser.page(&next).await.contains("2 silences created"));
     let all = [errors, lag, alert("Errors", "data"), alert("Corruption", "data")];
     assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, true, false, false]);
+
+    let (action, undo) = fields(&browser.page(&next).await, "method=\"post\"");
+    browser.post(&resolved(&next, &action), &undo).await;
+    assert_eq!(browser.silences(State::Expired).len(), 2);
 }
 
 #[tokio::test]

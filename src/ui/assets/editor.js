@@ -1,0 +1,140 @@
+
+// The silence editor, and the confirmation after a change. Appended to script.js, whose helpers it uses.
+
+function dropFromAddress(...names) {
+  const url = new URL(location.href);
+  for (const name of names) url.searchParams.delete(name);
+  history.replaceState(history.state, '', url);
+}
+
+// If the editor is the first page that this browser opens, the server did not know the zone and used UTC.
+function reopenInOwnZone(form) {
+  const url = new URL(location.href), { tz, back, comment } = form.elements;
+  if (url.searchParams.has('tz')) {
+    // A URL with the form's times needs their zone. Any other may be passed on to somebody in another zone.
+    if (!url.searchParams.has('ea')) dropFromAddress('tz');
+    return;
+  }
+  const hasInput = $('#errors') || comment.value !== comment.defaultValue;
+  if (tz.value === zone || cookie('carillon_zone') || hasInput) return;
+  url.searchParams.set('tz', zone);
+  url.searchParams.set('back', back.value);
+  location.replace(url);
+}
+
+// The last comment is only offered, because a wrong reason is worse than none.
+function offerLastValues(form) {
+  const { comment, author } = form.elements, offer = $('#last-comment'), last = store.get('carillonComment');
+  // Alertmanager's pages use the same key.
+  author.value ||= store.get('defaultCreator') || '';
+  offer.hidden = !last || !!comment.value;
+  offer.textContent = `As last time: ${last}`;
+  offer.addEventListener('click', () => {
+    comment.value = last;
+    comment.focus();
+    comment.dispatchEvent(new Event('input', { bubbles: true }));
+  });
+  form.addEventListener('submit', () => {
+    store.set('carillonComment', comment.value);
+    if (author.value !== author.defaultValue) store.set('defaultCreator', author.value);
+  });
+}
+
+function showPreview(preview) {
+  const copyInto = (target, source) => $(target).replaceChildren(...$(source, preview).cloneNode(true).childNodes);
+  $('#preview').replaceWith(preview);
+  copyInto('#pn2', '#pn');
+  copyInto('#es', '[data-end-short]');
+  copyInto('#endsay', '[data-end]');
+  $('#sure').hidden = !('wide' in preview.dataset);
+  const effects = $$('[data-effects] li', preview);
+  $$('.mrow .w').forEach((cell, index) => { cell.textContent = effects[index]?.textContent || ''; });
+}
+
+// Requests the preview 100 ms after the last input.
+function keepPreviewCurrent(form) {
+  let timer, latest = 0;
+  async function update() {
+    const request = ++latest, url = new URL(form.dataset.preview, location.href), fields = new FormData(form);
+    // A comment matters only if it begins an acknowledgement or a schedule.
+    fields.set('comment', /^\s*(ACK|EVERY)!.{0,200}/s.exec(fields.get('comment'))?.[0] || '');
+    for (const name of ['back', 'author', 'an', 'av']) fields.delete(name);
+    for (const [name, value] of fields) url.searchParams.append(name, value);
+    const showStatus = text => { if (request === latest) $('#pn2').textContent = text; };
+    const slow = setTimeout(showStatus, 400, 'Loading');
+    try {
+      const preview = $('#preview', await fragment(url));
+      if (!preview) throw new Error('not a preview');
+      if (request === latest) showPreview(preview);
+    } catch {
+      showStatus('No answer: the preview is old');
+    }
+    clearTimeout(slow);
+  }
+  form.addEventListener('input', () => {
+    clearTimeout(timer);
+    timer = setTimeout(update, 100);
+  });
+}
+
+// Editing a line ticks it, and editing the end selects "exact".
+function selectEditedField({ target }) {
+  if (target.matches('#ea')) $('[name=d][value=x]').checked = true;
+  if (!target.matches('[name=n], [name=o], [name=v]')) return;
+  const line = target.closest('.mrow');
+  $('.lb .l', line).textContent = ['n', 'o', 'v'].map(name => $(`[name=${name}]`, line).value).join('');
+  $('[name=on]', line).checked = true;
+  target.removeAttribute('aria-invalid');
+}
+
+// Ticks the lines of a scope in place, because following its link would lose what was typed.
+function switchScopesInPlace(form) {
+  for (const scope of $$('[data-ticks]')) {
+    scope.addEventListener('click', event => {
+      event.preventDefault();
+      for (const box of $$('[name=on]', form)) box.checked = scope.dataset.ticks.split(' ').includes(box.value);
+      if ($('#more [name=on]:checked')) $('#more').open = true;
+      form.dispatchEvent(new Event('input'));
+      if (!form.elements.comment.value) form.elements.comment.focus();
+    });
+    form.addEventListener('input', () => {
+      const ticks = $$('[name=on]:checked', form).map(box => box.value).join(' ');
+      scope.setAttribute('aria-current', String(scope.dataset.ticks === ticks));
+    });
+  }
+}
+
+function addMatcherLine() {
+  const lines = $$('#rows .mrow'), line = lines[0].cloneNode(true), id = `m-${lines.length}`;
+  $('[data-escaped]', line)?.remove();
+  for (const field of $$('.f input', line)) {
+    field.value = '';
+    field.removeAttribute('aria-invalid');
+  }
+  Object.assign($('[name=on]', line), { id, value: lines.length, checked: true });
+  $('.lb', line).htmlFor = id;
+  $('.lb .l', line).textContent = 'new line';
+  $('.w', line).textContent = '';
+  $('summary', line).setAttribute('aria-label', 'Edit new line');
+  $('[name=v]', line).setAttribute('aria-label', 'Value of new line');
+  $('[name=o]', line).value = '=';
+  $('details', line).open = true;
+  $('#rows').append(line);
+  $('[name=n]', line).focus();
+}
+
+function setUpEditor(form) {
+  reopenInOwnZone(form);
+  if ('new' in form.dataset) offerLastValues(form);
+  form.addEventListener('input', selectEditedField);
+  switchScopesInPlace(form);
+  keepPreviewCurrent(form);
+  for (const button of $$('[data-addrow]')) {
+    button.hidden = false;
+    button.addEventListener('click', addMatcherLine);
+  }
+}
+
+if ($('#ed')) setUpEditor($('#ed'));
+// A reload or a copied link shall not repeat the confirmation and its Undo.
+if ($('#done')) dropFromAddress('done', 'id', 'count', 'was');

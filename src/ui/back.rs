@@ -1,0 +1,88 @@
+//! The page to return to after a change: a list with its filter, or the Why page of an alert.
+//!
+//! It is taken from the `Referer`, so that links need not repeat the filter, and forms pass it on in the field `back`.
+//! Both are untrusted, so the address is rebuilt from known paths and never leads to another site.
+
+use http::{HeaderMap, header};
+
+use super::request::{Address, Pairs, escaped};
+
+/// Parameters of the confirmation of an earlier change (see `done`).
+const DROPPED: [&str; 4] = ["done", "id", "count", "was"];
+
+/// A page and its query.
+#[derive(Clone, Debug)]
+pub struct Back {
+    path: String,
+    query: Pairs,
+}
+
+impl Back {
+    /// `field` is the value of `back`. If it is present, even empty, the `Referer` does not count.
+    pub fn of(field: Option<&str>, headers: &HeaderMap, external_origin: &str) -> Option<Self> {
+        if let Some(field) = field {
+            return Self::parse(field);
+        }
+        let referer = url::Url::parse(headers.get(header::REFERER)?.to_str().ok()?).ok()?;
+        let has = |name: &str, value: &str| headers.get(name).is_some_and(|found| found == value);
+        let is_own = has("sec-fetch-site", "same-origin")
+            || has("host", referer.authority())
+            || referer.origin().ascii_serialization() == external_origin;
+        Self::parse(&referer[url::Position::BeforePath..url::Position::AfterQuery]).filter(|_| is_own)
+    }
+
+    /// Reads only the end of the path, because a proxy may have added a prefix.
+    fn parse(address: &str) -> Option<Self> {
+        let (path, query) = address.split_once('?').unwrap_or((address, ""));
+        let mut segments = path.rsplit('/');
+        let path = match (segments.next()?, segments.next()) {
+            ("alerts", _) | ("", Some(_)) => "alerts".to_owned(),
+            ("silences", _) => "silences".to_owned(),
+            (id, Some("why")) => format!("why/{:016x}", u64::from_str_radix(id, 16).ok()?),
+            _ => return None,
+        };
+        Some(Back { path, query: Pairs::parse(query.as_bytes()) })
+    }
+
+    /// `root` is the relative path to the start page.
+    pub fn address(&self, root: &str) -> Address {
+        let kept = self.query.iter().filter(|(name, _)| !DROPPED.contains(name));
+        kept.fold(Address::new(format!("{root}{}", self.path)), |to, (name, value)| to.with(&escaped(name), value))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
+    use super::*;
+
+    #[test]
+    fn only_lists_and_why_pages_of_this_server_are_returned_to() {
+        for (referer, expected) in [
+            ("http://am.example/x/alerts?filter=a%3Db&done=created&id=1", Some("alerts?filter=a%3Db")),
+            ("https://outside.example/x/", Some("alerts")),
+            ("http://am.example/why/00000000000000ab", Some("why/00000000000000ab")),
+            ("http://am.example/silences/new", None),
+            ("http://prometheus.example/alerts", None),
+        ] {
+            let headers = [(header::HOST, "am.example"), (header::REFERER, referer)];
+            let headers = HeaderMap::from_iter(headers.map(|(name, value)| (name, value.parse().unwrap())));
+            let back = Back::of(None, &headers, "https://outside.example");
+            assert_eq!(back.map(|back| back.address("").done()).as_deref(), expected, "{referer}");
+            assert!(Back::of(Some(""), &headers, "").is_none());
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_field_stays_on_this_server(field in r"(?s)(//|https://|\.\./)?[^?]{0,9}/(alerts|silences|why/a|)\?.{0,20}") {
+            let address = Back::parse(&field).unwrap().address("").done();
+            let path = address.split('?').next().unwrap();
+            prop_assert!(["alerts", "silences", "why/000000000000000a"].contains(&path));
+            prop_assert!(address.bytes().all(|byte| byte.is_ascii_graphic()));
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The editor silences what was meant, and what the pages promise happens. The cases check the server, not the wording.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::{
+    night::{Night, pod_alert, run_cases, time},
+    support::pass,
+};
+
+#[test]
+fn silences_do_what_the_pages_say() {
+    run_cases(&[
+        two_selected_alerts_silence_no_third,
+        one_alert_does_not_silence_a_later_neighbour,
+        the_promised_notification_follows_an_expiry,
+        the_preview_names_every_receiver,
+        untouched_values_stay_as_they_are,
+        the_first_page_of_a_browser_uses_its_zone,
+    ]);
+}
+
+fn two_selected_alerts_silence_no_third(night: &Night<'_>) {
+    night.go(&format!("/silences/new?pick={}&pick={}", night.fingerprint("cart-1"), night.fingerprint("postgres-1")));
+    night.create_silence();
+    night.server.post_alerts(&json!([
+        pod_alert("DataCorruption", "data", "postgres-2"),
+        pod_alert("CrashLooping", "data", "postgres-3"),
+    ]));
+    assert_eq!(night.silenced_pods(), ["cart-1", "postgres-1"]);
+}
+
+fn one_alert_does_not_silence_a_later_neighbour(night: &Night<'_>) {
+    night.go(&format!("/silences/new?from={}", night.fingerprint("cart-1")));
+    night.create_silence();
+    night.server.post_alerts(&json!([pod_alert("CrashLooping", "cart", "database-1")]));
+    assert_eq!(night.silenced_pods(), ["cart-1"]);
+}
+
+fn the_promised_notification_follows_an_expiry(night: &Night<'_>) {
+    let id = night.silence("cart-1");
+    // Longer than `group_interval`.
+    pass(Duration::from_millis(1500));
+    night.go(&format!("/silences/{id}/expire"));
+    let promise = night.window.text(&night.window.see(".lead p"));
+    night.window.click_on("button.stop");
+    night.window.see_text(".note.d", "Silence expired");
+    night.wait_for_page("cart-1", 1);
+    assert!(promise.contains("pager is notified at"), "{promise}");
+}
+
+fn the_preview_names_every_receiver(night: &Night<'_>) {
+    night.go(&format!("/silences/new?from={}", night.fingerprint("postgres-1")));
+    let preview = night.window.text(&night.window.see("#preview"));
+    assert!(preview.contains("pager") && preview.contains("legacy"), "{preview}");
+}
+
+fn untouched_values_stay_as_they_are(night: &Night<'_>) {
+    let values = ["\n a\nb\r\nc\r\\n\0 ", "\"quoted\" 'too' &amp; <b>", r"C:\new\dir\", " spaces\t "];
+    let mut matchers = Vec::from(values.map(|value| json!({"name": "v", "value": value, "isRegex": false})));
+    matchers.extend(values.map(|name| json!({"name": name, "value": r"\d+ ", "isRegex": true})));
+    let annotations: serde_json::Map<_, _> = values.iter().map(|value| ((*value).to_owned(), json!(value))).collect();
+    let id = night.post_silence(json!({"matchers": matchers, "annotations": annotations,
+        "comment": values.concat(), "createdBy": values.concat()}));
+    let stored = || {
+        let mut silence = night.server.get(&format!("/api/v2/silence/{id}"));
+        silence["updatedAt"].take();
+        silence
+    };
+    let before = stored();
+    night.go(&format!("/silences/{id}/edit"));
+    night.window.click_on(".sendbar .btn.go");
+    night.window.see_text(".note.d", "Silence changed");
+    assert_eq!(stored(), before);
+}
+
+fn the_first_page_of_a_browser_uses_its_zone(night: &Night<'_>) {
+    night.window.set_zone("Asia/Bangkok");
+    night.go("/silences/new?filter=pod%3Dcart-1");
+    night.window.see_text(".foot", "Asia/Bangkok");
+    night.click(".durs label", "08:00");
+    night.create_silence();
+    assert_eq!(time(&night.silences("active")[0]["endsAt"]).format("%H:%M").to_string(), "01:00");
+}
