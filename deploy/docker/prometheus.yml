@@ -1,4 +1,4 @@
-# The same for both servers: each posts to all three nodes, and people hear of an alert once.
+# The same for both servers: each posts to all three nodes, and each alert is notified once.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

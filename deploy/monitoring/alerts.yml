@@ -3,8 +3,8 @@
 groups:
   - name: carillon
     rules:
-      # Fires always. Route it to a service that raises an alarm when it stops hearing of it: only so is somebody told
-      # when nobody can be told.
+      # Fires always. Route it to a service that raises an alarm when it stops arriving. Nothing else can report
+      # that notifications are down.
       - alert: Watchdog
         expr: vector(1)
         labels: {severity: none}
@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Prometheus sees no node
-          description: No node answers scrapes. Whether they can notify anybody is not known; the Watchdog tells.
+          description: No node answers scrapes. Whether they can notify anybody is not known; check whether the Watchdog arrives.
 
       - alert: CarillonNotificationsFail
         expr: |
@@ -27,7 +27,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
-          description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. What is owed is kept and tried again; the log says why it fails."
+          description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are kept and retried; the log says why it fails."
 
       - alert: CarillonNothingDelivered
         expr: |
@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Nothing is delivered by {{ $labels.integration }}"
-          description: "Every attempt of the last half hour failed, on every node. People are not told of alerts that take this way."
+          description: "Every attempt of the last half hour failed, on every node. People are not notified through this integration."
 
       - alert: CarillonNotificationsWait
         expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[10m])) > 0

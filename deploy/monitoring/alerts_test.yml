@@ -3,7 +3,7 @@ rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
-  - name: a full disk is told after two minutes
+  - name: a full disk is reported after two minutes
     interval: 1m
     input_series:
       - series: 'alertmanager_store_degraded{job="am",instance="a"}'
@@ -19,7 +19,7 @@ tests:
               summary: a cannot write to its disk
               description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or mend the volume.
 
-  - name: a node that sees two of three is told, those of a whole cluster are not
+  - name: a node that sees two of three is reported, those of a whole cluster are not
     interval: 1m
     input_series:
       - series: 'alertmanager_cluster_members{job="am",instance="a"}'
@@ -45,7 +45,7 @@ tests:
               summary: c does not see all nodes
               description: "It sees 2. Nodes that do not see each other each do the whole work: notifications may come twice."
 
-  - name: one integration that delivers nothing is told, one that fails now and then is not
+  - name: one integration that delivers nothing is reported, one that fails now and then is not
     interval: 1m
     input_series:
       - series: 'alertmanager_notification_requests_total{job="am",instance="a",integration="email"}'
@@ -63,16 +63,16 @@ tests:
           - exp_labels: {severity: critical, job: am, integration: email}
             exp_annotations:
               summary: Nothing is delivered by email
-              description: Every attempt of the last half hour failed, on every node. People are not told of alerts that take this way.
+              description: Every attempt of the last half hour failed, on every node. People are not notified through this integration.
       - eval_time: 45m
         alertname: CarillonNotificationsFail
         exp_alerts:
           - exp_labels: {severity: warning, job: am, instance: a, integration: email}
             exp_annotations:
               summary: email fails on a
-              description: Over a tenth of the attempts to deliver by email fail. What is owed is kept and tried again; the log says why it fails.
+              description: Over a tenth of the attempts to deliver by email fail. Undelivered notifications are kept and retried; the log says why it fails.
 
-  - name: two configurations in one cluster are told
+  - name: two configurations in one cluster are reported
     interval: 1m
     input_series:
       - series: 'alertmanager_config_hash{job="am",instance="a"}'

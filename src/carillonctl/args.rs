@@ -61,18 +61,18 @@ pub enum Output {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Look at alerts and post them.
+    /// List and add alerts.
     #[command(subcommand)]
     Alert(AlertCommand),
-    /// Look at silences and change them.
+    /// List and change silences.
     #[command(subcommand)]
     Silence(SilenceCommand),
     /// Check configuration files and the templates that they name.
     CheckConfig(CheckConfigArgs),
-    /// Look at the cluster.
+    /// Show the cluster.
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Look at configuration and what it does.
+    /// Show the configuration and its routes.
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Work with templates.
