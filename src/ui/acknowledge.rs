@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     api::Answer,
-    silence::{ACK_PREFIX, Draft, Silences},
+    silence::{Draft, Silences},
 };
 
 #[derive(Template)]
@@ -35,11 +35,16 @@ struct NamePage {
 pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let target = if request.form.has("from") { &request.form } else { &request.query };
-    let ids = selection::fingerprints(target.all("from"));
+    let ids = selection::fingerprints(target.all("from").take(1));
     let filter = Filter::parse(target.all("filter"), None, std::iter::empty(), cx.mode);
     let selected =
         if ids.is_empty() { members(cx, &filter) } else { ids.iter().filter_map(|id| snapshot.find(*id)).collect() };
-    let Some(first) = selected.first() else {
+    let lines = if ids.is_empty() {
+        selection::shared_lines(&selected, &filter)
+    } else {
+        selection::exact_lines(snapshot, &selected)
+    };
+    let (Some(first), Some(lines)) = (selected.first(), lines) else {
         let text = "<b>Nothing to acknowledge:</b> the alert no longer fires.";
         return saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned())));
     };
@@ -49,28 +54,16 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
         let ids = std::slice::from_ref(&existing.id);
         return see_other(&done::address(request, Change::AlreadyAcknowledged, ids).done());
     }
-    let with_target = |path: &str| {
-        let pairs = target.iter().filter(|(name, _)| matches!(*name, "from" | "filter"));
-        pairs.fold(request.to(path), |to, (name, value)| to.with(name, value)).with("back", &request.back_field())
-    };
-    let lines = if ids.is_empty() {
-        selection::shared_lines(&selected, &filter)
-    } else {
-        selection::exact_lines(snapshot, &selected)
-    };
-    let Some(lines) = lines else {
-        // No single silence matches just these alerts, so the user has to see the preview.
-        let editor = with_target("silences/new").with("for", "10m");
-        return see_other(&editor.with("comment", &format!("{ACK_PREFIX} acknowledged")).done());
-    };
     let Some(author) = author(request) else {
+        let pairs = target.iter().filter(|(name, _)| matches!(*name, "from" | "filter"));
+        let action = pairs.fold(request.to("silences/acknowledge"), |to, (name, value)| to.with(name, value));
         let page = NamePage {
             layout: cx.layout(Tab::Alerts, "Acknowledge"),
             subject: match selected.len() {
                 1 => alert_summary(first.labels()),
                 n => count(n, "alert", "alerts"),
             },
-            action: with_target("silences/acknowledge").done(),
+            action: action.with("back", &request.back_field()).done(),
             cancel: request.back_or("alerts"),
         };
         return render(StatusCode::OK, &page);

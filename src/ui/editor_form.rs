@@ -173,6 +173,9 @@ impl Form {
         if self.comment.trim().is_empty() && self.repeat != Repeat::Unchanged {
             errors.push(Html("<b>A comment is missing.</b> Say why, and where to read more.".to_owned()));
         }
+        if self.lines.is_blank() {
+            errors.push(Html("<b>The labels are missing.</b> Say what to silence.".to_owned()));
+        }
         if self.author.trim().is_empty() {
             errors.push(Html("<b>An author is missing.</b> Who is to be asked about this?".to_owned()));
         }

@@ -149,7 +149,11 @@ fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) 
         return Html("Nobody will be notified because of this: no alert becomes active.".to_owned());
     }
     let critical = active.iter().filter(|alert| alert.severity.rank() == 0).count();
-    let worst = if critical == 0 { String::new() } else { format!(", {critical} of them critical") };
+    let worst = match (critical, active.len()) {
+        (0, _) => String::new(),
+        (_, 1) => "; it is critical".to_owned(),
+        _ => format!(", {critical} of them critical"),
+    };
     let start = |alert: &ShownAlert| {
         alert.silenced_by.iter().filter_map(|id| Some(cx.snapshot.silences.get(id)?.starts_at)).min()
     };

@@ -62,7 +62,9 @@ pub fn after_silence(cx: &Context<'_>, dispatcher: &Dispatcher, alerts: &[Releas
         let (first, last) = (cx.request.time.short(first), cx.request.time.short(last));
         let time =
             if first.text() == last.text() { format!("at {last}") } else { format!("between {first} and {last}") };
+        let fails = cx.snapshot.failing.iter().any(|failing| *failing.name == *receiver);
         let text = match outcome {
+            Outcome::NextFlush | Outcome::Repeat if fails => format!("is tried {time} but currently fails"),
             Outcome::NextFlush => format!("is notified {time}"),
             Outcome::Repeat => format!("was already notified and gets a repeat {time}"),
             Outcome::Muted => format!("is not notified {time} because its route is muted"),

@@ -103,6 +103,7 @@ impl History {
             n => format!("Fired {n} times"),
         };
         let notifications = count(notifications, "notification", "notifications");
+        let since = firing_since.map_or(since, |from| since.min(from.max(start)));
         let mut legend = slots.to_vec();
         legend.sort_unstable();
         legend.dedup();

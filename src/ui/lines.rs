@@ -121,6 +121,11 @@ impl Lines {
         Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")])
     }
 
+    /// Whether the form is still as [`Self::blank`] made it.
+    pub fn is_blank(&self) -> bool {
+        self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
+    }
+
     /// The index from which all lines are unticked. The page folds those.
     pub fn folded_from(&self) -> usize {
         self.0.iter().rposition(|line| line.on).map_or(self.0.len(), |last| last + 1)

@@ -5,6 +5,9 @@
 //! `cluster`, `routes`, `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is
 //! silenced, inhibited or muted; the pages call a flush a *check*.
 //!
+//! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
+//! the page that it came from (`back`), which confirms it (`done`).
+//!
 //! Every page works without a script. The one in `assets` adds live updates (`stream`, `live`), suggestions (`suggest`)
 //! and shortcuts. Links are relative, so that they work below any prefix and behind proxies. Sockets and authentication
 //! belong to `web`.

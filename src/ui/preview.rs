@@ -3,7 +3,7 @@
 use super::{
     context::Context,
     distinct, forecast,
-    html::{Html, Plain, Shown, count, number},
+    html::{Breakable, Html, Plain, Shown, count, number},
     lines::Lines,
     receivers,
     request::{PageRequest, escaped},
@@ -84,6 +84,10 @@ impl Preview {
             .collect();
         let mut preview = Preview::default();
         preview.describe_times(request, times);
+        if lines.is_blank() {
+            preview.headline = "No labels yet".to_owned();
+            return preview;
+        }
         let chosen = lines.chosen().count();
         if lines.errors().next().is_some() || chosen == 0 {
             preview.headline =
@@ -274,5 +278,5 @@ impl<'s> Tally<'s> {
 
 fn listed(alert: &ShownAlert, all: &[&Labels]) -> (Html, Html, Html) {
     let name = if alert.name().is_empty() { "no name" } else { alert.name() };
-    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Shown(name))), distinct::labels(alert.labels(), all))
+    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Breakable(name))), distinct::labels(alert.labels(), all))
 }

@@ -340,11 +340,12 @@ pub async fn detail_page(
     let history = LastSilenced::query(decisions, std::iter::once(&*silence)).await;
     let mut view = SilenceView::of(request, snapshot, &silence, state, &effects, &history);
     view.is_alone = true;
-    let alerts: Vec<&ShownAlert> = match state {
+    let mut alerts: Vec<&ShownAlert> = match state {
         State::Active => snapshot.alerts.iter().filter(|alert| alert.silenced_by.contains(&silence.id)).collect(),
         State::Pending => matching(snapshot, &silence),
         State::Expired => Vec::new(),
     };
+    alerts.sort_by_key(|alert| alert.severity.rank());
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: Vec::new() };
     let title = Title::without(&common_labels(&alerts));

@@ -308,6 +308,7 @@ async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
     for (changes, complaint) in [
         (&[("comment", " ")][..], "A comment is missing"),
         (&[("author", "")], "An author is missing"),
+        (&[("v", "")], "The labels are missing"),
         (&[("on", "7")], "No line is ticked"),
         (&[("v", "("), ("o", "=~")], "missing closing )"),
         (&[("n", "")], "A line has no label name"),

@@ -198,8 +198,7 @@ impl Explanation<'_> {
         let post =
             |text, path: &str, name, value: &str| Action { field: Some((name, value.to_owned())), ..link(text, path) };
         let mut actions = Vec::new();
-        let fails = |status: &IntegrationStatus| status.delivery.as_ref().is_some_and(|delivery| delivery.failures > 0);
-        let failing = self.integrations().find(|(_, status)| fails(status));
+        let failing = self.groups.iter().find(|(group, _)| group.failure.is_some());
         if let Some((group, _)) = failing.filter(|_| shown.state() == AlertState::Active) {
             let receiver = &*group.info.receiver.name;
             actions.push(link("Show the receiver", &format!("status#r-{}", escaped(receiver))));
@@ -215,7 +214,12 @@ impl Explanation<'_> {
             (None, Some(silence)) => {
                 let id = silence.id.as_str();
                 let extend = format!("silences/{}/extend", escaped(id));
-                [post("Extend 2 h", &extend, "id", id), post("End silence", "silences/expire", "id", id)]
+                // If other alerts would become active too, the confirmation page says so first.
+                let end = match self.cx.snapshot.silenced_counts.get(&silence.id) {
+                    Some(1) => post("End silence", "silences/expire", "id", id),
+                    _ => link("End silence", &format!("silences/{}/expire", escaped(id))),
+                };
+                [post("Extend 2 h", &extend, "id", id), end]
             }
             (None, None) => {
                 [post("Acknowledge", "silences/acknowledge", "from", &self.fingerprint.to_string()), editor]
@@ -244,16 +248,17 @@ impl Explanation<'_> {
     fn failing(&self) -> Option<Verdict> {
         let time = &self.request.time;
         let (mut receivers, mut texts) = (Vec::new(), Vec::new());
-        for (group, integration) in self.integrations() {
-            let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) else {
-                continue;
+        for (group, _) in &self.groups {
+            let Some(delivery) = &group.failure else { continue };
+            let tries = match delivery.failures {
+                0 => "queued behind failed tries".to_owned(),
+                n => count(n as usize, "failed try", "failed tries"),
             };
             let next = delivery.next_try.map(|at| format!(" The next try is at {}.", time.clock(at)));
             receivers.push(Shown(&group.info.receiver.name).to_string());
             texts.push(Html(format!(
-                "{}: {} since {}, the last with <b>{}</b>.{}",
-                integration_name(group, integration),
-                count(delivery.failures as usize, "failed try", "failed tries"),
+                "<bdi>{}</bdi>: {tries} since {}, the last with <b>{}</b>.{}",
+                Shown(&group.info.receiver.name),
                 time.short(delivery.since),
                 Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
                 next.unwrap_or_default()

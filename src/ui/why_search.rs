@@ -225,7 +225,7 @@ fn subject(request: &PageRequest, fingerprint: Fingerprint, labels: &Labels, lis
     Subject {
         href: request.to(&format!("why/{fingerprint}")).done(),
         mark: Severity::of(labels).mark(),
-        name: Html::of(Shown(&cut(labels.get("alertname").unwrap_or("no name"), 60))),
+        name: Html(html::Breakable(&cut(labels.get("alertname").unwrap_or("no name"), 60)).to_string()),
         labels: distinct::labels(labels, listed),
     }
 }

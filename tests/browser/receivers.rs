@@ -46,13 +46,19 @@ fn see(server: &Server, path: &str, text: &str) -> String {
 
 #[test]
 fn all_receivers_of_an_alert_are_named() {
+    // 401 is not retried before the next flush.
+    [500, 401].into_iter().for_each(names_all_receivers);
+}
+
+fn names_all_receivers(status_of_mail: u16) {
     let (pager, mail) = (Hook::start(), Hook::start());
-    mail.answer(500);
+    mail.answer(status_of_mail);
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
     see(&server, &format!("/why/{alert}"), ": pager (webhook/0). Not delivered to mail.");
     see(&server, &format!("/silences/new?from={alert}"), "No longer notified: pager, mail.");
+    see(&server, &format!("/silences/new?from={alert}"), "but currently fails");
     see(&server, "/alerts?view=flat", "pager  notified");
     assert!(!see(&server, "/alerts?view=flat", "mail  not delivered").contains("notifies nobody"));
 }

@@ -183,7 +183,7 @@ if (selbar) {
   });
 }
 
-// ---- 9. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
+// ---- 7. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
 async function copyText(text) {
   try { await navigator.clipboard.writeText(text); return true; } catch { /* below */ }
   const field = make('textarea', { className: 'sr', value: text }), from = document.activeElement;
@@ -212,7 +212,7 @@ for (const button of $$('[data-copy]')) {
   });
 }
 
-// ---- 10. keyboard ----
+// ---- 8. keyboard ----
 const keysOff = () => store.get('carillonKeys') === 'off';
 const keys = $('#keys-on');
 if (keys) { keys.closest('[hidden]')?.removeAttribute('hidden'); keys.checked = !keysOff(); keys.addEventListener('change', () => store.set('carillonKeys', keys.checked ? 'on' : 'off')); }
