@@ -74,7 +74,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 3
-          # Between "this pod goes" and SIGTERM: time for Prometheus and the Service to hear of it.
+          # Between "this pod goes" and SIGTERM: time for Prometheus and the Service to drop the pod.
           lifecycle:
             preStop:
               exec:
