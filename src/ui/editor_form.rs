@@ -66,14 +66,14 @@ impl Form {
     pub fn read(pairs: &Pairs, request: &PageRequest) -> Self {
         let text = |name: &str| pairs.last(name).unwrap_or_default().to_owned();
         let is_length =
-            |text: &&str| matches!(*text, "morning" | "monday" | "x") || LENGTHS.iter().any(|known| known.0 == *text);
+            |text: &str| matches!(text, "morning" | "monday") || LENGTHS.iter().any(|known| known.0 == text);
         let annotations = pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.to_owned(), value.to_owned()));
         Form {
             lines: Lines::read(pairs),
             each: selection::fingerprints(pairs.all("each")),
             scopes: Vec::new(),
             lead: Html::default(),
-            length: pairs.text("d").filter(is_length).unwrap_or(LENGTH).to_owned(),
+            length: pairs.text("d").map_or(LENGTH, |text| if is_length(text) { text } else { "x" }).to_owned(),
             starts: text("sa"),
             ends: text("ea"),
             repeat: Repeat::parse(&text("repeat")),
