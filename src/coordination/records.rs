@@ -184,6 +184,9 @@ impl Records {
         let has_grace_periods = !self.grace_periods.lock().is_empty();
         if let Some(entry) = self.replica.nflog.peek(key) {
             self.release_claims(key, &entry);
+            if let Some(dispatcher) = self.dispatcher.get() {
+                dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
+            }
             if has_grace_periods {
                 self.grace_periods.lock().end_for_resolved(&entry, &self.replica.alerts);
             }

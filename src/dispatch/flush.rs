@@ -205,6 +205,7 @@ impl Flusher {
                     self.reporter.end_given_up();
                 }
                 self.reporter.alert_resolved(group, route, &member.entry);
+                self.groups.finished.insert(member.hash, member.entry.fingerprint());
                 false
             });
         }

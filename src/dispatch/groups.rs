@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::{
     DispatcherParts,
+    finished::Finished,
     group::{Group, GroupState},
     members::AlertState,
     timers::{Timer, Timers},
@@ -27,12 +28,20 @@ pub(super) struct Groups {
     timers: Arc<Timers>,
     start_at: Instant,
     by_id: Mutex<HashMap<GroupId, Arc<Group>>>,
+    pub finished: Finished,
 }
 
 impl Groups {
     pub fn new(parts: &DispatcherParts, timers: Arc<Timers>) -> Self {
         let (clock, metrics) = (parts.clock.clone(), parts.metrics.clone());
-        Groups { clock, metrics, timers, start_at: parts.start_at, by_id: Mutex::default() }
+        Groups {
+            clock,
+            metrics,
+            timers,
+            start_at: parts.start_at,
+            by_id: Mutex::default(),
+            finished: Finished::default(),
+        }
     }
 
     pub fn get(&self, id: GroupId) -> Option<Arc<Group>> {

@@ -25,6 +25,7 @@ mod arbiter;
 mod attempt;
 mod content;
 mod delivery;
+mod finished;
 mod flush;
 mod flush_times;
 mod group;
@@ -69,7 +70,7 @@ use crate::{
     event_recorder::Events,
     inhibit::Inhibitor,
     metrics::Metrics,
-    nflog::{LogKey, Nflog},
+    nflog::{LogEntry, LogKey, Nflog},
     notify::Peer,
     random::Random,
     replication::Pauses,
@@ -190,6 +191,7 @@ impl Dispatcher {
     pub fn forget(&self, fingerprints: &[Fingerprint], current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
         let epoch = blocking::read(&self.0.epoch);
         epoch.router.forget(fingerprints);
+        self.0.groups.finished.forget(fingerprints);
         for fingerprint in fingerprints {
             epoch.inhibitor.forget(*fingerprint);
             if let Some(entry) = current(*fingerprint) {
@@ -225,6 +227,15 @@ impl Dispatcher {
         }
         let state = group.lock();
         Some(state.members.iter().map(|member| member.entry.clone()).collect())
+    }
+
+    /// Puts alerts back into their groups that a sender has resolved, and that a peer's log entry has as firing.
+    /// `current` looks one up in the store.
+    pub fn reopen(&self, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
+        let open = self.0.groups.finished.open_in(logged).into_iter().filter_map(current);
+        for entry in open.filter(|entry| entry.lock().explicit) {
+            self.0.placer.place_if_due(&blocking::read(&self.0.epoch), &entry);
+        }
     }
 
     /// Makes a delivery that waits for peers decide again.

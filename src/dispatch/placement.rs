@@ -36,7 +36,7 @@ type PendingEnds = HashSet<(Lane, AlertHash)>;
 enum Trigger<'a> {
     /// It is new or changed.
     Event(Change),
-    /// The process is starting.
+    /// The process is starting, or a resolved alert may have become due again.
     Start,
     /// The configuration is new.
     Reload(&'a PendingEnds),
@@ -60,6 +60,11 @@ impl Placer {
     /// Adds the alert to one group for each of its routes.
     pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>, change: Change) {
         self.join_all(epoch, entry, Trigger::Event(change));
+    }
+
+    /// Adds a resolved alert to those of its groups in which its end is due.
+    pub fn place_if_due(&self, epoch: &Epoch, entry: &Arc<Entry>) {
+        self.join_all(epoch, entry, Trigger::Start);
     }
 
     /// The groups that have the alert, each with its route.
@@ -179,7 +184,7 @@ impl Placer {
         now: Time,
         trigger: Trigger,
     ) -> bool {
-        !alert.resolved_at(now)
+        let belongs = !alert.resolved_at(now)
             || match trigger {
                 Trigger::Event(_) => true,
                 Trigger::Start => self.is_end_due(group, route, entry, alert, now),
@@ -187,7 +192,11 @@ impl Placer {
                     self.take_over(group, route, entry, pending);
                     self.is_end_due(group, route, entry, alert, now)
                 }
-            }
+            };
+        if !belongs {
+            self.groups.finished.insert(AlertHash::of(entry.labels()), entry.fingerprint());
+        }
+        belongs
     }
 
     /// Makes an end that was due in the alert's old group due in this one, unless the log has a record of the alert.
