@@ -51,7 +51,7 @@ pub use self::{
     digest::{Digest, Tally},
     handle::{Answers, Cluster},
     metrics::ClusterMetrics,
-    network::Network,
+    network::{Datagrams, Network, Stream},
     seal::{KeyError, SecretKey},
     tls::ClusterTls,
 };

@@ -16,6 +16,8 @@ pub enum Act {
     GoOn(usize),
     /// A clean stop, and a start this long after.
     Restart(usize, Ms),
+    /// The next start of this node runs the other program.
+    Replace(usize),
     /// Nothing passes from the first to the second of each pair.
     Cut(usize, Vec<(usize, usize)>),
     Mend(usize),
@@ -27,6 +29,7 @@ pub enum Act {
         alert: usize,
         node: usize,
         lasts: Ms,
+        comment: &'static str,
     },
     /// Somebody ends the oldest silence at this node.
     Unsilence(usize),
@@ -58,11 +61,32 @@ pub fn plan(scenario: &Scenario) -> Vec<(Ms, Act)> {
     for fault in scenario.class.faults {
         plan.add(*fault);
     }
+    if scenario.class.migration {
+        plan.migrate();
+    }
     plan.acts.push((scenario.calm_from, Act::Calm));
     plan.acts
 }
 
 impl Plan<'_> {
+    /// Replaces the nodes in any order. One Carillon node at least runs at the end, and answers for the final state.
+    fn migrate(&mut self) {
+        let Plan { scenario, rng, acts, .. } = self;
+        let mut nodes: Vec<usize> = (0..scenario.nodes).collect();
+        let count = nodes.len() - usize::from(scenario.is_rollback() || rng.chance(30));
+        let step = (scenario.calm_from - 30 * SECOND) / count as u64;
+        for turn in 0..count as u64 {
+            let (node, down) = (nodes.swap_remove(rng.below(nodes.len())), rng.between(SECOND / 2, 5 * SECOND));
+            let at = 15 * SECOND + turn * step + rng.between(0, step / 2);
+            acts.extend([(at, Act::Replace(node)), (at, Act::GoOn(node))]);
+            if scenario.class.faults.contains(&Fault::Kill) && rng.chance(30) {
+                acts.extend([(at, Act::Kill(node)), (at + down, Act::Start(node))]);
+            } else {
+                acts.push((at, Act::Restart(node, down)));
+            }
+        }
+    }
+
     fn add(&mut self, fault: Fault) {
         // With many kinds of faults, each is rarer.
         let pace = 40 * SECOND * (1 + self.scenario.class.faults.len() as u64 / 3);
@@ -115,11 +139,15 @@ impl Plan<'_> {
             Fault::UdpBlocked => pair(Act::BlockUdp(true), Act::BlockUdp(false), long),
             Fault::Lag => pair(Act::Lag(true), Act::Lag(false), long),
             Fault::Reload => ((0..nodes).map(|i| (rng.between(0, 2 * SECOND), Act::Reload(i))).collect(), short),
-            Fault::Silence => {
+            Fault::Silence | Fault::Acknowledge => {
                 let alert = rng.below(self.scenario.groups * self.scenario.alerts_per_group);
-                let mut acts = vec![(0, Act::Silence { alert, node, lasts: long })];
+                let (lasts, comment) = match fault {
+                    Fault::Silence => (long.min(self.scenario.calm_from - at), "maintenance"),
+                    _ => (long + crate::on_call::DOWNTIME, "ACK!"),
+                };
+                let mut acts = vec![(0, Act::Silence { alert, node, lasts, comment })];
                 if rng.chance(50) {
-                    acts.push((rng.between(SECOND, long), Act::Unsilence(other)));
+                    acts.push((rng.between(SECOND, long.max(lasts)), Act::Unsilence(other)));
                 }
                 (acts, short)
             }

@@ -27,8 +27,8 @@ impl Flushes<'_> {
 
     /// Whether an open group may have flushed within this span.
     pub fn may_fall(&self, group: usize, from: Ms, to: Ms) -> bool {
-        // With retries and slow requests, flush times cannot be inferred.
-        if !self.scenario.class.is_receiver_well() {
+        // With retries and slow requests, or with Alertmanager's own timers, flush times cannot be inferred.
+        if !self.scenario.class.is_receiver_well() || self.scenario.class.migration {
             return true;
         }
         let (from, to) = (from.saturating_sub(TURNS), to.saturating_add(TURNS));

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     flushes::Flushes,
     knowledge::Knowledge,
-    losses,
+    losses, on_call,
     paths::MARGIN,
     receiver::{Request, Status},
     scenario::{Ms, SECOND, Scenario},
@@ -27,6 +27,8 @@ pub struct Verdict {
     /// Never notified, or the receiver ends up with the wrong status.
     pub lost: u64,
     pub coalesced: u64,
+    /// Needless or wrong messages that an Alertmanager sent through no fault of a Carillon node.
+    pub by_alertmanager: u64,
     /// Repeats and first notifications that came too late although nothing, or little, was wrong.
     pub late: u64,
     pub attempts: u64,
@@ -74,7 +76,11 @@ struct Judge<'a> {
     verdict: Verdict,
 }
 
-pub fn judge(scenario: &Scenario, facts: &Facts, requests: &[Request]) -> Verdict {
+pub fn judge(scenario: &Scenario, facts: &Facts, all: &[Request]) -> Verdict {
+    // Alarms have checks of their own.
+    let mut requests = all.to_vec();
+    requests.iter_mut().filter(|request| on_call::is_alarm(request)).for_each(|alarm| alarm.statuses.clear());
+    let requests = &requests[..];
     let mut judge = Judge {
         scenario,
         facts,
@@ -90,6 +96,10 @@ pub fn judge(scenario: &Scenario, facts: &Facts, requests: &[Request]) -> Verdic
         judge.message(id);
     }
     losses::find(scenario, facts, requests, &mut judge.verdict);
+    if scenario.class.on_call {
+        on_call::check_reminders(scenario, facts, requests, &mut judge.verdict);
+        on_call::check_alarms(Knowledge { facts, requests: all, scenario }, &mut judge.verdict);
+    }
     judge.verdict
 }
 
@@ -113,15 +123,18 @@ impl Judge<'_> {
             self.lateness(id, due);
         }
         let is_needed = is_news || repeat_due.is_some_and(|due| message.sent + on_time(self.scenario) >= due);
-        // Whether each thing that is wrong with it could be known.
-        let mut known = vec![self.falsehood(id), self.silence(id), self.staleness(id, &standings)];
-        if is_needed {
-            self.verdict.needed += 1;
+        self.verdict.needed += u64::from(is_needed);
+        if self.knowledge.is_alertmanager(message) {
+            self.alertmanager_message(id, &standings, is_needed);
         } else {
-            known.push(self.needlessness(id, &standings));
-        }
-        if known.contains(&Some(false)) && !known.contains(&Some(true)) {
-            self.verdict.unknown += 1;
+            // Whether each thing that is wrong with it could be known.
+            let mut known = vec![self.falsehood(id), self.silence(id), self.staleness(id, &standings)];
+            if !is_needed {
+                known.push(self.needlessness(id, &standings));
+            }
+            if known.contains(&Some(false)) && !known.contains(&Some(true)) {
+                self.verdict.unknown += 1;
+            }
         }
         for status in &message.statuses {
             // The receiver believes the last message, even a wrong one.
@@ -130,11 +143,63 @@ impl Judge<'_> {
         self.notified.entry(group).or_default().push(message.sent);
     }
 
+    /// Carillon is blamed for what an Alertmanager sends if it could have prevented it: by delivering its log entry or
+    /// its silence.
+    fn alertmanager_message(&mut self, id: usize, standings: &[(&Status, Standing)], is_needed: bool) {
+        let (message, knowledge, paths) = (&self.requests[id], self.knowledge, &self.facts.paths);
+        let before = (0..id).filter(|other| knowledge.share_entry(message, &self.requests[*other]));
+        let last = before.clone().max_by_key(|other| knowledge.learned(&self.requests[*other]));
+        // Of two concurrent entries it keeps either.
+        let is_concurrent = |other: usize, last: usize| {
+            other != last && knowledge.learned(&self.requests[other]).saturating_add(MARGIN) >= self.requests[last].sent
+        };
+        let last = last.filter(|last| !before.clone().any(|other| is_concurrent(other, *last)));
+        let copied = last.filter(|last| {
+            let earlier = &self.requests[*last];
+            !is_needed
+                && !knowledge.is_alertmanager(earlier)
+                && earlier.statuses.len() == standings.len()
+                && standings.iter().all(|(_, standing)| *standing == Standing::Repeated(*last))
+                && knowledge.of_each_other(id, *last)
+        });
+        // It applies silences before it waits.
+        let muted = message.sent.saturating_sub(self.scenario.nodes as u64 * self.scenario.peer_timeout());
+        let is_silenced = self.facts.silences.iter().any(|silence| {
+            message.statuses.iter().any(|status| status.alert == silence.alert)
+                && message.sent < silence.until
+                && !paths.is_alertmanager(silence.process)
+                && paths.runs(message.process()).iter().any(|(from, to)| *from < muted && message.sent <= *to)
+                && paths.reaches(silence.process, silence.acknowledged, message.process(), muted)
+        });
+        let is_wrong = |(status, standing): &(&Status, Standing)| {
+            matches!(standing, Standing::Stale(_)) || self.is_false_end_by_alertmanager(message, status)
+        };
+        if let Some(copied) = copied {
+            self.verdict.duplicates += 1;
+            self.verdict.violation(message.sent, format!("DUPLICATE message {id}: Alertmanager lacks entry {copied}"));
+        } else if is_silenced {
+            self.verdict.silenced += 1;
+            self.verdict.violation(message.sent, format!("SILENCED message {id}: Alertmanager lacks the silence"));
+        } else if !is_needed || standings.iter().any(is_wrong) {
+            self.verdict.by_alertmanager += 1;
+        }
+    }
+
+    /// After a pause, Alertmanager resolves alerts before it reads the posts that have waited.
+    fn is_false_end_by_alertmanager(&self, message: &Request, status: &Status) -> bool {
+        let period = &self.facts.alerts[status.alert].periods[status.period as usize];
+        let expires = period.accepted.iter().map(|post| post.ends_at).max().filter(|_| !period.is_explicit);
+        self.knowledge.is_alertmanager(message) && !status.firing && message.sent < expires.unwrap_or(period.ends)
+    }
+
     fn standing(&self, message: &Request, status: &Status) -> Standing {
         let Some(belief) = self.beliefs.get(&(message.integration, status.alert)) else {
             return if status.firing || self.was_due(status) { Standing::News } else { Standing::Unheard };
         };
         let known = belief.status;
+        if status.rank() < known.rank() && self.is_false_end_by_alertmanager(&self.requests[belief.by], known) {
+            return Standing::News;
+        }
         if status.rank() < known.rank() {
             return Standing::Stale(belief.by);
         }
@@ -196,7 +261,12 @@ impl Judge<'_> {
         let ends_wait = if self.requests.iter().any(is_left_behind) { ENDS_WAIT } else { 0 };
         let calm = self.scenario.calm_from + on_time + ends_wait;
         let was_notified_in_calm = due > calm + self.scenario.repeat_interval;
+        // Alertmanager repeats at the first flush after the interval, and then waits for its position.
+        let turns = self.scenario.group_interval + self.scenario.nodes as u64 * self.scenario.peer_timeout();
+        let on_time = on_time + if self.scenario.class.migration { turns } else { 0 };
+        let is_muted = |alert: usize| self.facts.quiet.iter().any(|(of, _, to)| *of == alert && *to > due - on_time);
         if was_notified_in_calm
+            && !message.statuses.iter().any(|status| is_muted(status.alert))
             && !self.had_own_rhythm(message, due - self.scenario.repeat_interval)
             && self.scenario.class.is_receiver_well()
             && message.sent > due + on_time
@@ -261,6 +331,9 @@ impl Judge<'_> {
             )
             .collect();
         let could_know = |(status, by): &&(&Status, usize)| {
+            if self.knowledge.is_undecidable(message, status, &self.requests[*by]) {
+                return false;
+            }
             let is_overtaken = *by > id && self.overtakes(*by, id);
             self.knowledge.of_each_other(id, *by) && !is_overtaken || self.knowledge.of_newer_status(message, status)
         };
@@ -293,7 +366,8 @@ impl Judge<'_> {
     }
 
     /// Whether the message repeats the status after two conflicting requests of unknown order: they overlapped within
-    /// the clocks' error, and the later sender could not know of the earlier one or could not wait for it.
+    /// the clocks' error, and the later sender could not know of the earlier one or could not wait for it. An
+    /// Alertmanager does not log what it knew.
     fn settles(&mut self, id: usize, earlier: &[usize]) -> bool {
         let alerts: BTreeSet<usize> = self.requests[id].statuses.iter().map(|status| status.alert).collect();
         let is_such = |by: usize, other: usize| {
@@ -307,7 +381,9 @@ impl Judge<'_> {
                 && one.sent <= self.knowledge.learned(two).saturating_add(margin)
                 && two.sent <= self.knowledge.learned(one).saturating_add(margin)
                 && one.statuses.iter().any(|a| two.statuses.iter().any(|b| differ(a, b)))
-                && (!self.knowledge.of_each_other(by, other) || self.overtakes(by.max(other), by.min(other)))
+                && (!self.knowledge.of_each_other(by, other)
+                    || self.knowledge.is_alertmanager(&self.requests[by.max(other)])
+                    || self.overtakes(by.max(other), by.min(other)))
         };
         let pairs = earlier.iter().flat_map(|by| (0..self.requests.len()).map(|other| (*by, other)));
         let mut pairs = pairs.filter(|(by, other)| is_such(*by, *other)).map(|(a, b)| (a.min(b), a.max(b)));

@@ -4,8 +4,10 @@
 //! What came of a request is known to its sender alone, from the moment of the answer, and travels from there. Without
 //! an answer nobody knows it. While a request is under way others can ask its sender, if it runs and is in reach.
 
+use std::ops::Range;
+
 use crate::{
-    paths::Process,
+    paths::{MARGIN, Process},
     receiver::{End, Request, Status},
     scenario::{Ms, Scenario},
     senders::{Accepted, Facts, Silenced},
@@ -35,10 +37,15 @@ impl Knowledge<'_> {
         next.map_or(request.until(), |(from, _)| from.max(request.until()))
     }
 
-    fn of_request(&self, decider: &Request, earlier: &Request) -> bool {
+    pub fn of_request(&self, decider: &Request, earlier: &Request) -> bool {
+        if self.is_alertmanager(earlier) {
+            return self.of_alertmanager_entry(decider, earlier);
+        }
         let could_ask = || {
+            let is_replaced = self.facts.paths.is_replaced(earlier.process(), decider.sent);
             let in_reach = self.facts.paths.in_reach(decider.node, decider.sent);
-            decider.process() == earlier.process() || in_reach & (1 << earlier.node) != 0
+            decider.process() == earlier.process()
+                || !self.is_alertmanager(decider) && !is_replaced && in_reach & (1 << earlier.node) != 0
         };
         match earlier.ended.filter(|(at, _)| *at <= decider.sent) {
             // What has just ended was under way when the later sender had to ask.
@@ -46,6 +53,34 @@ impl Knowledge<'_> {
             Some(_) => false,
             None => could_ask(),
         }
+    }
+
+    pub fn is_alertmanager(&self, request: &Request) -> bool {
+        self.facts.paths.is_alertmanager(request.process())
+    }
+
+    /// Whether two requests are about the same group and integration.
+    pub fn share_entry(&self, one: &Request, other: &Request) -> bool {
+        let group = |request: &Request| request.statuses.first().map(|status| self.facts.alerts[status.alert].group);
+        one.integration == other.integration && group(one) == group(other)
+    }
+
+    /// An Alertmanager has no claims, and the next notification replaces its entry. Until then the entry can be read.
+    fn of_alertmanager_entry(&self, decider: &Request, earlier: &Request) -> bool {
+        let logged = self.learned(earlier);
+        let replaces = |other: &&Request| {
+            !std::ptr::eq(*other, earlier) && self.share_entry(other, earlier) && self.learned(other) >= logged
+        };
+        let replaced = self.requests.iter().filter(replaces).map(|other| self.learned(other)).min().unwrap_or(Ms::MAX);
+        earlier.end() == Some(End::Ok) && self.of_alertmanager_record(decider, earlier.process(), logged..replaced)
+    }
+
+    /// Whether the record could be read before the decision, or was gossiped to a Carillon node for certain.
+    fn of_alertmanager_record(&self, decider: &Request, from: Process, held: Range<Ms>) -> bool {
+        let paths = &self.facts.paths;
+        let mut gossiped = paths.gossiped(from, held.start).into_iter();
+        held.contains(&decider.sent) && paths.can_read(from, held.start, decider.process(), decider.sent)
+            || gossiped.any(|process| self.reaches(decider, process, held.start + MARGIN))
     }
 
     /// Whether it could know that this alert fires.
@@ -71,6 +106,22 @@ impl Knowledge<'_> {
         let own_end = own_end.filter(|post| post.ends_at + self.behind(post) <= post.at && !self.is_blurred(post));
         let later = periods.iter().skip(status.period as usize + 1).flat_map(|period| &period.accepted);
         self.of_posts(decider, own_end.chain(later))
+    }
+
+    /// Whether an Alertmanager's newer notification cannot show that this status is outdated, because its entry does not
+    /// say which firing it is about.
+    pub fn is_undecidable(&self, decider: &Request, status: &Status, newer: &Request) -> bool {
+        let periods = &self.facts.alerts[status.alert].periods[status.period as usize..];
+        let later = periods[1..].iter().flat_map(|period| period.accepted.iter().chain(&period.ended));
+        // The decider has the alert from a peer that took its end, in the backlog of a pause, for a firing post.
+        let is_in_peers_backlog = |end: &Accepted| {
+            let runs = self.facts.paths.runs(end.process());
+            end.process() != decider.process()
+                && runs[1..].iter().any(|(from, _)| (*from..from + BACKLOG).contains(&end.at))
+        };
+        let (backlog, plain): (Vec<_>, Vec<_>) = periods[0].ended.iter().partition(|end| is_in_peers_backlog(end));
+        let is_misled = self.of_posts(decider, backlog.into_iter()) && !self.of_posts(decider, plain.into_iter());
+        self.is_alertmanager(newer) && !self.of_posts(decider, later) && (!status.firing || is_misled)
     }
 
     /// Whether this end was in the backlog of a pause and looks like a firing post that expired there. Senders post
@@ -105,19 +156,25 @@ impl Knowledge<'_> {
         errors[(errors.len() - 1) / 2]
     }
 
-    fn of_posts<'b>(&self, decider: &Request, mut posts: impl Iterator<Item = &'b Accepted>) -> bool {
-        posts.any(|post| self.reaches(decider, post.process(), post.at))
+    pub fn of_posts<'b>(&self, decider: &Request, mut posts: impl Iterator<Item = &'b Accepted>) -> bool {
+        // Alertmanager does not share alerts.
+        posts.any(|post| {
+            !self.facts.paths.is_alertmanager(post.process()) && self.reaches(decider, post.process(), post.at)
+        })
     }
 
     /// Silences of this alert while it decided: whether it could know of each.
     pub fn of_silences(&self, decider: &Request, alert: usize) -> Vec<bool> {
         let at = decider.sent;
-        let stand = |s: &&Silenced| s.alert == alert && s.acknowledged <= at && at < s.until;
+        let stand = |s: &&Silenced| s.alert == alert && s.acknowledged < at && at < s.until;
         let silences = self.facts.silences.iter().filter(stand);
         silences.map(|silence| self.reaches(decider, silence.process, silence.acknowledged)).collect()
     }
 
     fn reaches(&self, decider: &Request, from: Process, since: Ms) -> bool {
+        if self.facts.paths.is_alertmanager(from) {
+            return self.of_alertmanager_record(decider, from, since..Ms::MAX);
+        }
         self.facts.paths.reaches(from, since, decider.process(), decider.sent)
     }
 }

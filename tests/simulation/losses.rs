@@ -3,6 +3,7 @@
 use crate::{
     flushes::next_tick,
     judge::{self, Verdict},
+    knowledge::Knowledge,
     node::PEER_TIMEOUT,
     paths::Process,
     receiver::{End, Request, Status},
@@ -89,10 +90,13 @@ impl Course<'_> {
             return false;
         }
         let flush = self.scenario.group_wait.max(self.scenario.group_interval) + TURNS;
+        let waits = self.scenario.nodes as u64 * self.scenario.peer_timeout();
+        let flush = flush + if self.scenario.class.migration { waits } else { 0 };
         let until = period.ends.min(self.deadline());
         let mut processes: Vec<Process> = period.accepted.iter().map(|post| post.process()).collect();
         processes.sort_unstable();
         processes.dedup();
+        processes.retain(|process| !self.facts.paths.is_alertmanager(*process));
         processes.into_iter().any(|process| {
             let Some(first) = period.accepted.iter().find(|post| post.process() == process) else { return false };
             let runs = self.facts.paths.runs(process);
@@ -124,12 +128,35 @@ impl Course<'_> {
         } else {
             last.is_explicit && !last.ended.is_empty() && last.ends < self.deadline() && status.firing
         };
-        if is_wrong && self.was_overtaken() {
+        if is_wrong && self.was_lost_by_alertmanager(last) {
+            self.verdict.by_alertmanager += 1;
+        } else if is_wrong && self.was_overtaken() {
             self.verdict.unknown += 1;
         } else if is_wrong && !self.was_quiet(self.scenario.calm_from, self.scenario.end) {
             let text = format!("WRONG END the receiver was left at {status}");
             self.violation(text);
         }
+    }
+
+    /// Whether no Carillon node that runs at the end could know both the alert's state and its last notification.
+    fn was_lost_by_alertmanager(&self, period: &Period) -> bool {
+        let (paths, end) = (&self.facts.paths, self.scenario.end);
+        let knowledge = Knowledge { facts: self.facts, requests: self.requests, scenario: self.scenario };
+        let has_alert = |request: &&Request| {
+            request.integration == self.integration && request.statuses.iter().any(|status| status.alert == self.alert)
+        };
+        let Some(last) = self.requests.iter().filter(has_alert).max_by_key(|request| request.taken) else {
+            return false;
+        };
+        let posts = if period.ends == Ms::MAX { &period.accepted } else { &period.ended };
+        let could_correct = |process: Process| {
+            let correction = Request { node: process.0, life: process.1, sent: end, ..last.clone() };
+            !paths.is_alertmanager(process)
+                && paths.runs(process).last().is_some_and(|(_, until)| *until > end)
+                && knowledge.of_posts(&correction, posts.iter())
+                && knowledge.of_request(&correction, last)
+        };
+        self.scenario.class.migration && !paths.processes().into_iter().any(could_correct)
     }
 
     /// Whether the final status came from an unanswered request that the receiver accepted after a later, conflicting

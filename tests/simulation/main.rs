@@ -2,7 +2,7 @@
 //! seed. Checkers hold what the receivers heard against what was true.
 //!
 //! ```text
-//! cargo test --release --test simulation -- --nocapture
+//! cargo test --profile quick --test simulation -- --nocapture
 //! ```
 //!
 //! | variable | meaning |
@@ -11,11 +11,13 @@
 //! | `CARILLON_SEED` | the first one; alone it replays one run and prints its course |
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
+//! | `CARILLON_NODES` | `alertmanagers`: a migration replaces Alertmanager by itself |
 //! | `CARILLON_LOG` | with one seed: the log of the nodes, a filter like `debug` or `carillon::cluster=trace` |
 //!
 //! Each run is a process of its own, so that nothing but its seed decides its course. The nodes' programs are those of
 //! the product but for the three seams: clock, network and disk, and for the receivers.
 
+mod alertmanager;
 mod chance;
 mod faults;
 mod flushes;
@@ -24,6 +26,7 @@ mod judge;
 mod knowledge;
 mod losses;
 mod node;
+mod on_call;
 mod paths;
 mod receiver;
 mod run;
@@ -39,7 +42,7 @@ use std::{
     time::Duration,
 };
 
-use scenario::{CLASSES, Class, Scenario, Together};
+use scenario::{CLASSES, Class, NAMED_CLASSES, Scenario, Together};
 use table::{Line, Table};
 use without::Without;
 
@@ -64,7 +67,11 @@ fn number(name: &str) -> Option<u64> {
 fn class_of(seed: u64) -> Class {
     let wanted = std::env::var("CARILLON_CLASS").ok();
     let named = wanted.map(|name| {
-        *CLASSES.iter().find(|class| class.name == name).unwrap_or_else(|| panic!("there is no class {name}"))
+        *CLASSES
+            .iter()
+            .chain(NAMED_CLASSES)
+            .find(|class| class.name == name)
+            .unwrap_or_else(|| panic!("there is no class {name}"))
     });
     named.unwrap_or(CLASSES[usize::try_from(seed % CLASSES.len() as u64).unwrap_or(0)])
 }
@@ -218,7 +225,8 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         (first, count) => (first.unwrap_or(0), count.unwrap_or(1)),
     };
     let minutes = number("CARILLON_MINUTES").unwrap_or(MINUTES);
-    let (table, failed) = simulate_all(first..first + count, Together::Cluster, minutes);
+    let together = std::env::var("CARILLON_NODES").map_or(Some(Together::Cluster), |name| Together::named(&name));
+    let (table, failed) = simulate_all(first..first + count, together.expect("a kind of nodes"), minutes);
     let shown = if count == 1 { 1 } else { 3 };
     for child in failed.iter().take(shown) {
         println!("{}\nCARILLON_SEED={} ({})\n", child.output, child.seed, class_of(child.seed).name);
@@ -284,6 +292,20 @@ fn nodes_that_do_not_heed_each_others_failures_try_a_receiver_that_is_out_more_o
     assert!(with.attempts < 6 * with.needed, "{} attempts for {} messages", with.attempts, with.needed);
     let least = with.attempts + with.attempts / 3;
     assert!(without.attempts > least, "{} attempts without the rule, {} with it", without.attempts, with.attempts);
+}
+
+#[test]
+fn a_migration_has_fewer_faults_than_a_rolling_restart_of_alertmanager() {
+    let [mixed, plain] =
+        [Together::Cluster, Together::Alertmanagers].map(|nodes| simulate_some(nodes, "migration", 0..4));
+    assert_eq!(mixed.violations, 0, "CARILLON_CLASS=migration CARILLON_MINUTES=5 CARILLON_SEEDS=4");
+    assert!(mixed.needed > 0 && mixed.unknown + mixed.by_alertmanager < plain.by_alertmanager, "{mixed:?} {plain:?}");
+}
+
+#[test]
+fn acknowledgements_and_expected_alerts_survive_kills() {
+    let child = simulate_class(0, Together::Cluster, Some("on-call"), MINUTES, false);
+    assert!(child.line.is_some_and(|line| line.needed > 0 && line.violations == 0), "{}", child.output);
 }
 
 #[test]

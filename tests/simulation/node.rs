@@ -3,7 +3,7 @@
 
 use std::{
     cell::Cell,
-    net::{IpAddr, Ipv4Addr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicU64, Ordering},
@@ -39,6 +39,7 @@ use chrono::TimeDelta;
 use tokio::{runtime::Runtime, task::JoinHandle, time::Instant};
 
 use crate::{
+    alertmanager::Alertmanager,
     chance::Rng,
     idle::Idle,
     receiver::{Hook, Receiver, duration},
@@ -47,7 +48,6 @@ use crate::{
 };
 
 const RETENTION: Duration = Duration::from_secs(432_000);
-const GC_INTERVAL: Duration = Duration::from_secs(30);
 pub const PEER_TIMEOUT: Duration = Duration::from_secs(15);
 const OUTBOX_MAX: usize = 10_000;
 const PORT: u16 = 9094;
@@ -100,6 +100,8 @@ pub struct Node {
     skew: TimeDelta,
     pub lives: u64,
     pub life: Option<Life>,
+    /// Which program the next start runs.
+    pub starts_alertmanager: bool,
 }
 
 /// One run of the program.
@@ -112,6 +114,7 @@ pub struct Life {
     next: Cell<Instant>,
     pub stopped: bool,
     program: Arc<Mutex<Option<Program>>>,
+    alertmanager: Option<Arc<Alertmanager>>,
     leaving: Option<JoinHandle<()>>,
 }
 
@@ -121,6 +124,7 @@ pub struct Program {
     pub clock: Clock,
     pub api: Arc<Api>,
     pub silences: Arc<Silences>,
+    nflog: Arc<Nflog>,
     alerts: Arc<Alerts>,
     keeper: AlertKeeper,
     dispatcher: Dispatcher,
@@ -134,11 +138,25 @@ fn ip_of(index: usize) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(10, 0, 0, u8::try_from(index + 1).unwrap_or(u8::MAX)))
 }
 
+pub fn address_of(index: usize) -> SocketAddr {
+    SocketAddr::new(ip_of(index), PORT)
+}
+
 impl Node {
     pub fn new(index: usize, skew: i64) -> Self {
         let (disk, skew) = (MemoryDisk::new(), TimeDelta::milliseconds(skew));
         let generation = Arc::default();
-        Node { index, ip: ip_of(index), name: format!("n{index}"), disk, generation, skew, lives: 0, life: None }
+        Node {
+            index,
+            ip: ip_of(index),
+            name: format!("n{index}"),
+            disk,
+            generation,
+            skew,
+            lives: 0,
+            life: None,
+            starts_alertmanager: false,
+        }
     }
 
     pub fn start(&mut self, around: &Arc<Surrounding>, now: Ms) {
@@ -157,6 +175,18 @@ impl Node {
             let clock = Clock::simulated(wall(now) + self.skew);
             (clock.monotonic(), clock)
         };
+        if around.scenario.has_random_names() {
+            // Alertmanager has a new ULID at each start. Carillon keeps its name, which sorts before all of those.
+            self.name = if self.starts_alertmanager {
+                format!("01{now:08}n{}", self.index)
+            } else {
+                format!("00n{}", self.index)
+            };
+        }
+        let alertmanager = self.starts_alertmanager.then(|| {
+            let _inside = runtime.enter();
+            Alertmanager::start(around, &self.name, (self.index, self.lives), self.disk.clone(), clock.clone(), now)
+        });
         let boot = Boot {
             around: Arc::clone(around),
             index: self.index,
@@ -172,10 +202,12 @@ impl Node {
             born: now,
         };
         let slot = Arc::clone(&program);
-        runtime.spawn(async move {
-            let started = boot.run().await;
-            *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(started);
-        });
+        if alertmanager.is_none() {
+            runtime.spawn(async move {
+                let started = boot.run().await;
+                *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(started);
+            });
+        }
         self.life = Some(Life {
             runtime,
             idle,
@@ -184,6 +216,7 @@ impl Node {
             next: Cell::new(base),
             stopped: false,
             program,
+            alertmanager,
             leaving: None,
         });
     }
@@ -204,12 +237,18 @@ impl Node {
         life.started()
     }
 
+    /// The Alertmanager, if one takes requests now.
+    pub fn alertmanager(&self) -> Option<&Arc<Alertmanager>> {
+        self.life.as_ref().filter(|life| !life.stopped && life.leaving.is_none())?.alertmanager.as_ref()
+    }
+
     /// Begins a clean stop.
     pub fn leave(&mut self) {
-        if let Some(life) = &mut self.life
-            && let Some(program) = life.started()
-        {
+        let Some(life) = &mut self.life else { return };
+        if let Some(program) = life.started() {
             life.leaving = Some(life.runtime.spawn(program.finish()));
+        } else if let Some(alertmanager) = life.alertmanager.clone() {
+            life.leaving = Some(life.runtime.spawn(alertmanager.finish()));
         }
     }
 
@@ -343,7 +382,7 @@ impl Boot {
             grace_periods,
             pauses: pauses.clone(),
             decisions: Reader::new(decisions.clone(), &name, None),
-            peer_timeout: PEER_TIMEOUT,
+            peer_timeout: duration(around.scenario.peer_timeout()),
         };
         let coordinator = (!is_alone).then(|| Coordinator::new(parts));
         let hook = |integration| {
@@ -399,8 +438,9 @@ impl Boot {
         });
         let sweeper = Sweeper::new(SweeperParts { api: Arc::clone(&api), peer, pauses, retention: RETENTION });
         tokio::spawn(Arc::clone(&sweeper).run());
-        let program = Program { clock, api, silences, alerts, keeper, dispatcher, sweeper, store, coordinator, hooks };
-        tokio::spawn(program.clone().collect_garbage());
+        let program =
+            Program { clock, api, silences, nflog, alerts, keeper, dispatcher, sweeper, store, coordinator, hooks };
+        tokio::spawn(program.clone().collect_garbage(duration(around.scenario.gc_interval)));
         program
     }
 }
@@ -408,7 +448,7 @@ impl Boot {
 fn peer(coordinator: &Coordinator, together: Together) -> Peer {
     match together {
         Together::Without(rule) => Peer::among(Arc::new(Lacking::new(coordinator, rule, PEER_TIMEOUT))),
-        Together::Cluster | Together::Not => coordinator.peer(),
+        Together::Cluster | Together::Alertmanagers | Together::Not => coordinator.peer(),
     }
 }
 
@@ -438,9 +478,9 @@ fn served_by(notifier: &Arc<dyn Notifier>, receiver: &config::Receiver) -> (Arc<
 }
 
 impl Program {
-    async fn collect_garbage(self) {
+    async fn collect_garbage(self, interval: Duration) {
         loop {
-            tokio::time::sleep(GC_INTERVAL).await;
+            tokio::time::sleep(interval).await;
             let gone =
                 self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry) || self.sweeper.holds(entry));
             self.keeper.remove(&gone);
@@ -459,6 +499,8 @@ impl Program {
             coordinator.leave().await;
         }
         self.keeper.persist_all(&self.alerts.snapshot());
+        self.silences.maintain(self.clock.now()).expect("the disk works");
+        self.nflog.maintain(self.clock.now(), &|_| true).expect("the disk works");
         // An error would only mean a slower start.
         let _ = self.store.close().await;
     }

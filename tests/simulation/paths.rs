@@ -1,6 +1,6 @@
 //! The history of the network, and the earliest time at which information could reach each node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::scenario::Ms;
 
@@ -8,6 +8,11 @@ use crate::scenario::Ms;
 pub const MARGIN: Ms = 1_000;
 /// How long a change needs to reach the disk.
 const WRITTEN: Ms = 150;
+
+/// memberlist has a connection for each exchange: two trips to open it, one for the request and one for the answer.
+const MEMBERLIST_TRIPS: Ms = 4;
+/// How long memberlist needs to agree on a change of members.
+const MEMBERLIST_SETTLES: Ms = 6_000;
 
 pub type Nodes = u32;
 
@@ -27,6 +32,7 @@ pub struct Network {
     pub travel: Ms,
     /// How long two nodes may need to find each other again.
     pub finding: Ms,
+    pub is_lossy: bool,
 }
 
 impl Network {
@@ -56,6 +62,9 @@ impl Network {
 pub struct Paths {
     /// From each moment on.
     epochs: Vec<(Ms, Network)>,
+    /// The processes that run Alertmanager. They may be the source or the destination of information, but do not pass it
+    /// on reliably, nor keep it over a restart.
+    pub alertmanagers: BTreeSet<Process>,
 }
 
 impl Paths {
@@ -69,6 +78,45 @@ impl Paths {
     fn spans(&self) -> impl Iterator<Item = (Ms, Ms, &Network)> {
         let ends = self.epochs.iter().skip(1).map(|(at, _)| *at).chain([Ms::MAX]);
         self.epochs.iter().zip(ends).map(|((begin, network), end)| (*begin, end, network))
+    }
+
+    /// All processes of the run.
+    pub fn processes(&self) -> BTreeSet<Process> {
+        let lives = self.epochs.iter().flat_map(|(_, network)| network.lives.iter().enumerate());
+        lives.filter_map(|(node, life)| Some((node, (*life)?))).collect()
+    }
+
+    pub fn is_alertmanager(&self, process: Process) -> bool {
+        self.alertmanagers.contains(&process)
+    }
+
+    /// Whether an Alertmanager has taken the place of this process by `at`.
+    pub fn is_replaced(&self, (node, life): Process, at: Ms) -> bool {
+        let mut later = self.alertmanagers.iter().filter(|other| other.0 == node && other.1 > life);
+        later.any(|other| self.runs(*other).first().is_some_and(|(from, _)| *from <= at))
+    }
+
+    /// The Carillon processes that an Alertmanager's gossip is certain to reach. It is sent three times in all, also to
+    /// members that have just died.
+    pub fn gossiped(&self, from: Process, at: Ms) -> Vec<Process> {
+        let steady = self.spans().find(|(begin, end, _)| begin + MEMBERLIST_SETTLES <= at && at + MARGIN <= *end);
+        let gets = |to: &Process| steady.is_some_and(|(.., network)| !network.is_lossy && network.links(from, *to));
+        self.processes().into_iter().filter(|to| !self.is_alertmanager(*to)).filter(gets).collect()
+    }
+
+    /// Whether `to` can read just before `by` what an Alertmanager has held since `since`.
+    pub fn can_read(&self, from: Process, since: Ms, to: Process, by: Ms) -> bool {
+        let now = self.spans().take_while(|(begin, ..)| *begin <= by).last();
+        let began = by.saturating_sub(now.map_or(0, |(.., network)| MEMBERLIST_TRIPS * network.travel));
+        self.hears(from, since.max(began), to).is_some_and(|at| at <= by)
+    }
+
+    /// Whether a record that `from` made at `since` may vanish with a process: Alertmanager gossips without
+    /// confirmation, and reads only the snapshot files.
+    pub fn may_lose(&self, from: Process, since: Ms) -> bool {
+        let survives = |process: &Process| self.runs(*process).last().is_some_and(|(_, until)| *until == Ms::MAX);
+        self.is_alertmanager(from) && !survives(&from)
+            || self.is_replaced(from, Ms::MAX) && !self.arrivals(from, since).keys().any(survives)
     }
 
     /// The spans in which this process runs.
@@ -114,6 +162,9 @@ impl Paths {
         while let Some((process, at)) = waiting.iter().min_by_key(|(_, at)| **at).map(|(p, at)| (*p, *at)) {
             waiting.remove(&process);
             arrived.insert(process, at);
+            if process != from && self.is_alertmanager(process) {
+                continue;
+            }
             for (next, at) in self.next(process, at) {
                 if !arrived.contains_key(&next) {
                     let known = waiting.entry(next).or_insert(at);
@@ -126,26 +177,23 @@ impl Paths {
 
     /// The processes that `from` can inform directly, each with the time of arrival.
     fn next(&self, from: Process, since: Ms) -> Vec<(Process, Ms)> {
-        let lives = |(_, _, network): (Ms, Ms, &Network)| network.lives.clone().into_iter().enumerate();
-        let mut others: Vec<Process> =
-            self.spans().flat_map(lives).filter_map(|(node, life)| Some((node, life?))).collect();
-        others.sort_unstable();
-        others.dedup();
         let at = |to: Process| if to.0 == from.0 { self.recalls(from, since, to) } else { self.hears(from, since, to) };
-        others.into_iter().filter(|to| *to != from).filter_map(|to| Some((to, at(to)?))).collect()
+        self.processes().into_iter().filter(|to| *to != from).filter_map(|to| Some((to, at(to)?))).collect()
     }
 
     /// A node that starts again reads what it had written.
     fn recalls(&self, from: Process, since: Ms, to: Process) -> Option<Ms> {
         let died = self.spans().filter(|(_, _, network)| network.lives[from.0] == Some(from.1)).last()?.1;
         let born = self.spans().find(|(_, _, network)| network.lives[to.0] == Some(to.1))?.0;
-        (to.1 > from.1 && since + WRITTEN <= died).then_some(born)
+        (!self.is_alertmanager(from) && !self.is_alertmanager(to) && to.1 > from.1 && since + WRITTEN <= died)
+            .then_some(born)
     }
 
     /// Arrival at another node, over the first path that stays open long enough.
     fn hears(&self, from: Process, since: Ms, to: Process) -> Option<Ms> {
         // Since when the path stands, and when and for how long a packet has been on its way.
         let (mut stands, mut leaves) = (None, None);
+        let trips = if self.is_alertmanager(from) || self.is_alertmanager(to) { MEMBERLIST_TRIPS } else { 1 };
         for (begin, end, network) in self.spans() {
             if !network.links(from, to) {
                 (stands, leaves) = (None, None);
@@ -154,7 +202,7 @@ impl Paths {
             let found = *stands.get_or_insert(if begin == 0 { 0 } else { begin + network.finding });
             if leaves.is_none() && since.max(found) < end {
                 let at = since.max(found).max(begin);
-                leaves = Some(at + network.travel);
+                leaves = Some(at + trips * network.travel);
             }
             if let Some(arrives) = leaves.filter(|arrives| *arrives <= end) {
                 return Some(arrives);
@@ -174,7 +222,14 @@ mod tests {
     fn network(lives: [Option<u64>; 3], cut: &[(usize, usize)]) -> Network {
         let is_cut = |a: usize, b: usize| cut.contains(&(a, b)) || cut.contains(&(b, a));
         let open = |a: usize| (0..3).filter(|b| !is_cut(a, *b)).fold(0, |all, b| all | 1 << b);
-        Network { lives: lives.into(), stopped: 0, open: (0..3).map(open).collect(), travel: TRAVEL, finding: MARGIN }
+        Network {
+            lives: lives.into(),
+            stopped: 0,
+            open: (0..3).map(open).collect(),
+            travel: TRAVEL,
+            finding: MARGIN,
+            is_lossy: false,
+        }
     }
 
     fn course(epochs: Vec<(Ms, Network)>) -> Paths {

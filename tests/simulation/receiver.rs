@@ -156,6 +156,13 @@ impl Receiver {
         })))
     }
 
+    /// Makes a request. Dropping the future cuts it off.
+    pub async fn send(&self, request: Request) -> Answer {
+        let (id, answer) = self.state().begin(request);
+        let _until_then = CutWhenDropped { receiver: self, id };
+        answer.await.unwrap_or_else(|_| answer_of(End::Broken))
+    }
+
     pub fn state(&self) -> MutexGuard<'_, ReceiverState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -326,10 +333,7 @@ impl Notifier for Hook {
             let by_its_clock = self.born + u64::try_from(age.as_millis()).unwrap_or(0);
             // The node's clock may be ahead.
             let sent = by_its_clock.min(self.receiver.state().now);
-            let request = self.request(n, sent);
-            let (id, answer) = self.receiver.state().begin(request);
-            let _until_then = CutWhenDropped { receiver: &self.receiver, id };
-            answer.await.unwrap_or_else(|_| answer_of(End::Broken))
+            self.receiver.send(self.request(n, sent)).await
         })
     }
 }

@@ -18,9 +18,10 @@ use crate::{
     faults::{self, Act},
     judge::{self, Verdict},
     node::{AHEAD_MAX, Node, Surrounding, wall},
+    on_call::{self, WATCHDOG},
     paths::{MARGIN, Network, Nodes},
     receiver::{Condition, Receiver},
-    scenario::{Fault, Ms, SECOND, Scenario},
+    scenario::{Fault, Ms, SECOND, Scenario, Together},
     senders::{self, Accepted, Facts, PostedAlert, Silenced, Truth},
 };
 
@@ -120,6 +121,8 @@ impl Run {
         for i in 0..scenario.nodes {
             let at = self.rng.between(0, 2 * SECOND);
             self.at(at, Act::Start(i));
+            self.nodes[i].starts_alertmanager =
+                scenario.together == Together::Alertmanagers || scenario.class.migration && !scenario.is_rollback();
         }
         for (at, act) in faults::plan(&scenario) {
             self.at(at, act);
@@ -185,6 +188,9 @@ impl Run {
                     self.at(self.now + STEP, Act::Left(node, after));
                 }
             }
+            Act::Replace(node) => {
+                self.nodes[node].starts_alertmanager ^= self.around.scenario.together != Together::Alertmanagers
+            }
             Act::Left(node, after) => self.left(node, after),
             Act::Cut(id, pairs) => {
                 self.cuts.insert(id, pairs);
@@ -211,7 +217,7 @@ impl Run {
                     life.inside(|| program.reload(&self.around));
                 }
             }
-            Act::Silence { alert, node, lasts } => self.silence(alert, node, lasts),
+            Act::Silence { alert, node, lasts, comment } => self.silence(alert, node, lasts, comment),
             Act::Unsilence(node) => self.unsilence(node),
             Act::Fall(condition) => drop(self.receiver.state().conditions.insert(condition)),
             Act::Recover(condition) => self.receiver.state().recover(condition),
@@ -226,6 +232,10 @@ impl Run {
     fn start(&mut self, node: usize) {
         if self.nodes[node].life.is_none() {
             self.nodes[node].start(&self.around, self.now);
+            if self.nodes[node].starts_alertmanager {
+                self.truth.facts().paths.alertmanagers.insert((node, self.nodes[node].lives));
+                self.note(format!("{} is an Alertmanager", self.nodes[node].name));
+            }
             self.network_changed();
         }
     }
@@ -304,6 +314,7 @@ impl Run {
             stopped: bits(&|node| self.nodes[node].life.as_ref().is_some_and(|life| life.stopped)),
             open: (0..self.nodes.len()).map(open).collect(),
             travel: self.travel(),
+            is_lossy: self.is_lossy,
             finding: if self.is_udp_blocked { RECONNECT + MARGIN } else { MARGIN },
         }
     }
@@ -338,6 +349,9 @@ impl Run {
     // Senders.
 
     fn post(&mut self) {
+        if self.scenario().class.on_call {
+            self.post_watchdog();
+        }
         let posted = senders::post(&self.truth.facts(), &self.around.scenario, self.now);
         if posted.is_empty() {
             return;
@@ -360,7 +374,7 @@ impl Run {
     }
 
     fn deliver(&mut self, node: usize, posted: Vec<PostedAlert>, again: bool) {
-        if self.nodes[node].program().is_some() {
+        if self.nodes[node].program().is_some() || self.nodes[node].alertmanager().is_some() {
             return self.ingest(node, &posted);
         }
         let is_stopped = self.nodes[node].life.as_ref().is_some_and(|life| life.stopped);
@@ -389,9 +403,17 @@ impl Run {
     }
 
     fn ingest(&mut self, node: usize, posted: &[PostedAlert]) {
-        let Some((life, program)) = self.nodes[node].life.as_ref().zip(self.nodes[node].program()) else { return };
+        let Some(life) = &self.nodes[node].life else { return };
         let posts: Vec<Posted<'static>> = posted.iter().map(|posted| to_post(posted, &self.truth.facts())).collect();
-        life.inside(|| program.api.ingest(&posts, program.clock.now()));
+        if let Some(program) = self.nodes[node].program() {
+            life.inside(|| program.api.ingest(&posts, program.clock.now()));
+        } else if let Some(alertmanager) = self.nodes[node].alertmanager() {
+            for (posted, post) in posted.iter().zip(&posts) {
+                life.inside(|| alertmanager.ingest(self.truth.facts().alerts[posted.alert].group, *posted, post));
+            }
+        } else {
+            return;
+        }
         let (at, lives) = (self.now, self.nodes[node].lives);
         let mut facts = self.truth.facts();
         let mut news = Vec::new();
@@ -409,61 +431,111 @@ impl Run {
         news.into_iter().for_each(|news| self.note(news));
     }
 
-    fn silence(&mut self, alert: usize, node: usize, lasts: Ms) {
-        let Some((life, program)) = self.nodes[node].life.as_ref().zip(self.nodes[node].program()) else { return };
-        let lasts = lasts.min(self.scenario().calm_from.saturating_sub(self.now));
-        let until = self.now + lasts;
-        let draft = Draft {
-            id: None,
-            matchers: vec![MatcherText { op: MatchOp::Equal, name: "number".to_owned(), value: alert.to_string() }],
-            starts_at: None,
-            ends_at: Some(wall(until)),
-            created_by: "somebody".to_owned(),
-            comment: "quiet".to_owned(),
-            annotations: BTreeMap::new(),
-        };
-        let (truth, receiver, now) = (self.truth.clone(), self.receiver.clone(), self.now);
-        let process = (node, self.nodes[node].lives);
-        truth.facts().quiet.push((alert, now, until));
-        life.spawn(async move {
-            if let Ok(id) = program.silences.set(draft).await {
-                let acknowledged = receiver.state().now.max(now);
-                let id = id.to_string();
-                truth.facts().silences.push(Silenced { id, alert, process, acknowledged, until });
+    fn post_watchdog(&mut self) {
+        let mut facts = self.truth.facts();
+        if facts.on_call.outages.iter().any(|outage| outage.contains(&self.now)) {
+            return;
+        }
+        let returns = facts.on_call.outages.iter().map(|outage| outage.end);
+        let starts_at = returns.filter(|at| *at <= self.now).max().unwrap_or(0);
+        let ends_at = self.now + self.scenario().life();
+        let post = [to_post(&PostedAlert { alert: WATCHDOG, period: 0, starts_at, ends_at, is_end: false }, &facts)];
+        for node in &self.nodes {
+            if let Some((life, program)) = node.life.as_ref().zip(node.program()) {
+                life.inside(|| program.api.ingest(&post, program.clock.now()));
+                facts.on_call.posts.push((self.now, (node.index, node.lives)));
             }
-        });
+        }
+    }
+
+    // Silences.
+
+    fn silence(&mut self, alert: usize, node: usize, lasts: Ms, comment: &str) {
+        let node = &self.nodes[node];
+        let Some(life) = &node.life else { return };
+        let (truth, receiver, now) = (self.truth.clone(), self.receiver.clone(), self.now);
+        let until = (now + lasts).min(if comment == "ACK!" { Ms::MAX } else { self.scenario().calm_from });
+        let process = (node.index, node.lives);
+        let created = move |id: String| {
+            let acknowledged = receiver.state().now.max(now);
+            truth.facts().silences.push(Silenced { id, alert, process, acknowledged, until, planned: until });
+        };
+        if let Some(alertmanager) = node.alertmanager() {
+            created(life.inside(|| alertmanager.silence(alert, until)));
+        } else if let Some(program) = node.program() {
+            let draft = Draft {
+                id: None,
+                matchers: vec![MatcherText { op: MatchOp::Equal, name: "number".to_owned(), value: alert.to_string() }],
+                starts_at: None,
+                ends_at: Some(wall(until)),
+                created_by: "somebody".to_owned(),
+                comment: format!("{comment} {alert}"),
+                annotations: BTreeMap::new(),
+            };
+            life.spawn(async move {
+                if let Ok(id) = program.silences.set(draft).await {
+                    created(id.to_string());
+                }
+            });
+        } else {
+            return;
+        }
+        self.truth.facts().quiet.push((alert, now, until));
     }
 
     fn unsilence(&mut self, node: usize) {
         let Some((life, program)) = self.nodes[node].life.as_ref().zip(self.nodes[node].program()) else { return };
-        let now = self.now;
+        let (truth, now) = (self.truth.clone(), self.now);
         let mut facts = self.truth.facts();
         let Some(silence) = facts.silences.iter_mut().find(|silence| silence.until > now) else { return };
         silence.until = now;
         let id = silence.id.clone();
+        facts.on_call.expiries.push((id.clone(), now, false));
         drop(facts);
         life.spawn(async move {
             // It may not be known there.
-            let _ = program.silences.expire(&id).await;
+            if program.silences.expire(&id).await.is_ok() {
+                truth.facts().on_call.expiries.push((id, now, true));
+            }
         });
     }
 
-    fn finish(self) -> Outcome {
-        let facts = self.truth.facts();
+    /// What is wrong with the silences that the nodes hold at the end.
+    fn check_silences(&self, facts: &mut Facts) -> Vec<String> {
+        let mut faults = Vec::new();
+        for silence in &facts.silences {
+            let lacks = |node: &&Node| {
+                node.program().is_some_and(|program| program.silences.find(&silence.id).is_none())
+                    || node.alertmanager().is_some_and(|alertmanager| !alertmanager.has_silence(&silence.id))
+            };
+            let lacking: Vec<&Node> = self.nodes.iter().filter(lacks).collect();
+            if lacking.len() < self.nodes.len() || !facts.paths.may_lose(silence.process, silence.acknowledged) {
+                faults.extend(
+                    lacking.iter().map(|node| format!("silence of a{} is not known to {}", silence.alert, node.name)),
+                );
+            }
+        }
+        if self.scenario().class.on_call {
+            let held: Vec<_> =
+                self.nodes.iter().filter_map(Node::program).map(|program| program.silences.all()).collect();
+            faults.extend(on_call::check_silences(self.scenario(), facts, &held));
+        }
+        faults
+    }
+
+    fn finish(mut self) -> Outcome {
+        let mut facts = self.truth.facts();
+        let faults = self.check_silences(&mut facts);
         let state = self.receiver.state();
         let mut verdict = judge::judge(&self.around.scenario, &facts, &state.requests);
-        for silence in facts.silences.iter() {
-            for node in &self.nodes {
-                if let Some(program) = node.program()
-                    && node
-                        .life
-                        .as_ref()
-                        .is_some_and(|life| life.inside(|| program.silences.get(&silence.id).is_none()))
-                {
-                    verdict.violation(self.now, format!("silence of a{} is not known to {}", silence.alert, node.name));
-                    verdict.lost += 1;
-                }
-            }
+        verdict.lost += faults.len() as u64;
+        faults.into_iter().for_each(|fault| verdict.violation(self.now, fault));
+        if self.around.scenario.class.on_call {
+            self.trace.extend(
+                facts.quiet.iter().map(|(alert, from, to)| (*to, format!("silence of a{alert} from {from} ends"))),
+            );
+            self.trace
+                .extend(facts.on_call.outages.iter().map(|outage| (outage.start, format!("no Watchdog {outage:?}"))));
         }
         let mut trace = self.trace.clone();
         for (id, request) in state.requests.iter().enumerate() {
@@ -478,13 +550,13 @@ impl Run {
 }
 
 fn to_post(posted: &PostedAlert, facts: &Facts) -> Posted<'static> {
-    let life = &facts.alerts[posted.alert];
+    let (name, group) = match posted.alert {
+        WATCHDOG => ("Watchdog".to_owned(), WATCHDOG),
+        alert => (format!("a{alert}"), facts.alerts[alert].group),
+    };
     let text = |n: usize| Cow::<'static, str>::Owned(n.to_string());
-    let mut labels: Vec<(Cow<'static, str>, Cow<'static, str>)> = vec![
-        ("alertname".into(), format!("a{}", posted.alert).into()),
-        ("group".into(), text(life.group)),
-        ("number".into(), text(posted.alert)),
-    ];
+    let mut labels: Vec<(Cow<'static, str>, Cow<'static, str>)> =
+        vec![("alertname".into(), name.into()), ("group".into(), text(group)), ("number".into(), text(posted.alert))];
     sort_pairs(&mut labels);
     Posted {
         fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),

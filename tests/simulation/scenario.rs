@@ -52,6 +52,8 @@ pub enum Fault {
     Swallowed,
     /// Round trips of up to 300 ms.
     Lag,
+    /// Somebody acknowledges an alert; perhaps it is handed back.
+    Acknowledge,
 }
 
 impl Fault {
@@ -71,6 +73,10 @@ pub struct Class {
     pub quick: bool,
     /// A clock that is wrong from its node's start.
     pub skew: bool,
+    /// Some nodes run Alertmanager, and programs are replaced one by one.
+    pub migration: bool,
+    /// An alert is expected, and silences are checked to their end.
+    pub on_call: bool,
 }
 
 impl Class {
@@ -89,7 +95,7 @@ impl Class {
 use Fault as T;
 
 const fn class(name: &'static str, faults: &'static [Fault]) -> Class {
-    Class { name, faults, load_balanced: false, quick: false, skew: false }
+    Class { name, faults, load_balanced: false, quick: false, skew: false, migration: false, on_call: false }
 }
 
 const fn balanced(class: Class) -> Class {
@@ -175,12 +181,21 @@ pub const CLASSES: &[Class] = &[
     balanced(skewed(class("mixed+lb+skew", &[T::Kill, T::Pause, T::Split, T::Loss, T::Slow, T::Silence, T::Reload]))),
 ];
 
+/// Classes that run only by name.
+pub const NAMED_CLASSES: &[Class] = &[
+    Class { migration: true, ..class("migration-steady", &[]) },
+    Class { migration: true, ..class("migration", &[T::Kill, T::Loss, T::Pause, T::Silence]) },
+    Class { on_call: true, ..class("on-call", &[T::Silence, T::Acknowledge, T::Kill]) },
+];
+
 /// How nodes coordinate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Together {
     /// Not at all: shows that the checkers see duplicates.
     Not,
     Cluster,
+    /// In a migration, Alertmanager is replaced by itself: the figures to compare with.
+    Alertmanagers,
     /// With a rule taken away: shows what it is needed for.
     Without(Without),
 }
@@ -189,6 +204,7 @@ impl Together {
     pub fn name(self) -> String {
         match self {
             Together::Not => "not".to_owned(),
+            Together::Alertmanagers => "alertmanagers".to_owned(),
             Together::Cluster => "cluster".to_owned(),
             Together::Without(rule) => rule.name(),
         }
@@ -197,6 +213,7 @@ impl Together {
     pub fn named(name: &str) -> Option<Self> {
         match name {
             "not" => Some(Together::Not),
+            "alertmanagers" => Some(Together::Alertmanagers),
             "cluster" => Some(Together::Cluster),
             name => Without::named(name).map(Together::Without),
         }
@@ -215,6 +232,8 @@ pub struct Scenario {
     pub repeat_interval: Ms,
     /// Senders repeat what fires so often, and say that it lives four times as long.
     pub post_interval: Ms,
+    /// Half of the runs collect resolved alerts; the others have the default, which is longer than a run.
+    pub gc_interval: Ms,
     pub groups: usize,
     pub alerts_per_group: usize,
     pub integrations: usize,
@@ -230,7 +249,10 @@ impl Scenario {
         let rng = &mut Rng::new(seed, 1);
         let nodes = rng.pick(&[3, 3, 3, 3, 2, 4, 5]);
         let nodes = if class.faults.contains(&T::Bridge) { nodes.max(3) } else { nodes };
+        let nodes = if class.migration || class.on_call { nodes.min(3 + usize::from(class.migration)) } else { nodes };
         let end = minutes * 60 * SECOND;
+        // An acknowledgement runs out up to ten minutes after its alert.
+        let extra = if class.on_call && seed.is_multiple_of(4) { 600 * SECOND } else { 0 };
         let (group_wait, group_interval) = if class.quick {
             (2 * SECOND, 5 * SECOND)
         } else {
@@ -255,10 +277,26 @@ impl Scenario {
             groups: rng.pick(&[1, 2, 3]),
             alerts_per_group: rng.pick(&[1, 2, 3, 4]),
             integrations: rng.pick(&[1, 1, 2]),
+            gc_interval: rng.pick(&[30 * SECOND, 1800 * SECOND]),
             skew,
             calm_from: end * 11 / 20,
-            end,
+            end: end + extra,
         }
+    }
+
+    /// Alertmanager needs a peer timeout well below the group interval, as the defaults have it.
+    pub fn peer_timeout(&self) -> Ms {
+        if self.class.migration { 3 * SECOND } else { 15 * SECOND }
+    }
+
+    /// Whether a migration goes back from Carillon to Alertmanager.
+    pub fn is_rollback(&self) -> bool {
+        self.seed % 4 == 3
+    }
+
+    /// Whether nodes choose their own names.
+    pub fn has_random_names(&self) -> bool {
+        self.class.migration && Rng::new(self.seed, 8).chance(50)
     }
 
     pub fn life(&self) -> Ms {
@@ -273,9 +311,10 @@ impl Scenario {
     pub fn configuration(&self) -> String {
         let hooks: String =
             (0..self.integrations).map(|i| format!("  - url: http://hook/{i}\n    send_resolved: true\n")).collect();
+        let routes = if self.class.on_call { crate::on_call::ROUTES } else { "" };
         format!(
             "route:\n  receiver: team\n  group_by: [group]\n  group_wait: {}ms\n  group_interval: {}ms\n  \
-             repeat_interval: {}ms\nreceivers:\n- name: team\n  webhook_configs:\n{hooks}",
+             repeat_interval: {}ms\n{routes}receivers:\n- name: nobody\n- name: team\n  webhook_configs:\n{hooks}",
             self.group_wait, self.group_interval, self.repeat_interval
         )
     }

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::{
     chance::Rng,
+    on_call::OnCall,
     paths::{Paths, Process},
     scenario::{Ms, SECOND, Scenario},
 };
@@ -52,6 +53,8 @@ pub struct Silenced {
     pub acknowledged: Ms,
     /// Its end, or the moment at which somebody began to end it.
     pub until: Ms,
+    /// The end that it was created with.
+    pub planned: Ms,
 }
 
 #[derive(Debug, Default)]
@@ -61,6 +64,7 @@ pub struct Facts {
     /// Spans in which an alert may have been silenced, acknowledged or not.
     pub quiet: Vec<(usize, Ms, Ms)>,
     pub paths: Paths,
+    pub on_call: OnCall,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,7 +80,7 @@ impl Truth {
         let count = scenario.groups * scenario.alerts_per_group;
         let alerts =
             (0..count).map(|i| AlertLife { group: i % scenario.groups, periods: periods(scenario, rng) }).collect();
-        Truth(Arc::new(Mutex::new(Facts { alerts, ..Facts::default() })))
+        Truth(Arc::new(Mutex::new(Facts { alerts, on_call: OnCall::drawn(scenario), ..Facts::default() })))
     }
 }
 

@@ -20,6 +20,7 @@ pub struct Line {
     pub unknown: u64,
     pub untrue: u64,
     pub coalesced: u64,
+    pub by_alertmanager: u64,
     pub violations: u64,
     pub virtual_ms: u64,
     pub processor_ms: u64,
@@ -44,6 +45,7 @@ impl Line {
             unknown: verdict.unknown,
             untrue: verdict.untrue,
             coalesced: verdict.coalesced,
+            by_alertmanager: verdict.by_alertmanager,
             violations: verdict.violations.len() as u64,
             virtual_ms: scenario.end,
             processor_ms: u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
@@ -52,7 +54,7 @@ impl Line {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 16] {
+    fn numbers(&mut self) -> [&mut u64; 17] {
         [
             &mut self.seeds,
             &mut self.needed,
@@ -66,6 +68,7 @@ impl Line {
             &mut self.unknown,
             &mut self.untrue,
             &mut self.coalesced,
+            &mut self.by_alertmanager,
             &mut self.violations,
             &mut self.virtual_ms,
             &mut self.processor_ms,
@@ -144,6 +147,9 @@ impl Table {
                 line.delay(99),
                 line.delay(100),
             ));
+        }
+        if sums.by_alertmanager > 0 {
+            text.push_str(&format!("{} needless, wrong or missing messages of Alertmanager\n", sums.by_alertmanager));
         }
         let speed = sums.virtual_ms / sums.processor_ms.max(1);
         text.push_str(&format!("{speed} virtual seconds in a second of one processor\n"));

@@ -168,7 +168,7 @@ fn surrounding(scenario: &Scenario, net: &SimNet, config: &str, receivers: &Arc<
 impl Site {
     pub fn new(nodes: usize, config: &str) -> Site {
         let together = if nodes == 1 { Together::Not } else { Together::Cluster };
-        let scenario = Scenario { nodes, ..Scenario::drawn(1, CLASSES[0], together, 10) };
+        let scenario = Scenario { nodes, gc_interval: 30 * SECOND, ..Scenario::drawn(1, CLASSES[0], together, 10) };
         let (receivers, log) = (Arc::default(), Arc::<Log>::default());
         let logger = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(Arc::clone(&log));
         let mut site = Site {

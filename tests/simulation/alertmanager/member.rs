@@ -1,0 +1,184 @@
+//! Alertmanager on the network: lossy gossip over UDP, and exchanges of the whole state over TCP.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use carillon::cluster::{
+    Datagrams, Stream,
+    memberlist::{
+        Output,
+        wire::{Message, Part, Report, StreamMessage, WireError},
+    },
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    time::{MissedTickBehavior, interval, sleep, timeout},
+};
+
+use super::{Alertmanager, State};
+use crate::{node::address_of, scenario::Ms};
+
+pub const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
+const GOSSIP_BYTES_MAX: usize = 700;
+/// How often a record is sent in all, not to each member.
+const TRANSMISSIONS: usize = 3;
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(10);
+const RECONNECTS_PER_EXCHANGE: u64 = 6;
+const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct Broadcast {
+    part: Part,
+    transmissions: usize,
+}
+
+impl State {
+    /// Merges records, and gossips them if they are new and small.
+    pub fn merge(&mut self, part: &Part, now: Ms) {
+        if self.records.merge(part, now) && part.data.len() <= GOSSIP_BYTES_MAX {
+            self.gossip.push(Broadcast { part: part.clone(), transmissions: 0 });
+        }
+    }
+}
+
+impl Alertmanager {
+    pub(super) async fn run_member(self: Arc<Self>) {
+        let address = address_of(self.process.0);
+        let socket = self.network.bind(address).await.expect("a free port");
+        let mut listener = self.network.listen(address).await.expect("a free port");
+        tokio::spawn(Arc::clone(&self).exchange_regularly());
+        let mut ticks = interval(GOSSIP_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut buffer = vec![0; 64 << 10];
+        loop {
+            tokio::select! {
+                biased;
+                planned = ticks.tick() => {
+                    let now = self.clock.monotonic();
+                    // memberlist counts failed probes, so a pause costs it no members.
+                    self.state.lock().members.postpone(now - planned);
+                    self.state.lock().members.advance(now);
+                    self.gossip(&*socket);
+                }
+                Ok((length, from)) = socket.receive(&mut buffer) => {
+                    for message in Message::decode(&buffer[..length], "").unwrap_or_default() {
+                        self.state.lock().members.on_message(message, from, self.clock.monotonic());
+                    }
+                }
+                Ok((stream, _)) = listener.accept() => {
+                    tokio::spawn(timeout(STREAM_TIMEOUT, Arc::clone(&self).answer(stream)));
+                }
+                () = self.wake.notified() => {}
+            }
+            let outputs = self.state.lock().members.take_output();
+            for output in outputs {
+                match output {
+                    Output::Send(_, Message::Alive(_)) if self.state.lock().is_leaving => {}
+                    Output::Send(to, message) => send(&*socket, to, &message),
+                    Output::PingOverTcp(to, ping) => self.call(to, StreamMessage::Ping(ping)),
+                    Output::PushPull(to) => self.call(to, self.push_pull()),
+                    Output::Records(part) => self.state.lock().merge(&part, self.now()),
+                    Output::LimitReached => panic!("too many members"),
+                }
+            }
+        }
+    }
+
+    /// The number of live members whose names sort before this one's.
+    pub(super) fn position(&self) -> u64 {
+        let members = &self.state.lock().members;
+        members.live(self.clock.monotonic()).filter(|member| member.node.name < members.own().name).count() as u64
+    }
+
+    fn live(&self) -> Vec<SocketAddr> {
+        self.state.lock().members.live(self.clock.monotonic()).map(|member| member.node.address).collect()
+    }
+
+    fn gossip(&self, socket: &dyn Datagrams) {
+        let mut live = self.live();
+        let state = &mut *self.state.lock();
+        while !live.is_empty() {
+            let to = live.swap_remove(state.rng.below(live.len()));
+            state.gossip.retain_mut(|broadcast| {
+                send(socket, to, &Message::User(broadcast.part.clone()));
+                broadcast.transmissions += 1;
+                broadcast.transmissions < TRANSMISSIONS
+            });
+            if state.is_leaving {
+                let own = state.members.own();
+                let report = Report { node: own.name.clone(), incarnation: own.incarnation, from: own.name.clone() };
+                send(socket, to, &Message::Dead(report));
+            }
+        }
+    }
+
+    async fn exchange_regularly(self: Arc<Self>) {
+        for round in 1_u64.. {
+            let live = self.live();
+            let peers = (0..self.around.scenario.nodes).filter(|node| *node != self.process.0).map(address_of);
+            peers.filter(|peer| !live.contains(peer)).for_each(|peer| self.call(peer, self.push_pull()));
+            if round % RECONNECTS_PER_EXCHANGE == 0 && !live.is_empty() {
+                let peer = self.state.lock().rng.pick(&live);
+                self.call(peer, self.push_pull());
+            }
+            sleep(RECONNECT_INTERVAL).await;
+        }
+    }
+
+    fn push_pull(&self) -> StreamMessage {
+        let state = self.state.lock();
+        let nodes = if state.is_leaving { Vec::new() } else { state.members.nodes(self.clock.monotonic()) };
+        StreamMessage::PushPull { join: false, nodes, state: state.records.all() }
+    }
+
+    fn call(self: &Arc<Self>, to: SocketAddr, message: StreamMessage) {
+        let this = Arc::clone(self);
+        tokio::spawn(timeout(STREAM_TIMEOUT, async move {
+            let mut stream = this.network.connect(to).await.ok()?;
+            stream.write_all(&message.encode("")).await.ok()?;
+            this.apply(read(&mut stream).await?);
+            Some(())
+        }));
+    }
+
+    async fn answer(self: Arc<Self>, mut stream: Box<dyn Stream>) -> Option<()> {
+        let message = read(&mut stream).await?;
+        let answer = match &message {
+            StreamMessage::PushPull { .. } => Some(self.push_pull()),
+            StreamMessage::Ping(ping) => {
+                self.state.lock().members.on_ping(ping, self.clock.monotonic()).map(StreamMessage::Ack)
+            }
+            _ => None,
+        };
+        self.apply(message);
+        stream.write_all(&answer?.encode("")).await.ok()
+    }
+
+    fn apply(&self, message: StreamMessage) {
+        let mut state = self.state.lock();
+        match message {
+            StreamMessage::PushPull { nodes, state: records, .. } => {
+                state.members.on_nodes(nodes, self.clock.monotonic());
+                records.parts.iter().for_each(|part| state.merge(part, self.now()));
+            }
+            StreamMessage::User(part) => state.merge(&part, self.now()),
+            StreamMessage::Ack(ack) => state.members.on_stream_ack(ack, self.clock.monotonic()),
+            StreamMessage::Ping(_) | StreamMessage::Error(_) => {}
+        }
+        self.wake.notify_one();
+    }
+}
+
+fn send(socket: &dyn Datagrams, to: SocketAddr, message: &Message) {
+    socket.send(to, &message.encode("")).expect("the simulated network loses packets silently");
+}
+
+/// `None` for a closed stream, and for Carillon's own protocol.
+async fn read(stream: &mut Box<dyn Stream>) -> Option<StreamMessage> {
+    let mut bytes = Vec::with_capacity(4096);
+    while stream.read_buf(&mut bytes).await.ok()? > 0 {
+        match StreamMessage::decode(&bytes, "") {
+            Err(WireError::Incomplete) => {}
+            result => return result.ok(),
+        }
+    }
+    None
+}

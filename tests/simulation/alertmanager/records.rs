@@ -1,0 +1,186 @@
+//! Alertmanager's notification log and silences. The newer record replaces the older as a whole, and unknown fields
+//! are kept.
+
+use std::collections::BTreeMap;
+
+use carillon::{
+    cluster::memberlist::wire::{FullState, Part},
+    storage::{
+        MemoryDisk, SmallFiles,
+        timestamp::{from_time, to_time},
+    },
+};
+use prost::Message;
+use prost_types::Timestamp;
+
+use crate::{
+    node::wall,
+    scenario::{Ms, SECOND},
+};
+
+const LOG: &str = "nfl";
+const SILENCES: &str = "sil";
+const FILES: [(&str, &str); 2] = [(LOG, "nflog"), (SILENCES, "silences")];
+const RETENTION: Ms = 120 * 3600 * SECOND;
+
+/// Either kind of record, with its content still encoded.
+#[derive(Message)]
+struct Envelope {
+    #[prost(bytes = "vec", tag = "1")]
+    content: Vec<u8>,
+    #[prost(message, optional, tag = "2")]
+    expires_at: Option<Timestamp>,
+}
+
+#[derive(Message)]
+pub struct Entry {
+    #[prost(string, tag = "1")]
+    group_key: String,
+    #[prost(message, required, tag = "2")]
+    receiver: Receiver,
+    #[prost(message, optional, tag = "5")]
+    timestamp: Option<Timestamp>,
+    #[prost(uint64, repeated, tag = "6")]
+    pub firing: Vec<u64>,
+    #[prost(uint64, repeated, tag = "7")]
+    pub resolved: Vec<u64>,
+}
+
+#[derive(Message)]
+struct Receiver {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(string, tag = "2")]
+    integration: String,
+    #[prost(uint64, tag = "3")]
+    index: u64,
+}
+
+#[derive(Message)]
+struct Silence {
+    #[prost(string, tag = "1")]
+    id: String,
+    #[prost(message, repeated, tag = "2")]
+    matchers: Vec<Matcher>,
+    #[prost(message, optional, tag = "3")]
+    starts_at: Option<Timestamp>,
+    #[prost(message, optional, tag = "4")]
+    ends_at: Option<Timestamp>,
+    #[prost(message, optional, tag = "5")]
+    updated_at: Option<Timestamp>,
+}
+
+#[derive(Message)]
+struct Matcher {
+    #[prost(string, tag = "2")]
+    name: String,
+    #[prost(string, tag = "3")]
+    value: String,
+}
+
+/// Each record decoded, and as it was received.
+#[derive(Default)]
+pub struct Records {
+    log: BTreeMap<(String, u64), (Entry, Vec<u8>)>,
+    silences: BTreeMap<String, (Silence, Vec<u8>)>,
+}
+
+impl Records {
+    pub fn load(disk: &MemoryDisk) -> Self {
+        let mut records = Records::default();
+        for (key, file) in FILES {
+            let data = disk.read(file).expect("the disk works").unwrap_or_default();
+            records.merge(&Part { key: key.to_owned(), data: data.into() }, 0);
+        }
+        records
+    }
+
+    pub fn save(&self, disk: &MemoryDisk) {
+        for (part, (_, file)) in self.all().parts.iter().zip(FILES) {
+            disk.replace(file, &mut |out| out.write_all(&part.data)).expect("the disk works");
+        }
+    }
+
+    pub fn all(&self) -> FullState {
+        let log = Part::new(LOG, self.log.values().map(|(_, bytes)| bytes));
+        FullState { parts: vec![log, Part::new(SILENCES, self.silences.values().map(|(_, bytes)| bytes))] }
+    }
+
+    /// Returns whether any record was new. Panics on anything that Alertmanager would log as an error.
+    pub fn merge(&mut self, part: &Part, now: Ms) -> bool {
+        let mut has_changed = false;
+        for bytes in part.records() {
+            let bytes = bytes.expect("a whole record");
+            let envelope = Envelope::decode(bytes).expect("a record");
+            if is_before(envelope.expires_at, stamp(now)) {
+                continue;
+            }
+            if part.key == LOG {
+                let entry = Entry::decode(&*envelope.content).expect("a log entry");
+                let key = (entry.group_key.clone(), entry.receiver.index);
+                if self.log.get(&key).is_none_or(|(old, _)| is_before(old.timestamp, entry.timestamp)) {
+                    self.log.insert(key, (entry, bytes.to_vec()));
+                    has_changed = true;
+                }
+            } else {
+                assert_eq!(part.key, SILENCES);
+                let silence = Silence::decode(&*envelope.content).expect("a silence");
+                if self.silences.get(&silence.id).is_none_or(|(old, _)| is_before(old.updated_at, silence.updated_at)) {
+                    self.silences.insert(silence.id.clone(), (silence, bytes.to_vec()));
+                    has_changed = true;
+                }
+            }
+        }
+        has_changed
+    }
+
+    pub fn entry(&self, group: usize, integration: usize) -> Option<&Entry> {
+        self.log.get(&(group_key(group), integration as u64)).map(|(entry, _)| entry)
+    }
+
+    pub fn has_silence(&self, id: &str) -> bool {
+        self.silences.contains_key(id)
+    }
+
+    pub fn is_silenced(&self, alert: usize, now: Ms) -> bool {
+        let mut active = self.silences.values().filter(|(silence, _)| is_before(stamp(now), silence.ends_at));
+        active.any(|(silence, _)| silence.matchers[0].value == alert.to_string())
+    }
+}
+
+impl Entry {
+    pub fn new(group: usize, integration: usize) -> Self {
+        let receiver = Receiver { name: "team".into(), integration: "webhook".into(), index: integration as u64 };
+        Entry { group_key: group_key(group), receiver, ..Entry::default() }
+    }
+
+    pub fn is_older_than(&self, at: Ms) -> bool {
+        is_before(self.timestamp, stamp(at))
+    }
+
+    pub fn logged(self, now: Ms, expires: Ms) -> Part {
+        part(LOG, &Entry { timestamp: stamp(now), ..self }, expires)
+    }
+}
+
+pub fn silence(id: &str, alert: usize, now: Ms, until: Ms) -> Part {
+    let matchers = vec![Matcher { name: "number".into(), value: alert.to_string() }];
+    let (starts_at, ends_at) = (stamp(now), stamp(until));
+    part(SILENCES, &Silence { id: id.into(), matchers, starts_at, ends_at, updated_at: starts_at }, until + RETENTION)
+}
+
+fn part(key: &str, content: &impl Message, expires: Ms) -> Part {
+    Part::new(key, [Envelope { content: content.encode_to_vec(), expires_at: stamp(expires) }.encode_to_vec()])
+}
+
+fn group_key(group: usize) -> String {
+    format!("{{}}:{{group=\"{group}\"}}")
+}
+
+fn stamp(at: Ms) -> Option<Timestamp> {
+    Some(from_time(wall(at)))
+}
+
+fn is_before(one: Option<Timestamp>, other: Option<Timestamp>) -> bool {
+    to_time(one.as_ref()) < to_time(other.as_ref())
+}
