@@ -24,6 +24,7 @@ use crate::{
         decide::{Decision, Situation, decide},
         peer::{End, Question},
     },
+    replication::Pauses,
     silence::Silences,
 };
 
@@ -37,6 +38,7 @@ pub(super) struct Arbiter {
     clock: Clock,
     started_at: Time,
     peer: Peer,
+    pauses: Pauses,
     nflog: Arc<Nflog>,
     silences: Arc<Silences>,
     external_url: Arc<str>,
@@ -63,6 +65,7 @@ impl Arbiter {
             clock: parts.clock.clone(),
             started_at: parts.clock.now(),
             peer: parts.peer.clone(),
+            pauses: parts.pauses.clone(),
             nflog: parts.nflog.clone(),
             silences: parts.silences.clone(),
             external_url: parts.external_url.clone(),
@@ -176,6 +179,10 @@ impl Arbiter {
     fn content_now(&self, target: &Target, hold: Duration) -> Option<Content> {
         let (key, now) = (&target.key, self.clock.now());
         let mut batch = Batch::fresh(&target.group, &self.silences, now, hold)?;
+        let instant = self.clock.monotonic();
+        for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
+            fact.updated_at = self.pauses.earliest_sent(fact.updated_at, (now, instant));
+        }
         let seen = self.nflog.peek(key);
         self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.log_count));
         let wait = self.peer.ends_wait_until(key);

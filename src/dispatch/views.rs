@@ -211,7 +211,7 @@ impl Inspector {
             index: integration.lane.index,
             last_notified: entry
                 .as_deref()
-                .filter(|entry| entry.log_count > 0)
+                .filter(|entry| entry.notified_at > Time::UNIX_EPOCH)
                 .map(|entry| (entry.notified_at, last_writer(entry))),
             is_open: entry.as_deref().is_some_and(LogEntry::is_open),
             delivery: self.deliveries.status(&key),

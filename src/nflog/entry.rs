@@ -111,7 +111,8 @@ impl Resolved {
     /// anew when an alert was forgotten.
     #[must_use]
     pub fn is_end_of(&self, alert: &Alert) -> bool {
-        self.period >= alert.period && alert.accepted_at <= self.done && alert.newest_start() <= self.ends_at
+        let is_of_period = self.writer == Writer::UNKNOWN || self.period >= alert.period;
+        is_of_period && alert.accepted_at <= self.done && alert.newest_start() <= self.ends_at
     }
 }
 

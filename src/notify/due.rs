@@ -12,11 +12,13 @@ use super::Reason;
 use crate::{
     alert::Alert,
     clock::{Time, delta},
-    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved},
+    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved, Writer},
 };
 
 /// A notification sent within this time after its flush is on time. Covers questions and the wait for the position.
 const ON_TIME: Duration = Duration::from_secs(5);
+/// An Alertmanager sends alerts as they were before it waited for its position, which takes less than this.
+const ALERTMANAGER_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// The state of one alert at one flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub struct Fact {
     pub hash: AlertHash,
     pub period: u64,
     pub accepted_at: Time,
+    /// The last post.
+    pub updated_at: Time,
     /// The newest start that a sender gave in this period.
     pub newest_start: Time,
     pub ends_at: Option<Time>,
@@ -56,6 +60,7 @@ impl Fact {
             hash,
             period: alert.period,
             accepted_at: alert.accepted_at,
+            updated_at: alert.updated_at,
             newest_start: alert.newest_start(),
             ends_at: alert.ends_at,
             explicit: alert.explicit,
@@ -110,10 +115,12 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
         (LastStatus::Unsure, false) if fact.held && history.resolved.is_some_and(|end| !is_newer(fact, &end)) => {
             Standing::LeftOut
         }
+        (LastStatus::Fired(status), true) if is_refired_by_alertmanager(fact, status) => Standing::LeftOut,
         (LastStatus::Unsure, _) | (LastStatus::Fired(_), true) => Standing::Due,
         (LastStatus::None | LastStatus::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
         (LastStatus::None, false) => Standing::Due,
         (LastStatus::Fired(status), false) => after_fired(fact, status, history.known.as_ref()),
+        (LastStatus::Resolved(status), false) if is_ended_by_alertmanager(fact, status, history) => Standing::LeftOut,
         (LastStatus::Resolved(status), false) => after_resolved(fact, status),
         (LastStatus::None, true) => if_missed(fact, history, Standing::Current),
         (LastStatus::Resolved(status), true)
@@ -135,7 +142,9 @@ fn if_missed(fact: &Fact, history: &History, otherwise: Standing) -> Standing {
 /// For a firing alert that was notified as firing: due only if a flush has seen an end in between.
 fn after_fired(fact: &Fact, status: &Fired, known: Option<&Known>) -> Standing {
     let began_since = |end: &Known| status.sent < end.ends_at && end.ends_at < fact.newest_start.max(fact.accepted_at);
-    let is_another = fact.was_over || known.is_some_and(began_since);
+    // Alertmanager's notifications are not counted in the log, so they do not clear `was_over`.
+    let is_notified = status.writer == Writer::UNKNOWN && status.sent >= fact.newest_start;
+    let is_another = (fact.was_over && !is_notified) || known.is_some_and(began_since);
     if is_another && !fact.unconfirmed { Standing::Due } else { Standing::Current }
 }
 
@@ -145,9 +154,27 @@ fn after_resolved(fact: &Fact, status: &Resolved) -> Standing {
     if is_newer(fact, status) || revived { Standing::Due } else { Standing::LeftOut }
 }
 
+/// Whether an Alertmanager has notified a later firing, which began while this node was down.
+fn is_refired_by_alertmanager(fact: &Fact, status: &Fired) -> bool {
+    status.writer == Writer::UNKNOWN && fact.explicit && plus(fact.updated_at, ALERTMANAGER_WAIT_MAX) < status.sent
+}
+
+/// Whether this copy has missed an end that an Alertmanager has notified. Its entry does not say which firing ended, or
+/// why, so only a later post shows that the alert still fires.
+fn is_ended_by_alertmanager(fact: &Fact, status: &Resolved, history: &History) -> bool {
+    let was_notified = history.fired.is_some_and(|fired| fired.sent >= fact.newest_start);
+    // Posts that waited during a pause are dated to its start, and an end among them may be taken for a firing.
+    let began_in_pause = fact.updated_at < fact.newest_start && fact.newest_start < status.sent;
+    status.writer == Writer::UNKNOWN && fact.updated_at <= status.sent && (was_notified || began_in_pause)
+}
+
 /// Whether this is a later firing than the one notified as resolved. The period alone is not enough: a node that had
 /// forgotten the alert restarts the numbering, and one that missed the end keeps the old number.
 fn is_newer(fact: &Fact, status: &Resolved) -> bool {
+    if status.writer == Writer::UNKNOWN {
+        // Alertmanager has no periods.
+        return fact.newest_start > status.sent;
+    }
     let began_since = fact.period == status.period && fact.newest_start > status.ends_at;
     fact.period > status.period || fact.accepted_at > status.done || began_since
 }
@@ -340,7 +367,7 @@ fn was_notified_firing(entry: Option<&LogEntry>, fact: &Fact) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nflog::{Delivered, Note, Writer};
+    use crate::nflog::{Delivered, ListedBatch, Note};
 
     const WAIT: Duration = Duration::from_secs(30);
 
@@ -354,6 +381,7 @@ mod tests {
             hash: AlertHash(hash),
             period: 1,
             accepted_at: at(0),
+            updated_at: at(0),
             newest_start: at(0),
             ends_at: Some(at(ended.unwrap_or(1_000_000))),
             explicit: ended.is_some(),
@@ -402,6 +430,35 @@ mod tests {
 
     fn flush(tick: i64) -> Flush {
         Flush { tick: at(tick), reset_at: None }
+    }
+
+    #[test]
+    fn entries_of_alertmanager_are_compared_by_time() {
+        let listed = |second, firing, resolved| {
+            let batch = ListedBatch {
+                timestamp: at(second),
+                expires_at: at(9000),
+                firing,
+                resolved,
+                memory: Default::default(),
+            };
+            LogEntry::from_alertmanager(&batch, None)
+        };
+        let second_firing = Fact { period: 2, ..fact(1, None) };
+        let mut entry = listed(30, vec![1], vec![]);
+        assert_eq!(standing_in(Some(&entry), &Fact { was_over: true, ..second_firing }), Standing::Current);
+        let after_firing_at = |second| standing_in(Some(&listed(second, vec![1], vec![])), &fact(1, Some(0)));
+        assert_eq!([30, 600].map(after_firing_at), [Standing::Due, Standing::LeftOut]);
+        entry.join(&listed(60, vec![], vec![1]));
+        for (case, fact, expected) in [
+            ("missed the end", second_firing, Standing::LeftOut),
+            ("held", Fact { held: true, ends_at: Some(at(50)), ..second_firing }, Standing::LeftOut),
+            ("waited for its turn", Fact { was_due: true, period: 2, ..fact(1, Some(50)) }, Standing::LeftOut),
+            ("posted since", Fact { updated_at: at(61), ..second_firing }, Standing::Due),
+            ("began in their wait", Fact { newest_start: at(55), updated_at: at(55), ..second_firing }, Standing::Due),
+        ] {
+            assert_eq!(standing_in(Some(&entry), &fact), expected, "{case}");
+        }
     }
 
     #[test]

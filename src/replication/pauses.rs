@@ -65,6 +65,14 @@ impl Pauses {
         }
     }
 
+    /// The earliest time at which a post that was handled at `handled` can have been sent.
+    #[must_use]
+    pub fn earliest_sent(&self, handled: Time, now: (Time, Instant)) -> Time {
+        let instant = now.1.checked_sub((now.0 - handled).to_std().unwrap_or_default());
+        let Some((inner, instant)) = self.0.as_ref().zip(instant) else { return handled };
+        handled - delta(instant.saturating_duration_since(inner.alerts.earliest_sent(instant)))
+    }
+
     /// Records a heartbeat. Must be called several times within [`PAUSE`].
     pub fn beat(&self) {
         if let Some(inner) = &self.0 {
