@@ -72,12 +72,17 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// [`merge`], but an explicit end in the lower period may also end the higher one. Nodes that were partitioned may have
-/// numbered the same firing differently.
+/// [`merge`], but the times may overrule the numbers, which nodes assign differently while they are apart: the lower
+/// period may follow the higher one, or end it.
 #[must_use]
 pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     let mut merged = merge(a, b);
     let (lower, higher) = if a.period < b.period { (a, b) } else { (b, a) };
+    // A node without the alert's history, such as a new one, numbers its firings from 1.
+    let began = lower.starts_at.min(lower.accepted_at);
+    if lower.period < higher.period && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began) {
+        return Alert { period: higher.period.saturating_add(1), ..lower.clone() };
+    }
     // An end before the higher period began belongs to another firing, even with the same start. A period that never
     // fired only looked ended, to a clock that was ahead.
     let is_known_end = lower.period < higher.period && lower.has_fired();
@@ -445,6 +450,17 @@ mod tests {
         // It has begun again since.
         let later = received(&[first, over, (30, 28, 99, false), (161, 160, 212, false), (175, 172, 230, false)]);
         assert_eq!(merge_across_periods(&later, &near), later);
+    }
+
+    #[test]
+    fn a_later_firing_on_a_new_node_wins_over_a_higher_number() {
+        let old = received(&[(10, 5, 100, false), (20, 5, 15, false), (30, 28, 99, false), (40, 28, 35, false)]);
+        let new = received(&[(61, 60, 200, false)]);
+        let both = merge_across_periods(&old, &new);
+        assert_eq!(both, Alert { period: 3, ..new.clone() });
+        for (a, b) in [(&new, &old), (&both, &old), (&both, &new)] {
+            assert_eq!(merge_across_periods(a, b), both);
+        }
     }
 
     prop_compose! {
