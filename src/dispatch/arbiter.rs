@@ -166,7 +166,7 @@ impl Arbiter {
             route: route.index.0 as usize,
             group: group.fingerprint,
             seen: content.seen.clone(),
-            alerts: group.lock().marks(self.clock.now()),
+            alerts: group.lock().marks(content.seen.as_deref(), self.clock.now()),
             limit: self.limit(attempt),
         }
     }

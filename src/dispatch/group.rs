@@ -13,6 +13,7 @@ use crate::{
     alert::{Entry, Fingerprint, Labels},
     clock::Time,
     decision_log::{Group as Named, Run},
+    nflog::LogEntry,
     notify::{
         due::Flush,
         peer::{Life, Mark},
@@ -111,10 +112,14 @@ impl GroupState {
     }
 
     /// The state of each alert, for peers to compare with their own.
-    pub fn marks(&self, now: Time) -> Vec<Mark> {
+    pub fn marks(&self, logged: Option<&LogEntry>, now: Time) -> Vec<Mark> {
         let mark = |member: &Member| {
             let alert = member.entry.lock();
-            let state = Life::of(alert.explicit, alert.ends_at, now);
+            // Notified as firing after its end: a peer may have a later firing under the same number. Peers send their
+            // copy of an alert that has only expired.
+            let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
+            let is_doubtful = alert.explicit && fired() > alert.ends_at;
+            let state = if is_doubtful { Life::Expired } else { Life::of(alert.explicit, alert.ends_at, now) };
             Mark { alert: member.entry.fingerprint(), period: alert.period, state }
         };
         self.members.iter().map(mark).collect()
