@@ -18,7 +18,7 @@ use crate::{
     alert::{Alert, Change, Entry, Fingerprint, FingerprintMap},
     alert_store::Alerts,
     clock::Time,
-    nflog::{AlertHash, Nflog, Resolved},
+    nflog::{AlertHash, Nflog, Resolved, Writer},
     outbox::Outbox,
     storage::{OpenError, Record, Store, Table, Value},
 };
@@ -149,7 +149,10 @@ impl AlertKeeper {
 /// Makes an expired alert's end explicit if a receiver was notified of it. Otherwise the grace period would make the
 /// alert fire again.
 pub(super) fn with_notified_end(alert: Alert, ends: &HashMap<AlertHash, Resolved>, now: Time) -> Alert {
-    let is_notified = || ends.get(&AlertHash::of(&alert.labels)).is_some_and(|end| end.is_end_of(&alert));
+    // An Alertmanager may have sent the previous end after this firing began.
+    let is_certain = |end: &Resolved| end.writer != Writer::UNKNOWN || alert.resolved_at(end.sent);
+    let is_notified =
+        || ends.get(&AlertHash::of(&alert.labels)).is_some_and(|end| end.is_end_of(&alert) && is_certain(end));
     if alert.resolved_at(now) && is_notified() { Alert { explicit: true, ..alert } } else { alert }
 }
 
@@ -162,7 +165,7 @@ mod tests {
         alert_store::AlertsConfig,
         clock::Clock,
         metrics::Metrics,
-        nflog::{Delivered, End, LogKey, NflogConfig, Writer},
+        nflog::{Delivered, End, LogKey, NflogConfig},
         replication::wire::tests::{alert, at},
         storage::{MemoryDisk, WriterMode, testing},
     };
