@@ -166,6 +166,7 @@ impl User<'_> {
                 "/silences/new?filter=alertname",
                 "New silence",
             ),
+            ("/#/silences/new?filter=%7B%22k8s.pod%22%3D%22a%22%7D", "filter=%22k8s.pod%22", "New silence"),
             ("/#/status", "/status", "Status"),
             ("/#/settings", "/status", "Status"),
         ] {

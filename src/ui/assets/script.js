@@ -22,7 +22,7 @@ function fromOldHash(hash) {
   if (!m) return hash.startsWith('#/') ? 'alerts' : null;
   const old = new URLSearchParams(m[3] || ''), now = new URLSearchParams(), page = m[1] || 'alerts', rest = page === 'silences' ? m[2] || '' : '';
   const inner = (old.get('filter') || '').trim().replace(/^\{|\}$/g, '');
-  for (const f of inner.match(/[^\s{}!=~,"']+\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g) || []) now.append('filter', f);
+  for (const f of inner.match(/(?:"(?:[^"\\]|\\.)*"|[^\s{}!=~,"']+)\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g) || []) now.append('filter', f);
   if (page === 'alerts') {
     const on = (k, d) => old.has(k) ? old.get(k) !== 'false' : d;
     const state = [['active', true], ['silenced', false], ['inhibited', false], ['muted', false]].filter(([k, d]) => on(k, d)).map(([k]) => k);
