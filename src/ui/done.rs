@@ -134,7 +134,11 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
             format!("<b>{silence} {verb};</b> it begins {from}.")
         }
         _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => {
-            format!("<b>{alerts} acknowledged by {author}:</b> silenced until resolved, for up to 24 h.")
+            let list = cx.request.to("alerts").with("state", "acknowledged").done();
+            format!(
+                "<b>{alerts} acknowledged by {author}:</b> silenced until resolved, for up to 24 h. <a href=\"{}\">Show acknowledged</a>",
+                Plain(&list)
+            )
         }
         _ if all.len() > 1 + usize::from(schedule.is_some()) => counted(change, all.len()),
         _ => format!("<b>{silence} {verb}; silences {alerts}</b> until {until}."),

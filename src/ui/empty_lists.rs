@@ -151,7 +151,7 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
         let words: Vec<&str> = query.filter.states.iter().map(|state| state.word()).collect();
         let _ = write!(
             out,
-            "and is {}. <a href=\"{}\">Whatever its state</a> ",
+            "among the {} alerts. <a href=\"{}\">Show all states</a> ",
             words.join(" or "),
             Plain(&query.in_states(request, &all_states))
         );

@@ -84,7 +84,7 @@ impl ListGroup<'_> {
             self.members.select_nth_unstable_by_key(ROWS_MAX, key);
         }
         if let Some(first) = self.members.chunks_mut(ROWS_MAX).next() {
-            first.sort_unstable_by_key(key);
+            first.sort_unstable_by_key(|member| (member.order(), member.alert.labels()));
         }
     }
 

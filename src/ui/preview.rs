@@ -104,7 +104,7 @@ impl Preview {
             let k = tally.by_line.get(index).copied().unwrap_or_default();
             line.effect = match (line.on, &line.error) {
                 (_, Some(_)) => String::new(),
-                (true, _) if k == 0 => "not needed now".to_owned(),
+                (true, _) if k == 0 => String::new(),
                 (true, _) => format!("would be {} without it", number(n + k)),
                 (false, _) if k == n => "no difference".to_owned(),
                 (false, _) => format!("narrows to {}", number(k)),
@@ -197,8 +197,9 @@ impl Preview {
         let begins = start.map(|start| format!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
         let long = super::times::span(end - start.unwrap_or(time.now));
         self.end_short = Html(format!("{long}, until {}", time.short(end)));
+        let ends = if schedule.is_some() { "This time it ends" } else { "Ends" };
         self.end =
-            Html(format!("{}Ends <b>{}</b>, in {}.", begins.unwrap_or_default(), time.short(end), time.until(end)));
+            Html(format!("{}{ends} <b>{}</b>, in {}.", begins.unwrap_or_default(), time.short(end), time.until(end)));
         if let Some(schedule) = schedule {
             self.end_short = Html::of(Shown(&schedule.describe()));
             self.end = Html(format!("Repeats <b>{}</b>. {}", self.end_short, self.end));
@@ -234,9 +235,12 @@ impl Preview {
             };
             self.warnings.push(Html(format!("<b>{words}</b> Tick a more specific line, or confirm it below.")));
         } else if tally.matching.is_empty() {
-            self.warnings.push(Html(
-                "<b>No alert matches now.</b> That is fine for planned work. Otherwise check the labels.".to_owned(),
-            ));
+            let advice = if chosen.iter().any(|matcher| matcher.value().contains('*')) {
+                "A pattern needs the operator =~, and .* for any text."
+            } else {
+                "That is fine for planned work. Otherwise check the labels."
+            };
+            self.warnings.push(Html(format!("<b>No alert matches now.</b> {advice}")));
         }
     }
 }

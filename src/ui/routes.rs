@@ -408,6 +408,29 @@ fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
     spans
 }
 
+/// The first routes beside an alert's `paths` that one matcher keeps it from, those with a wrong letter case first.
+pub fn missed_routes(labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Html> {
+    const SHOWN: usize = 3;
+    let mut named: Vec<&str> = paths.iter().filter_map(|path| Some(&*path.last()?.receiver)).collect();
+    let mut missed = Vec::new();
+    for route in paths.iter().flatten().flat_map(|route| &route.routes) {
+        let mut failing = route.matchers.iter().filter(|matcher| !matcher.matches(labels));
+        if let (Some(needed), None) = (failing.next(), failing.next())
+            && needed.name() != "alertname"
+            && !named.contains(&&*route.receiver)
+        {
+            named.push(&route.receiver);
+            missed.push((route, needed));
+        }
+    }
+    missed
+        .sort_by_key(|(_, needed)| !labels.get(needed.name()).unwrap_or_default().eq_ignore_ascii_case(needed.value()));
+    let texts = missed.into_iter().take(SHOWN).map(|(route, needed)| {
+        Html(format!("Not to <bdi>{}</bdi>: its route needs {}.", Shown(&route.receiver), matcher(needed)))
+    });
+    texts.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

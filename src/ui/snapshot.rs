@@ -193,7 +193,9 @@ impl Snapshot {
                 }
                 let (starts_at, ends_at, updated_at) = {
                     let alert = entry.lock();
-                    (alert.starts_at, alert.ends_at, alert.updated_at)
+                    // A post with only `endsAt` gets that as its start.
+                    let is_ahead = alert.starts_at > alert.updated_at;
+                    (if is_ahead { alert.accepted_at } else { alert.starts_at }, alert.ends_at, alert.updated_at)
                 };
                 if ends_at.is_some_and(|end| end < now) {
                     continue;

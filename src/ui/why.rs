@@ -19,6 +19,7 @@ use super::{
     receivers,
     request::{PageRequest, escaped},
     response::render,
+    routes::missed_routes,
     rows::{RowWriter, annotations},
     snapshot::{AlertState, Group, ShownAlert},
     times::length,
@@ -421,7 +422,7 @@ impl Explanation<'_> {
                     "First at {}, refreshed {} ago; fires since {}. {end}",
                     time.clock(alert.accepted_at),
                     time.ago(alert.updated_at),
-                    time.clock(alert.starts_at)
+                    time.clock(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at })
                 ))]
             }
             None => vec![Html("Long ago; the alert itself is forgotten.".to_owned())],
@@ -448,6 +449,7 @@ impl Explanation<'_> {
             let _ = write!(out, "</span> → <b><bdi>{}</bdi></b>", Shown(&receiver));
             texts.push(Html(out));
         }
+        texts.extend(missed_routes(labels, paths));
         let pairs: Vec<String> = labels
             .iter()
             .map(|(name, value)| format!("{}={}", crate::alert::text::quote(name), crate::alert::text::quote(value)))

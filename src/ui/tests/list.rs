@@ -180,3 +180,12 @@ async fn a_new_server_shows_its_address() {
     let (parts, ()) = http::Request::get("/am/alerts").header("host", "localhost:8").body(()).unwrap().into_parts();
     assert_eq!(crate::ui::base_url(&parts, crate::ui::Endpoint::Alerts, "http://pod:9093"), "http://localhost:8/am");
 }
+
+#[tokio::test]
+async fn why_names_the_matcher_that_keeps_an_alert_from_the_pager() {
+    let browser = with_alerts(&["A severity=Critical"]).await;
+    let list = browser.page("/alerts").await;
+    let why = links(parts(&list, "a-acts", "</li>")[0]).pop().unwrap();
+    let page = browser.page(&resolved("/alerts", &why)).await;
+    assert!(page.contains("Not to <bdi>pager</bdi>: its route needs") && !page.contains("Not to <bdi>team"), "{page}");
+}
