@@ -257,11 +257,13 @@ fn a_node_that_missed_the_start_of_the_alarm_does_not_resolve_it() {
 
 /// Runs both sites, and posts each one's webhook payload to the other. `tests/on_call.rs` checks the real request.
 fn run_both(sites: &mut [Site; 2], until: u64) {
+    // A site also sends while it handles the other's post.
+    let mut forwarded = sites.each_ref().map(|site| site.sent("other-site").len());
     for now in sites[0].now() + 1..=until {
         for (from, name) in ["a", "b"].into_iter().enumerate() {
-            let before = sites[from].sent("other-site").len();
             sites[from].until(now);
-            if sites[from].sent("other-site").len() > before {
+            if sites[from].sent("other-site").len() > forwarded[from] {
+                forwarded[from] += 1;
                 sites[1 - from].post_alerts(&json!([{"labels": {"alertname": "Watchdog", "from_site": name}}]));
             }
         }
