@@ -99,7 +99,9 @@ impl Driver {
             .expect("the driver says its port");
         // Drain the pipe, so that the driver does not block.
         std::thread::spawn(move || lines.for_each(drop));
-        Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium, shell: found("chromium-headless-shell") })
+        // Debian's launcher script stays the browser's parent, and the driver would end only the script.
+        let shell = found("../lib/chromium/chromium-headless-shell");
+        Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium, shell })
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
