@@ -150,8 +150,12 @@ class Cluster:
         (self.directory / "notifications").write_text("".join(sorted(lines)))
 
     def is_complete(self, silences):
-        """Whether every node has all members and these silences."""
-        return all(node.members() == 3 and silences <= node.silences() for node in self.nodes)
+        """Whether every node has all members and these silences. Prints what is missing."""
+        found = [(node.process.program, node.members(), len(silences - node.silences())) for node in self.nodes]
+        complete = all(members == 3 and not missing for _, members, missing in found)
+        if not complete:
+            print(f"program, members and missing silences of each node: {found}")
+        return complete
 
 
 def write_tls_config(directory):
