@@ -2,7 +2,7 @@
 //! seed. Checkers hold what the receivers heard against what was true.
 //!
 //! ```text
-//! cargo test --profile quick --test simulation -- --nocapture
+//! cargo test --profile quick --test simulation -- no_fault --nocapture
 //! ```
 //!
 //! | variable | meaning |
