@@ -219,8 +219,9 @@ impl Judge<'_> {
         let life = &self.facts.alerts[status.alert];
         let Some(period) = life.periods.get(status.period as usize) else { return false };
         let accepted = period.accepted.first().map_or(period.starts, |post| post.at);
-        // For the nodes it fires until one of them receives the end.
-        let ended = period.ended.first().map_or(period.ends, |post| post.at.max(period.ends));
+        // For the nodes it fires until one of them receives the end, or until its last post expires.
+        let expired = period.accepted.last().filter(|_| !period.is_explicit).map_or(period.ends, |post| post.ends_at);
+        let ended = period.ended.first().map_or(expired, |post| post.at.max(period.ends));
         self.flushes.may_begin(life.group, accepted, ended)
     }
 

@@ -7,6 +7,7 @@
 use std::ops::Range;
 
 use crate::{
+    node::AHEAD_MAX,
     paths::{MARGIN, Process},
     receiver::{End, Request, Status},
     scenario::{Ms, Scenario},
@@ -166,7 +167,7 @@ impl Knowledge<'_> {
     /// Silences of this alert while it decided: whether it could know of each.
     pub fn of_silences(&self, decider: &Request, alert: usize) -> Vec<bool> {
         let at = decider.sent;
-        let stand = |s: &&Silenced| s.alert == alert && s.acknowledged < at && at < s.until;
+        let stand = |s: &&Silenced| s.alert == alert && s.acknowledged < at && at + AHEAD_MAX < s.until;
         let silences = self.facts.silences.iter().filter(stand);
         silences.map(|silence| self.reaches(decider, silence.process, silence.acknowledged)).collect()
     }
