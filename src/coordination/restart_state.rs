@@ -110,21 +110,10 @@ mod tests {
 
     fn view(others: &[(&str, MemberState)]) -> View {
         let member = |name: &str, state, is_self| Member {
-            name: name.to_owned(),
-            address: ([127, 0, 0, 1], 9094).into(),
             generation: 1,
             state,
-            settled: true,
             is_self,
-            last_exchange: None,
-            clock_offset: None,
-            round_trip: None,
-            udp: None,
-            tcp: None,
-            udp_took: None,
-            tcp_took: None,
-            lag: 0,
-            version: String::new(),
+            ..Member::new(name.to_owned(), ([127, 0, 0, 1], 9094).into())
         };
         let mut members = vec![member("me", MemberState::Alive, true)];
         members.extend(others.iter().map(|(name, state)| member(name, *state, false)));

@@ -8,6 +8,7 @@
 //! | `tree::Router` | finds an alert's routes | the routes of each known alert |
 //! | `placement::Placer` | adds the alert to one group for each route | |
 //! | `groups::Groups` | finds groups, and sets their timers | the map of groups |
+//! | `finished::Finished` | finds resolved alerts that a peer has notified as firing | the alerts that have left their groups |
 //! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
 //! | `flush::Flusher` | compares a group with the notification log | |
 //! | `delivery::Deliveries` | decides when what is due gets an `attempt::Attempt` | deliveries, lanes, back-offs |
