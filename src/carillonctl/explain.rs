@@ -123,7 +123,7 @@ fn allowed(what: &str, places: &[Place]) -> String {
         _ if what.starts_with("bad matcher format") || what.contains("matcher value contains") => {
             "allowed: name=\"value\" with one of the operators =, !=, =~, !~"
         }
-        _ if what.starts_with("error parsing regexp") => "allowed: RE2 syntax; the whole value of the label must fit",
+        _ if what.starts_with("error parsing regexp") => "allowed: RE2 syntax; the whole value of the label must match",
         _ if what.contains("missing port in address") => "allowed: host:port",
         _ if what.starts_with("unsupported scheme") => "allowed: URLs that start with http:// or https://",
         _ if what.starts_with("unknown TLS version") => "allowed: TLS10, TLS11, TLS12, TLS13",

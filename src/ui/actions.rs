@@ -6,8 +6,7 @@ use askama::Template;
 
 use super::{
     grouping::{ListGroup, Member},
-    html::{Html, matcher_text},
-    list_query::View,
+    html::{Html, matcher_text, number},
     request::{Address, escaped},
     rows::RowWriter,
 };
@@ -21,6 +20,8 @@ struct Action {
     url: String,
     /// It acts at once. Otherwise it is a link to a form.
     is_post: bool,
+    /// How many alerts the silences that it ends cover, if more than one.
+    covers: Option<String>,
 }
 
 #[derive(Template)]
@@ -37,25 +38,20 @@ pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
 
 /// `None` for read-only users.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>) -> Option<Html> {
-    let (request, query, first) = (writer.request, writer.query, group.members.first()?);
+    if let [only] = *group.members {
+        return of_alert(writer, only);
+    }
+    let (request, query) = (writer.request, writer.query);
     let mut matchers: Vec<String> =
         group.labels.iter().map(|(name, value)| matcher_text(MatchOp::Equal, name, value)).collect();
     let from_filter: Vec<String> =
         query.filter.matchers().map(ToString::to_string).filter(|text| !matchers.contains(text)).collect();
-    let is_routed = query.view != View::Custom && (from_filter.is_empty() || matchers.is_empty());
     matchers.extend(from_filter);
-    let by_matchers = |path: &str| matchers.iter().fold(request.to(path), |to, text| to.with("filter", text));
     // Acknowledging has no preview, so it must not reach alerts outside the group.
-    let acknowledge = if group.members.len() == 1 {
-        Some(request.to("silences/acknowledge").with("from", &first.id().to_string()))
-    } else {
-        group.is_exact.then(|| by_matchers("silences/acknowledge"))
-    };
-    let silence = if is_routed {
-        request.to("silences/new").with("from", &format!("g-{}", first.group.id))
-    } else {
-        by_matchers("silences/new")
-    };
+    let acknowledge = group
+        .is_exact
+        .then(|| matchers.iter().fold(request.to("silences/acknowledge"), |to, text| to.with("filter", text)));
+    let silence = query.fragment(request, "silences/new").with("from", &format!("g-{}", group.id));
     render(writer, &group.members, acknowledge, silence)
 }
 
@@ -72,8 +68,12 @@ fn render(
         for_silenced(writer, members)
     } else {
         let acknowledge = acknowledge.filter(|_| members.iter().any(Member::is_active));
-        let acknowledge = acknowledge.map(|to| Action { text: "Acknowledge", url: to.done(), is_post: true });
-        acknowledge.into_iter().chain([Action { text: "Silence", url: silence.done(), is_post: false }]).collect()
+        let acknowledge =
+            acknowledge.map(|to| Action { text: "Acknowledge", url: to.done(), is_post: true, covers: None });
+        acknowledge
+            .into_iter()
+            .chain([Action { text: "Silence", url: silence.done(), is_post: false, covers: None }])
+            .collect()
     };
     Some(Html(Actions { actions }.to_string()))
 }
@@ -92,20 +92,29 @@ fn for_silenced(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Vec<Action> {
         return Vec::new();
     }
     let expire = silences.keys().fold(request.to("silences/expire"), |to, id| to.with("id", id)).done();
+    let total = |silence: &Silence| snapshot.silenced_counts.get(&silence.id).copied().unwrap_or_default();
+    let covers_others = silences.values().any(|(silence, count)| total(silence) != *count);
+    let own = members.iter().filter(|member| member.alert.is_acknowledged == is_acknowledged).count();
+    let covered = silences.values().map(|(silence, _)| total(silence)).fold(own, usize::max);
+    // Several silences may overlap, so their counts give only a lower bound.
+    let or_more = if covers_others && silences.len() > 1 { "+" } else { "" };
+    let covers = (covered > 1).then(|| format!("{}{or_more} alerts", number(covered)));
     if is_acknowledged {
-        return vec![Action { text: "Hand back", url: expire, is_post: true }];
+        return vec![Action { text: "Hand back", url: expire, is_post: true, covers }];
     }
     let only = silences.values().next().filter(|(silence, _)| silences.len() == 1 && silence.matchers().is_some());
     let extend = only.map(|(silence, _)| Action {
         text: "Extend 2 h",
         url: request.to(&format!("silences/{}/extend", escaped(silence.id.as_str()))).done(),
         is_post: true,
+        covers: None,
     });
     let end = Action {
         text: if silences.len() == 1 { "End silence" } else { "End silences" },
         url: expire,
         // If other alerts would become active too, the confirmation page says so first.
-        is_post: silences.values().all(|(silence, count)| snapshot.silenced_counts.get(&silence.id) == Some(count)),
+        is_post: !covers_others,
+        covers,
     };
     extend.into_iter().chain([end]).collect()
 }

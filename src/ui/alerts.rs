@@ -29,7 +29,7 @@ const SHORT_LIST_MAX: usize = 50;
 /// shows many groups.
 const CRITICAL_ROWS_MAX: usize = 10;
 /// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
-const TABLE_LABELS_WIDTH: usize = 34;
+const TABLE_LABELS_WIDTH: usize = 31;
 
 #[derive(Template)]
 #[template(path = "alerts.html")]
@@ -123,6 +123,7 @@ pub fn page(
 
     let overview = Overview::of(cx, &query, &matching, true);
     let live = query.after.iter().fold(query.fragment(request, "ui/live"), |to, key| to.with("after", &key.text()));
+    let live = query.created.iter().fold(live, |to, id| to.with("created", id));
     let page = AlertsPage {
         layout: cx.layout(Tab::Alerts, overview.title.clone()),
         overview,
@@ -190,7 +191,10 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
         if fits {
             room -= group.members.len();
         }
-        list.groups.push(writer.group(group, is_short || fits || query.open.contains(&group.id)));
+        // Acknowledging one of its rows does not close a group.
+        let is_confirmed = query.created.is_some()
+            && group.members.iter().filter(|member| member.is_just_acknowledged(query)).count() == 1;
+        list.groups.push(writer.group(group, is_short || fits || is_confirmed || query.open.contains(&group.id)));
     }
 
     let folded = |section: &Section<ListGroup<'_>>, id, title, subtitle, states: &[AlertState]| Folded {
@@ -231,14 +235,10 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     let title = Title::among(&page.items);
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &title);
-        let mut width = 0;
-        let labels = title.labels(member.alert.labels()).into_iter().take_while(|(name, value)| {
-            let is_first = width == 0;
-            width += name.len() + value.len() + 2;
-            is_first || width <= TABLE_LABELS_WIDTH
-        });
+        let (labels, more) = title.fitting(member.alert.labels(), TABLE_LABELS_WIDTH);
+        row.more_labels = more;
         row.title =
-            labels.map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
+            labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
         (row, writer.status_cell(*member))
     });
     let table = Table {

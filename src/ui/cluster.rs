@@ -6,6 +6,7 @@ use http::StatusCode;
 
 use super::{
     context::Context,
+    failing::plain_error,
     html::{self, Html, Icon, Shown, count, cut},
     layout::{Layout, Tab},
     reachability::{Matrix, round_trip},
@@ -132,8 +133,11 @@ fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
             } else {
                 format!("not delivered since {}", time.clock(delivery.since))
             };
-            let error =
-                delivery.error.as_ref().map(|error| format!(": {}", Shown(&cut(error, 120)))).unwrap_or_default();
+            let error = delivery
+                .error
+                .as_ref()
+                .map(|error| format!(": {}", Shown(&cut(&plain_error(error), 120))))
+                .unwrap_or_default();
             let next = delivery
                 .next_try
                 .map(|next| format!("; this node checks again at {}", time.clock(next)))

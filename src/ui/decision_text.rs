@@ -2,10 +2,12 @@
 
 use super::{
     context::Context,
+    failing::plain_error,
     html::{Html, Icon, Plain, Shown, count, cut, number},
     request::PageRequest,
-    rows::{alert_summary, silence_summary},
+    rows::silence_summary,
     times::{Moment, took},
+    title,
     why_results::outcome_for,
 };
 use crate::{
@@ -17,6 +19,8 @@ use crate::{
 /// For `event.html`.
 pub struct Event {
     pub at: Moment,
+    /// When it last happened, if it was repeated.
+    pub last: Option<Moment>,
     /// `None` without peers.
     pub node: Option<Html>,
     pub icon: Icon,
@@ -45,13 +49,11 @@ pub fn events<'d>(
         let (icon, text, mut small) = words(cx, run.newest, about, several);
         if run.count > 1 {
             let times = number(usize::try_from(run.count).unwrap_or(usize::MAX));
-            small.insert(
-                0,
-                format!("{times} times from {} to {}", time.clock(run.first_at), time.clock(run.newest.last)),
-            );
+            small.insert(0, format!("{times} times"));
         }
         Event {
-            at: time.clock(run.newest.at),
+            at: time.clock(run.first_at),
+            last: (run.count > 1).then(|| time.clock(run.newest.last)),
             node: several.then(|| Html::of(Shown(&run.newest.node))),
             icon,
             text: Html(text),
@@ -113,7 +115,11 @@ pub fn brief(cx: &Context<'_>, outcome: Outcome, decision: &Decision, about: Fin
         (Outcome::NotDue, _) => ("wait", "dim", "nothing new to send"),
         _ => ("wait", "dim", name(outcome)),
     };
-    Html(format!("<span class=\"tag {class}\">{}{text} {}</span>", Icon(icon, ""), cx.request.time.short(decision.at)))
+    Html(format!(
+        "<span class=\"tag {class}\">{}{text} {}</span>",
+        Icon(icon, ""),
+        cx.request.time.short(decision.last)
+    ))
 }
 
 fn listed(decision: &Decision, about: Fingerprint) -> Option<&Alert> {
@@ -143,7 +149,8 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
     let request = cx.request;
     let alert = listed(decision, about);
     let (time, to) = (&request.time, target(decision));
-    let until = |words: &str| decision.until.map(|at| format!("{words} {}", time.clock(at)));
+    let until =
+        |words: &str| decision.until.filter(|at| *at > time.now).map(|at| format!("{words} {}", time.clock(at)));
     let took = decision.attempt.as_ref().map(|attempt| took(attempt.took));
     let attempt = decision
         .attempt
@@ -169,11 +176,11 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
         Outcome::Failed => {
             let error = error(decision).unwrap_or("no answer");
             small.extend(took.map(|took| format!("after {took}")));
-            small.extend(until("next at").filter(|_| decision.count == 1));
+            small.extend(until("next try at").filter(|_| decision.count == 1));
             if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
                 small.push("the next node may try at once".to_owned());
             }
-            (Icon("fail", "crit"), format!("<b>Not delivered to {to}</b>: {}", Shown(&cut(error, 200))))
+            (Icon("fail", "crit"), format!("<b>Not delivered to {to}</b>: {}", Shown(&cut(&plain_error(error), 200))))
         }
         Outcome::Muted => {
             small.push(totals(decision));
@@ -207,7 +214,12 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
         let names: Vec<String> = decision.order.iter().map(|name| Shown(name).to_string()).collect();
         small.push(format!("the order is {}", names.join(", ")));
     }
-    small.extend(decision.until.map(|at| format!("checks again at {}", request.time.clock(at))));
+    small.extend(
+        decision
+            .until
+            .filter(|at| *at > request.time.now)
+            .map(|at| format!("checks again at {}", request.time.clock(at))),
+    );
     match decision.why {
         Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: sent by {holder}")),
         Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which holds the claim on {to}")),
@@ -228,14 +240,18 @@ fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
             ("silenced", format!(": silenced by {}", links.join(", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
-            let name = labels.as_ref().map_or_else(|| "an alert".to_owned(), alert_summary);
             let href = cx.request.to(&format!("why/{source}")).done();
             // The log has only the rule's position, which a reload may have given to another rule.
             let current = cx.config.inhibit_rules.get(*rule as usize).filter(|current| {
                 let is_source = |labels| current.source.iter().all(|matcher| matcher.matches(labels));
-                !current.name.is_empty() && labels.as_ref().is_some_and(is_source)
+                labels.as_ref().is_some_and(is_source)
             });
-            let rule = current.map_or_else(|| (u64::from(*rule) + 1).to_string(), |rule| Shown(&rule.name).to_string());
+            let name = labels
+                .as_ref()
+                .map_or_else(|| "an alert".to_owned(), |labels| title::inhibition_source(labels, current));
+            let rule = current
+                .filter(|rule| !rule.name.is_empty())
+                .map_or_else(|| (u64::from(*rule) + 1).to_string(), |rule| Shown(&rule.name).to_string());
             (
                 "inhibited",
                 format!(": inhibited by <a href=\"{}\"><bdi>{}</bdi></a>, rule {}", Plain(&href), Shown(&name), rule),

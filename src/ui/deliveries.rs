@@ -102,7 +102,9 @@ fn details(time: &LocalTime, delivery: &Delivery) -> String {
         }
         DeliveryState::Failing { error, tries, next, .. } => {
             let tries = if *tries == 0 { "queued".to_owned() } else { count(*tries as usize, "try", "tries") };
-            let next = next.map(|next| format!(" <span class=\"dim\">· next try {}</span>", time.clock(next)));
+            let next = next
+                .filter(|next| *next > time.now)
+                .map(|next| format!(" <span class=\"dim\">· next try {}</span>", time.clock(next)));
             format!(" ({tries}): {}{}", Shown(&cut(error, 160)), next.unwrap_or_default())
         }
         _ => String::new(),

@@ -2,13 +2,14 @@
 //!
 //! What was done is in the page's URL, so the server keeps no state and any node can show and undo it.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::{
     context::Context,
     forecast,
-    html::{Html, Plain, Shown, count, listing},
+    html::{Html, Plain, Shown, count, cut, listing},
     request::{Address, PageRequest, escaped},
+    rows::alert_summary,
     snapshot::ShownAlert,
     undo::{self, SILENCES_MAX},
 };
@@ -110,7 +111,7 @@ fn counted(change: Change, n: usize) -> String {
     match change {
         Change::Expired if n == 0 => "<b>The silence had already ended.</b>".to_owned(),
         Change::Restored if n == 0 => "<b>Nothing to undo:</b> the silence would have ended by now.".to_owned(),
-        Change::Expired => format!("<b>{silences} expired.</b>"),
+        Change::Expired => format!("<b>{silences} ended.</b>"),
         Change::Restored => format!("<b>{silences} made again,</b> until the same time as before."),
         _ => format!("<b>{silences} created,</b> one for each alert."),
     }
@@ -120,7 +121,8 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
     let time = &cx.request.time;
     let (from, until) = (time.short(first.starts_at), time.short(first.ends_at));
     let is_silenced = |alert: &&ShownAlert| all.iter().any(|silence| alert.silenced_by.contains(&silence.id));
-    let alerts = count(cx.snapshot.alerts.iter().filter(is_silenced).count(), "alert", "alerts");
+    let silenced: Vec<_> = cx.snapshot.alerts.iter().filter(is_silenced).collect();
+    let alerts = count(silenced.len(), "alert", "alerts");
     let schedule = all.iter().find_map(|silence| silence.schedule()).map(|(schedule, _)| schedule.describe());
     let href = cx.request.to(&format!("silences/{}", escaped(first.id.as_str()))).done();
     let silence = format!("<a href=\"{}\">Silence</a>", Plain(&href));
@@ -143,14 +145,16 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
         _ if all.len() > 1 + usize::from(schedule.is_some()) => counted(change, all.len()),
         _ => format!("<b>{silence} {verb}; silences {alerts}</b> until {until}."),
     };
-    text + &schedule.map(|schedule| format!(" Repeats {}.", Shown(&schedule))).unwrap_or_default()
+    subject(cx, &silenced)
+        + &text
+        + &schedule.map(|schedule| format!(" Repeats {}.", Shown(&schedule))).unwrap_or_default()
 }
 
 fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, first: &Silence, all: &[Arc<Silence>]) -> String {
     let headline = match all {
         _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => "<b>Handed back.</b>".to_owned(),
         [one] if one.schedule().is_some() => "<b>The silence no longer repeats.</b>".to_owned(),
-        [_] => "<b>Silence expired.</b>".to_owned(),
+        [_] => "<b>Silence ended.</b>".to_owned(),
         _ => counted(Change::Expired, all.len()),
     };
     // One that never began ends where it starts.
@@ -159,11 +163,26 @@ fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, first: &Silence, all: &[Ar
     let (held, released): (Vec<_>, Vec<_>) = (cx.snapshot.alerts.iter())
         .filter_map(|alert| Some((alert, start(alert)?)))
         .partition(|(alert, _)| forecast::stays_suppressed(cx, alert, None, first.ends_at));
-    let mut text = format!("{headline} {}", forecast::after_silence(cx, dispatcher, &released, first.ends_at));
+    let alerts: Vec<_> = released.iter().chain(&held).map(|(alert, _)| *alert).collect();
+    let mut text = format!(
+        "{}{headline} {}",
+        subject(cx, &alerts),
+        forecast::after_silence(cx, dispatcher, &released, first.ends_at)
+    );
     if !held.is_empty() {
         text += &format!(" {} suppressed by something else.", count(held.len(), "alert stays", "alerts stay"));
     }
     text
+}
+
+/// A line that names the alerts of a change, because their rows may have moved.
+fn subject(cx: &Context<'_>, alerts: &[&ShownAlert]) -> String {
+    if let [alert] = alerts {
+        let href = cx.request.to(&format!("why/{}", alert.entry.fingerprint())).done();
+        return format!("<p><a href=\"{}\">{}</a></p>", Plain(&href), Shown(&alert_summary(alert.labels())));
+    }
+    let names: BTreeSet<&str> = alerts.iter().map(|alert| alert.name()).filter(|name| !name.is_empty()).collect();
+    format!("<p>{}</p>", listing(names.into_iter().map(|name| format!("<bdi>{}</bdi>", Shown(&cut(name, 60))))))
 }
 
 /// Names the nodes that are down and so have not received the change.

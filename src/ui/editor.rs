@@ -10,7 +10,7 @@ use http::StatusCode;
 use super::{
     context::Context,
     done::{self, Change},
-    editor_form::{Form, Subject},
+    editor_form::{Form, Length, Subject},
     html::{self, Html},
     layout::{Layout, Tab},
     preview::Preview,
@@ -33,7 +33,7 @@ struct EditorPage {
     layout: Layout,
     title: &'static str,
     form: Form,
-    lengths: Vec<(&'static str, String, bool)>,
+    lengths: Vec<Length>,
     repeats: Vec<(&'static str, String, bool)>,
     starts_fixed: Option<Html>,
     login: Option<String>,

@@ -6,6 +6,7 @@ use chrono::{TimeDelta, Weekday};
 
 use super::{
     context::Context,
+    group_scopes::GroupScopes,
     html::{self, Html, Shown},
     lines::Lines,
     preview::{Preview, Times},
@@ -50,6 +51,16 @@ pub struct Form {
     pub annotations: Vec<(String, String)>,
     /// The user confirmed a silence that matches everything.
     pub sure: bool,
+}
+
+/// A radio button of the duration.
+pub struct Length {
+    pub value: &'static str,
+    pub text: String,
+    /// For the script: the duration, or 0 if the end does not depend on the start.
+    pub minutes: i64,
+    /// For the script: the end if the silence starts now. Empty for the exact end.
+    pub end: String,
 }
 
 /// What the page is about.
@@ -114,10 +125,17 @@ impl Form {
     pub fn from_query(cx: &Context<'_>) -> Self {
         let Context { request, snapshot, mode, .. } = *cx;
         let mut form = Form::new(request, Lines::default());
+        if let Some(group) = GroupScopes::of(cx) {
+            match group.lines.or_else(|| selection::exact_lines(snapshot, &group.alerts)) {
+                Some(lines) => form.lines = lines,
+                None => form.each = group.alerts.iter().map(|alert| alert.entry.fingerprint()).collect(),
+            }
+            return Form { scopes: group.scopes, lead: group.lead, ..form };
+        }
         let ids = selection::fingerprints(request.query.all("from").chain(request.query.all("pick")));
         let selected: Vec<&ShownAlert> = ids.iter().filter_map(|id| snapshot.find(*id)).collect();
         match (&*selected, selection::exact_lines(snapshot, &selected)) {
-            ([], _) => (form.lines, form.lead) = Lines::from_query(&request.query, snapshot, mode),
+            ([], _) => (form.lines, form.lead) = Lines::from_query(&request.query, mode),
             ([alert], Some(lines)) => {
                 form.lines = lines;
                 form.scopes = selection::scopes(snapshot, request, alert, &mut form.lines);
@@ -208,17 +226,27 @@ impl Form {
         }
     }
 
-    /// The radio buttons of the duration: value, text, and whether it is chosen. On Sundays both mornings are one.
-    pub fn lengths(&self, time: &LocalTime) -> Vec<(&'static str, String, bool)> {
-        let mut lengths = Vec::from(LENGTHS.map(|(value, text, _)| (value, text.to_owned())));
+    /// The radio buttons of the duration. On Sundays both mornings are one.
+    pub fn lengths(&self, time: &LocalTime) -> Vec<Length> {
+        let mut lengths = Vec::from(LENGTHS.map(|(value, text, minutes)| Length {
+            value,
+            text: text.to_owned(),
+            minutes,
+            end: time.field(time.now + TimeDelta::minutes(minutes)),
+        }));
         let (morning, monday) = (time.next(8, None), time.next(8, Some(Weekday::Mon)));
         let mut mornings = vec![("morning", morning), ("monday", monday)];
         if morning == monday {
             mornings.remove(usize::from(self.length != "monday"));
         }
-        lengths.extend(mornings.into_iter().map(|(value, at)| (value, format!("until {}", time.short(at).text()))));
-        lengths.push(("x", "exact".to_owned()));
-        lengths.into_iter().map(|(value, text)| (value, text, value == self.length)).collect()
+        lengths.extend(mornings.into_iter().map(|(value, at)| Length {
+            value,
+            text: format!("until {}", time.short(at).text()),
+            minutes: 0,
+            end: time.field(at),
+        }));
+        lengths.push(Length { value: "x", text: "exact".to_owned(), minutes: 0, end: String::new() });
+        lengths
     }
 
     /// Shows the end of the chosen duration in the field for the exact end.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use askama::Template;
 
 use super::{
-    filter::Item,
+    filter::{Item, unfinished_pattern},
     grouping::Member,
     html::{Html, Icon, Label, LabelLink, Plain, Shown, count, number},
     list_query::{ListQuery, View},
@@ -48,7 +48,7 @@ pub fn mistakes(query: &ListQuery) -> Vec<Html> {
             "<div class=\"note c\" role=\"alert\">{}<div><b>Cannot be read:</b> <code>{}</code>. {}. A matcher is a name, then = != =~ or !~, then a value: <code>team=&quot;web&quot;</code>. The list shows what the other filters leave.</div></div>",
             Icon("fail", ""),
             Shown(text),
-            Shown(why)
+            Shown(unfinished_pattern(why).as_deref().unwrap_or(why))
         ))
     };
     query.filter.bad().map(note).collect()
@@ -78,7 +78,15 @@ pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
         0 => String::new(),
         n => format!(" ({} critical)", number(n)),
     };
-    let title = format!("{}{critical}, but nobody is notified.", count(suppressed, "alert fires", "alerts fire"));
+    let end = |alert: &ShownAlert| {
+        writer.snapshot.silences_of(alert).map(|silence| silence.ends_at).max().filter(|_| !alert.is_acknowledged)
+    };
+    let mut ends = writer.snapshot.alerts.iter().map(end);
+    let state = match ends.next().flatten().filter(|first| ends.all(|other| other == Some(*first))) {
+        Some(end) => format!("silenced until {}. Nothing else", request.time.short(end)),
+        None => "but nobody is notified".to_owned(),
+    };
+    let title = format!("{}{critical}, {state}.", count(suppressed, "alert fires", "alerts fire"));
     verdict(" q", Icon("silenced", "suppressed"), &title, &format!("<p>The reasons are listed below.</p>{received}"))
 }
 
@@ -140,7 +148,8 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
                 *slot = &instead;
             }
             let href = filters.iter().fold(request.to("alerts"), |to, filter| to.with("filter", filter)).done();
-            let _ = write!(out, "Did you mean {}? ", LabelLink { name: m.name(), value: near, href: &href });
+            let n = number(without.iter().filter(|alert| alert.labels().get(m.name()) == Some(near)).count());
+            let _ = write!(out, "Did you mean {} ({n})? ", LabelLink { name: m.name(), value: near, href: &href });
         }
     }
     let all_states = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];

@@ -64,7 +64,7 @@ fn confirmation(
     let Context { request, snapshot, .. } = *cx;
     let chosen = to_expire(silences, ids);
     if chosen.is_empty() {
-        return cx.not_found("There is nothing to expire: no silence was chosen, or it is over already.");
+        return cx.not_found("There is nothing to end: no silence was chosen, or it is over already.");
     }
     let effects = Effects::of(snapshot);
     // This page does not show the history.
@@ -75,8 +75,8 @@ fn confirmation(
         .collect();
     let title = match &*views {
         [one] if one.skip.is_some() => format!("Stop repeating “{}”?", one.plain),
-        [one] => format!("Expire “{}”?", one.plain),
-        _ => format!("Expire {} silences?", number(views.len())),
+        [one] => format!("End the silence “{}”?", one.plain),
+        _ => format!("End {} silences?", number(views.len())),
     };
     let status = if error.is_some() { StatusCode::FORBIDDEN } else { StatusCode::OK };
     let path = if single {

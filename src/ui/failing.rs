@@ -40,7 +40,7 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
     let mut receivers: BTreeMap<&str, (FailingReceiver, HashSet<usize>)> = BTreeMap::new();
     let mut by_group = HashMap::new();
     for (key, status) in &deliveries {
-        let error = status.error.as_ref().map(|error| format!("{}: {error}", key.integration));
+        let error = status.error.as_ref().map(|error| format!("{}: {}", key.integration, plain_error(error)));
         let (receiver, _) = receivers.entry(&key.receiver).or_insert_with(|| {
             let error = error.clone().unwrap_or_else(|| "no answer".to_owned());
             (FailingReceiver { name: key.receiver.clone(), since: status.since, error, alerts: 0 }, HashSet::new())
@@ -62,6 +62,11 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
         .collect();
     found.sort_by_key(|receiver| receiver.since.timestamp());
     found
+}
+
+/// An integration's error as the pages word it. The log and the API keep Alertmanager's text.
+pub fn plain_error(error: &str) -> String {
+    error.replacen("unexpected status code ", "answered ", 1)
 }
 
 #[derive(Template)]

@@ -120,6 +120,12 @@ impl Item {
     }
 }
 
+/// A plain message if `error` is about an unclosed bracket in a regular expression.
+pub fn unfinished_pattern(error: &str) -> Option<String> {
+    let bracket = error.split_once("missing closing ")?.1.chars().next().filter(|c| matches!(c, ')' | ']'))?;
+    Some(format!("Pattern not finished: a {bracket} is missing"))
+}
+
 /// Whether the word is somewhere in the alert.
 fn has_word(alert: &ShownAlert, word: &str) -> bool {
     let has = |labels: &Labels| has_value(labels, word) || labels.names().any(|name| contains(name, word));

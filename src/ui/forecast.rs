@@ -101,10 +101,21 @@ fn next_repeat(dispatcher: &Dispatcher, group: &Group, alerts: &[Released<'_>], 
             last = last.max(integration.last_notified.map(|(at, _)| at)).max(Some(notified));
         }
     }
-    // The repeat interval counts from the flush before that notification.
-    let interval = delta(route.group_interval);
-    let flushed = on_schedule(group.info.next_flush, interval, last?)?;
-    flushed.checked_add_signed(delta(route.repeat_interval)).filter(|repeat| *repeat > end)
+    repeat_due(group, last?).filter(|repeat| *repeat > end)
+}
+
+/// The flush that repeats a notification sent at `last`; `None` if the route is muted then.
+pub fn repeat_after(config: &Config, group: &Group, last: Time) -> Option<Time> {
+    let (next, route) = (group.info.next_flush, &group.info.route);
+    let at = first_flush(next, delta(route.group_interval), repeat_due(group, last)?);
+    (!is_muted(config, route, at)).then_some(at)
+}
+
+/// The repeat interval counts from the flush before the notification.
+fn repeat_due(group: &Group, last: Time) -> Option<Time> {
+    let route = &group.info.route;
+    on_schedule(group.info.next_flush, delta(route.group_interval), last)?
+        .checked_add_signed(delta(route.repeat_interval))
 }
 
 /// The last time, at or before `at`, of the schedule that has a flush at `next`.

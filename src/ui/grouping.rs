@@ -42,6 +42,12 @@ impl Member<'_> {
         filter.wants(self.alert, self.group.is_muted())
     }
 
+    /// Such an alert stays in sight on the page that confirms the acknowledgement.
+    pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
+        self.alert.is_acknowledged
+            && self.alert.silenced_by.iter().any(|id| query.created.as_deref() == Some(id.as_str()))
+    }
+
     /// Sorts by state, then by severity, then the newest first.
     fn order(&self) -> (AlertState, u8, Reverse<i64>) {
         (self.state(), self.alert.severity.rank(), Reverse(self.since()))
@@ -179,6 +185,9 @@ impl<'s> GroupPage<'s> {
         for group in groups {
             match if query.filter.states.is_empty() { group.state() } else { AlertState::Active } {
                 AlertState::Active => main.push((group.sort_key(query.sort), group)),
+                AlertState::Acknowledged if group.members.iter().any(|member| member.is_just_acknowledged(query)) => {
+                    main.push((group.sort_key(query.sort), group));
+                }
                 AlertState::Acknowledged => acknowledged.push((group.acknowledged_key(snapshot), group)),
                 _ => suppressed.push((group.sort_key(query.sort), group)),
             }
@@ -229,7 +238,7 @@ fn mark_exact(groups: &mut [ListGroup<'_>], filter: &Filter, snapshot: &Snapshot
 /// The rows of the requested page of the table. Suppressed alerts rank below all severities.
 pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
     let keyed = |member: &Member<'s>| {
-        let is_last = !member.is_active() && query.filter.states.is_empty();
+        let is_last = !member.is_active() && !member.is_just_acknowledged(query) && query.filter.states.is_empty();
         let rank = member.alert.severity.rank() + if is_last { 10 } else { 0 };
         (SortKey::new(query.sort, rank, member.since(), member.alert.name(), member.id()), *member)
     };

@@ -53,6 +53,9 @@ impl LastSilenced {
                 time.ago(last.at),
                 alerts(last)
             ),
+            (None, Some(since)) if since <= silence.starts_at && state == State::Expired => {
+                "Did not hold back a notification.".to_owned()
+            }
             (None, Some(since)) if since <= silence.starts_at => "Has not held back a notification yet.".to_owned(),
             (None, Some(since)) => {
                 format!("not since {}; what was before is not in the decision log any more.", time.clock(since))

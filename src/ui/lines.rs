@@ -1,22 +1,15 @@
-//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a group and for a filter.
-
-use std::collections::BTreeMap;
+//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a filter.
 
 use super::{
-    html::{Html, Shown, label},
+    filter::unfinished_pattern,
+    html::{Html, Shown},
     request::Pairs,
-    snapshot::{ShownAlert, Snapshot},
 };
 use crate::{
-    alert::{
-        Fingerprint, Labels,
-        matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers, valid_label_name},
-    },
+    alert::matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers, valid_label_name},
     silence::MatcherText,
 };
 
-/// Values of one label that are offered as alternatives.
-const ALTERNATIVES_MAX: usize = 32;
 /// Lines of one form.
 const LINES_MAX: usize = 200;
 
@@ -87,7 +80,8 @@ impl Line {
             });
         }
         Matcher::new(self.op, self.name.as_str(), self.value.as_str())
-            .map_err(|error| format!("{}: {}", Shown(&self.name), Shown(&error.to_string())))
+            .map_err(|error| error.to_string())
+            .map_err(|error| format!("{}: {}", Shown(&self.name), Shown(&unfinished_pattern(&error).unwrap_or(error))))
     }
 }
 
@@ -146,18 +140,14 @@ impl Lines {
     }
 
     /// The default lines for the editor's URL, and a sentence that says where they come from.
-    pub fn from_query(query: &Pairs, snapshot: &Snapshot, mode: ParseMode) -> (Self, Html) {
-        let group = query.text("from").and_then(|from| from.strip_prefix("g-")).and_then(fingerprint);
-        if let Some(group) = group.and_then(|id| snapshot.group(id)) {
-            let members: Vec<&ShownAlert> = group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).collect();
-            return Self::of_group(&group.info.labels, &members);
+    pub fn from_query(query: &Pairs, mode: ParseMode) -> (Self, Html) {
+        // The filter beside a group is that of its list, and matches far more.
+        if query.has("from") || query.has("pick") {
+            return (Self::blank(), Html("The alert is gone meanwhile. Enter the labels to silence.".to_owned()));
         }
         let (lines, bad) = Self::of_filters(query, mode);
         let lead = match (lines.0.is_empty(), bad.is_empty()) {
             (_, false) => format!("Could not be read and was left out: <code>{}</code>.", Shown(&bad)),
-            (true, true) if query.has("from") || query.has("pick") => {
-                "The alert is gone meanwhile. Enter the labels to silence.".to_owned()
-            }
             (true, true) => "Enter the labels to silence.".to_owned(),
             (false, true) => "From a filter. Every matcher is ticked.".to_owned(),
         };
@@ -188,32 +178,6 @@ impl Lines {
         lines.truncate(LINES_MAX);
         (Lines(lines), bad)
     }
-
-    /// Ticks the group's labels and offers the other labels of its alerts.
-    fn of_group(group: &Labels, members: &[&ShownAlert]) -> (Self, Html) {
-        let mut lines: Vec<Line> =
-            group.iter().map(|(name, value)| Line::new(true, MatchOp::Equal, name, value)).collect();
-        for (name, values) in values_of(members) {
-            if group.get(name).is_some() || values.len() > ALTERNATIVES_MAX {
-                continue;
-            }
-            // A group without labels is narrowed by its alert names.
-            let on = group.is_empty() && name == "alertname";
-            lines.push(alternatives(on, name, &values));
-        }
-        if lines.iter().all(|line| !line.on)
-            && let Some(first) = lines.first_mut()
-        {
-            first.on = true;
-        }
-        let words: Vec<String> = group.iter().map(|(name, value)| label(name, value).to_string()).collect();
-        let lead = if words.is_empty() {
-            "From a group of all alerts. Tick more lines to silence less.".to_owned()
-        } else {
-            format!("From the group {}. Its labels are ticked; tick more to silence less.", words.join(" "))
-        };
-        (Lines(lines), Html(lead))
-    }
 }
 
 /// The opposite of [`Line::field`].
@@ -234,24 +198,6 @@ fn unescaped(field: &str) -> String {
         }
     }
     out
-}
-
-fn fingerprint(text: &str) -> Option<Fingerprint> {
-    u64::from_str_radix(text, 16).ok().map(Fingerprint)
-}
-
-/// Every label name with its different values, sorted; names that all or some have.
-fn values_of<'s>(alerts: &[&'s ShownAlert]) -> BTreeMap<&'s str, Vec<&'s str>> {
-    let mut values: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (name, value) in alerts.iter().take(5_000).flat_map(|alert| alert.labels().iter()) {
-        let known = values.entry(name).or_default();
-        if known.len() <= ALTERNATIVES_MAX
-            && let Err(at) = known.binary_search(&value)
-        {
-            known.insert(at, value);
-        }
-    }
-    values
 }
 
 /// A line that matches any of `values`.

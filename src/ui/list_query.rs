@@ -46,6 +46,8 @@ pub struct ListQuery {
     pub after: Option<SortKey>,
     /// The list replaces itself when it changes.
     pub is_wall: bool,
+    /// The id of the silence whose creation the page confirms. Its live updates send it as `created`.
+    pub created: Option<String>,
 }
 
 /// A position in a sorted list. The last key of a page is the cursor of the next.
@@ -145,6 +147,11 @@ impl ListQuery {
             open: parameters.all("open").filter_map(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint).collect(),
             after: parameters.text("after").and_then(SortKey::parse),
             is_wall: parameters.text("wall") == Some("1"),
+            created: parameters
+                .text("id")
+                .filter(|_| parameters.text("done") == Some("created"))
+                .or(parameters.text("created"))
+                .map(str::to_owned),
         }
     }
 

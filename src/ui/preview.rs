@@ -92,6 +92,7 @@ impl Preview {
         if lines.errors().next().is_some() || chosen == 0 {
             preview.headline =
                 if chosen == 0 { "No line is ticked".to_owned() } else { "A line cannot be read".to_owned() };
+            preview.warnings.extend(lines.errors());
             if chosen == 0 {
                 preview.blocks.push(Html("<b>No line is ticked.</b> Tick at least one.".to_owned()));
             }

@@ -33,7 +33,7 @@ pub fn readiness(
     let disk = if store_is_degraded {
         tag("crit", "fail", "refuses writes") + " silences are in effect, but would not survive a restart"
     } else {
-        tag("good", "ok", "takes every write")
+        tag("good", "ok", "writable")
     };
     facts.push(("disk", Html(disk)));
     facts

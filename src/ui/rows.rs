@@ -29,8 +29,8 @@ use crate::{
     timeinterval::TimeInterval,
 };
 
-/// Labels in a closed row.
-const ROW_LABELS: usize = 3;
+/// The room for labels in a closed row, in characters.
+const LABELS_WIDTH: usize = 54;
 /// Characters of the summary in a closed row.
 const SUMMARY_MAX: usize = 400;
 /// An annotation becomes a button if it is a URL and its name contains one of these words.
@@ -80,6 +80,8 @@ pub struct RowView {
     pub name: Option<Html>,
     /// The labels that distinguish it.
     pub title: Vec<Html>,
+    /// How many labels neither it nor its group shows.
+    pub more_labels: usize,
     /// Without tags.
     pub plain_title: String,
     pub since: Moment,
@@ -112,7 +114,10 @@ impl<'s> RowWriter<'s> {
         let (id, first, total) = (group.id.to_string(), group.members.first(), group.members.len());
         let mut rows = Vec::new();
         if open {
-            let (title, shown) = (Title::of(group), group.members.iter().take(ROWS_MAX));
+            let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
+            let others = group.members.iter().filter(|member| !is_pinned(member));
+            let (title, shown) =
+                (Title::of(group), group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX));
             rows.extend(shown.map(|member| self.row(member.alert, member.group, member.state(), &title)));
         }
         let more = (open && total > ROWS_MAX).then(|| {
@@ -157,7 +162,12 @@ impl<'s> RowWriter<'s> {
         let counts = Counts::of(&group.members);
         let mut out = String::from("<span class=\"cnt\">");
         for (_, name, n) in counts.severities() {
-            let _ = write!(out, "<span>{} {name}</span> ", number(n));
+            let text = if name == "other" && n == counts.active() {
+                count(n, "alert", "alerts")
+            } else {
+                format!("{} {name}", number(n))
+            };
+            let _ = write!(out, "<span>{text}</span> ");
         }
         for (state, n) in counts.states() {
             let _ = write!(out, "<span class=\"suppressed\">{} {}</span> ", number(n), state.word());
@@ -195,11 +205,10 @@ impl<'s> RowWriter<'s> {
     /// Names the source by the labels that the rule compares, and the rule by its name if it has one.
     fn inhibited_by(&self, source: Fingerprint, rule_index: usize) -> String {
         let rule = self.config.inhibit_rules.get(rule_index);
-        let is_compared = |name: &str| rule.is_some_and(|rule| rule.equal.iter().any(|equal| equal == name));
-        let text = self.snapshot.find(source).map(ShownAlert::labels).map_or("an alert".to_owned(), |labels| {
-            let compared = labels.restricted(|name| name == "alertname" || is_compared(name));
-            alert_summary(if compared.len() > 1 { &compared } else { labels })
-        });
+        let text = self
+            .snapshot
+            .find(source)
+            .map_or("an alert".to_owned(), |alert| title::inhibition_source(alert.labels(), rule));
         let rule = match rule.filter(|rule| !rule.name.is_empty()) {
             Some(rule) => format!("“{}”", Shown(&cut(&rule.name, 60))),
             None => (rule_index + 1).to_string(),
@@ -257,7 +266,8 @@ impl<'s> RowWriter<'s> {
 
     pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
         let (content, member) = (alert.entry.alert(), Member { alert, group });
-        let (text, pairs) = (cut(&summary(&content.annotations), SUMMARY_MAX), title.labels(alert.labels()));
+        let text = cut(&summary(&content.annotations), SUMMARY_MAX);
+        let (pairs, more_labels) = title.fitting(alert.labels(), LABELS_WIDTH);
         // A row is never empty.
         let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
         let plain_title = format!("{} {}", alert.name(), pairs.first().map_or("", |(_, value)| value));
@@ -268,7 +278,8 @@ impl<'s> RowWriter<'s> {
             id: member.id().to_string(),
             mark: alert.severity.mark(),
             name: name.map(|name| Html(format!("<bdi>{}</bdi>", Breakable(name)))),
-            title: pairs.iter().take(ROW_LABELS).map(|(name, value)| Html::of(label(name, &cut(value, 120)))).collect(),
+            title: pairs.iter().map(|(name, value)| Html::of(label(name, &cut(value, 120)))).collect(),
+            more_labels,
             plain_title: shown_text(&cut(plain_title.trim(), 120)),
             since: self.time().short(alert.starts_at),
             ago: self.time().ago(alert.starts_at),

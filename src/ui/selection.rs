@@ -12,22 +12,22 @@ use super::{
 use crate::alert::Fingerprint;
 
 /// Selected alerts that are read from a URL or a form.
-const SELECTED_MAX: usize = 200;
+pub const SELECTED_MAX: usize = 200;
 /// Labels that name a workload.
 const SERVICE_LABELS: [&str; 5] = ["deployment", "statefulset", "daemonset", "service", "app"];
 /// Labels that differ between the replicas of a workload.
-const REPLICA_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
+pub const REPLICA_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
 /// Labels that stay ticked for "everything named …".
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
 
-/// A choice of how much a silence for one alert covers.
+/// A choice of how much a silence covers.
 pub struct Scope {
     /// With the number of alerts.
     pub text: String,
     /// The editor with this choice.
     pub href: String,
-    /// The indices of its lines, separated by spaces, for the script.
-    pub ticks: String,
+    /// The indices of its lines, separated by spaces, for the script. `None` if the choice needs another form.
+    pub ticks: Option<String>,
     pub is_chosen: bool,
 }
 
@@ -114,7 +114,7 @@ pub fn scopes(snapshot: &Snapshot, request: &PageRequest, alert: &ShownAlert, li
         scopes.push(Scope {
             text: format!("{} ({})", shown_text(text), count(matching.count(), "alert", "alerts")),
             href: editor.clone().with("scope", id).done(),
-            ticks: ticked.iter().map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" "),
+            ticks: Some(ticked.iter().map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
             is_chosen: index == chosen,
         });
     }
@@ -122,6 +122,6 @@ pub fn scopes(snapshot: &Snapshot, request: &PageRequest, alert: &ShownAlert, li
 }
 
 /// Matchers treat an absent label as empty.
-fn value<'a>(alert: &'a ShownAlert, name: &str) -> &'a str {
+pub fn value<'a>(alert: &'a ShownAlert, name: &str) -> &'a str {
     alert.labels().get(name).unwrap_or_default()
 }

@@ -87,6 +87,8 @@ struct SilencePage {
     facts: Vec<(&'static str, Html)>,
     rows: Vec<RowView>,
     alerts: String,
+    /// Who is notified after its end.
+    forecast: Html,
     more: Option<(String, String)>,
 }
 
@@ -365,7 +367,11 @@ pub async fn detail_page(
         State::Pending => format!("Would silence {} now", count(alerts.len(), "alert", "alerts")),
         State::Expired => "Silences nothing any more".to_owned(),
     };
+    let end = forecast::latest_end(&silence);
+    let released = alerts.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, Some(&silence.id), end));
+    let released: Vec<_> = released.map(|alert| (*alert, silence.starts_at)).collect();
     let page = SilencePage {
+        forecast: forecast::after_silence(cx, dispatcher, &released, end),
         layout: cx.layout(Tab::Silences, format!("Silence: {}", view.plain)),
         facts: facts(request, &silence, state, &history),
         rows: rows.collect(),

@@ -11,6 +11,7 @@ use http::StatusCode;
 
 use super::{
     context::Context,
+    failing::plain_error,
     history::{PERIOD, SLOTS, slot_of},
     html::{self, Html, Icon, Shown, cut, number},
     layout::{Layout, Tab},
@@ -305,7 +306,9 @@ fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row
     times.sort_unstable();
     let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
     let last = attempts.last.as_ref().map_or_else(String::new, |(at, error)| {
-        let words = error.as_ref().map_or_else(|| "delivered".to_owned(), |error| Shown(&cut(error, 120)).to_string());
+        let words = error
+            .as_ref()
+            .map_or_else(|| "delivered".to_owned(), |error| Shown(&cut(&plain_error(error), 120)).to_string());
         format!("{} {words}", time.short(*at))
     });
     Row {

@@ -7,7 +7,7 @@ use http::StatusCode;
 
 use super::{
     context::Context,
-    filter::{contains, may_have_value},
+    filter::{contains, may_have_value, unfinished_pattern},
     html::{cut, matcher_text, number, shown_text},
     list_query::ListQuery,
     receivers,
@@ -267,10 +267,7 @@ fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let whole = if text.matches('"').count().is_multiple_of(2) { text.to_owned() } else { format!("{text}\"") };
     let error = parse_matcher(mode, &whole).err().filter(|_| looks_finished)?;
     let error = error.to_string();
-    Some(match error.split_once("missing closing ").and_then(|(_, rest)| rest.chars().next()) {
-        Some(bracket @ (')' | ']')) => format!("Pattern not finished: a {bracket} is missing"),
-        _ => format!("Cannot be read yet: {}", shown_text(&error)),
-    })
+    Some(unfinished_pattern(&error).unwrap_or_else(|| format!("Cannot be read yet: {}", shown_text(&error))))
 }
 
 #[cfg(test)]

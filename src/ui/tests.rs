@@ -127,7 +127,10 @@ async fn filters_narrow_the_list_and_mistakes_get_suggestions() {
     assert!(browser.page("/alerts?receiver=team-web").await.contains("<h1>1 firing</h1>"));
     let typo = browser.page("/alerts?filter=team%3Dwbe").await;
     assert!(
-        typo.contains("No alert matches") && typo.contains("Did you mean") && typo.contains("2 without it"),
+        typo.contains("No alert matches")
+            && typo.contains("Did you mean")
+            && typo.contains(")?")
+            && typo.contains("2 without it"),
         "{typo}"
     );
     let bad = browser.page("/alerts?filter=team%3D~%22(%22").await;
@@ -177,10 +180,10 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
             &[("alertname", "DiskFull"), ("dc", "b"), ("instance", "i3")],
         ])
         .await;
-    // From the group: its labels are ticked.
+    // From the group, widened to its labels.
     let list = browser.page("/alerts").await;
     let from = links(&list).into_iter().find(|link| link.contains("silences/new?from=g-")).unwrap();
-    let path = resolved("/alerts", &from);
+    let path = resolved("/alerts", &format!("{from}&scope=group"));
     let new = browser.page(&path).await;
     assert!(
         new.contains("Silences 2 alerts now") && new.contains("would be 3 without it") && new.contains("no difference"),
@@ -310,7 +313,7 @@ async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
         (&[("author", "")], "An author is missing"),
         (&[("v", "")], "The labels are missing"),
         (&[("on", "7")], "No line is ticked"),
-        (&[("v", "("), ("o", "=~")], "missing closing )"),
+        (&[("v", "("), ("o", "=~")], "a ) is missing"),
         (&[("n", "")], "A line has no label name"),
         (&[("v", ".*"), ("o", "=~")], "Every ticked line matches an empty value"),
         (&[("v", ".+"), ("o", "=~")], "This silences everything"),

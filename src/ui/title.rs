@@ -7,10 +7,12 @@ use std::collections::{HashMap, HashSet};
 
 use super::{
     grouping::{ListGroup, Member, ROWS_MAX},
-    html::{Breakable, Html, number, shown_text},
+    html::{Breakable, Html, cut, number, shown_text},
 };
-use crate::alert::Labels;
+use crate::{alert::Labels, config::InhibitRule};
 
+/// Labels in a closed row.
+const ROW_LABELS: usize = 3;
 /// Labels that usually name the affected thing, best first.
 const IDENTIFYING: [&str; 12] = [
     "persistentvolumeclaim",
@@ -69,8 +71,28 @@ impl<'s> Title<'s> {
         labels.get("alertname").filter(|_| !self.hidden.contains(&"alertname"))
     }
 
+    /// The labels that fit into `width` characters, at least one, and how many more the alert has.
+    pub fn fitting<'l>(&self, labels: &'l Labels, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
+        let (mut pairs, mut used) = (self.labels(labels), 0);
+        let fit = pairs
+            .iter()
+            .take_while(|(name, value)| {
+                used += name.len() + value.len() + 2;
+                used <= width
+            })
+            .count();
+        pairs.truncate(fit.clamp(1, ROW_LABELS));
+        let is_shown = |name: &str| {
+            matches!(name, "alertname" | "severity")
+                || self.hidden.contains(&name)
+                || pairs.iter().any(|pair| pair.0 == name)
+        };
+        let more = labels.names().filter(|name| !is_shown(name)).count();
+        (pairs, more)
+    }
+
     /// The labels of a row, the most telling first.
-    pub fn labels<'l>(&self, labels: &'l Labels) -> Vec<(&'l str, &'l str)> {
+    fn labels<'l>(&self, labels: &'l Labels) -> Vec<(&'l str, &'l str)> {
         let shared_by = |pair: (&str, &str)| self.counts.get(&pair).copied().unwrap_or(0);
         let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows;
         let mut pairs = identifying(labels);
@@ -88,10 +110,27 @@ impl<'s> Title<'s> {
 /// All labels but `alertname` and `severity`, those that name the affected thing first.
 pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
     let mut pairs: Vec<_> = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
-    pairs.sort_by_key(|(name, _)| {
-        (TECHNICAL.contains(name), IDENTIFYING.iter().position(|other| other == name).unwrap_or(IDENTIFYING.len()))
+    // NodeDown is about its `node`, even if it also has the `pod` of an exporter.
+    let alertname = labels.get("alertname").unwrap_or_default().to_ascii_lowercase();
+    pairs.sort_by_cached_key(|(name, _)| {
+        let rank = IDENTIFYING.iter().position(|other| other == name);
+        let is_named = rank.is_some() && !matches!(*name, "container" | "service") && alertname.contains(name);
+        (TECHNICAL.contains(name), !is_named, rank.unwrap_or(IDENTIFYING.len()))
     });
     pairs
+}
+
+/// Names an inhibiting alert by the labels that the rule compares: one that names the affected thing, or else several.
+pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String {
+    let mut pairs = identifying(labels);
+    let is_compared = |pair: &(&str, &str)| rule.is_some_and(|rule| rule.equal.iter().any(|name| name == pair.0));
+    if pairs.iter().any(is_compared) {
+        pairs.retain(is_compared);
+    }
+    let is_specific = pairs.first().is_some_and(|(name, _)| IDENTIFYING.contains(name));
+    pairs.truncate(if is_specific { 1 } else { ROW_LABELS });
+    let alertname = cut(labels.get("alertname").unwrap_or("an alert"), 60);
+    pairs.iter().fold(alertname, |text, (name, value)| format!("{text} {name}={}", cut(value, 60)))
 }
 
 /// The group's title, with and without tags.

@@ -11,7 +11,9 @@ use http::StatusCode;
 use super::{
     context::Context,
     decision_text::{self, Event},
-    distinct, forecast,
+    distinct,
+    failing::plain_error,
+    forecast,
     history::{self, History},
     html::{self, Html, Icon, LabelLink, Plain, Shown, count, cut, is_web_url, listing, matcher},
     layout::{Layout, Tab},
@@ -59,7 +61,7 @@ struct WhyPage {
 
 /// A button beside the verdict. The first one is highlighted.
 struct Action {
-    text: &'static str,
+    text: String,
     href: String,
     /// The field that a POST sends; `None` for a link.
     field: Option<(&'static str, String)>,
@@ -195,9 +197,12 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
 impl Explanation<'_> {
     fn actions(&self, may_test: bool) -> Vec<Action> {
         let Some(shown) = self.shown else { return Vec::new() };
-        let link = |text, path: &str| Action { text, href: self.request.to(path).done(), field: None };
-        let post =
-            |text, path: &str, name, value: &str| Action { field: Some((name, value.to_owned())), ..link(text, path) };
+        let link =
+            |text: &str, path: &str| Action { text: text.to_owned(), href: self.request.to(path).done(), field: None };
+        let post = |text: &str, path: &str, name, value: &str| Action {
+            field: Some((name, value.to_owned())),
+            ..link(text, path)
+        };
         let mut actions = Vec::new();
         let failing = self.groups.iter().find(|(group, _)| group.failure.is_some());
         if let Some((group, _)) = failing.filter(|_| shown.state() == AlertState::Active) {
@@ -218,7 +223,10 @@ impl Explanation<'_> {
                 // If other alerts would become active too, the confirmation page says so first.
                 let end = match self.cx.snapshot.silenced_counts.get(&silence.id) {
                     Some(1) => post("End silence", "silences/expire", "id", id),
-                    _ => link("End silence", &format!("silences/{}/expire", escaped(id))),
+                    n => link(
+                        &format!("End silence ({})", count(n.copied().unwrap_or_default(), "alert", "alerts")),
+                        &format!("silences/{}/expire", escaped(id)),
+                    ),
                 };
                 [post("Extend 2 h", &extend, "id", id), end]
             }
@@ -255,10 +263,13 @@ impl Explanation<'_> {
                 0 => "queued behind failed tries".to_owned(),
                 n => count(n as usize, "failed try", "failed tries"),
             };
-            let next = delivery.next_try.map(|at| format!(" The next try is at {}.", time.clock(at)));
+            let next = delivery
+                .next_try
+                .filter(|at| *at > time.now)
+                .map(|at| format!(" The next try is at {}.", time.clock(at)));
             receivers.push(Shown(&group.info.receiver.name).to_string());
             texts.push(Html(format!(
-                "<bdi>{}</bdi>: {tries} since {}, the last with <b>{}</b>.{}",
+                "<bdi>{}</bdi>: {tries} since {}. Last error: <b>{}</b>.{}",
                 Shown(&group.info.receiver.name),
                 time.short(delivery.since),
                 Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
@@ -287,7 +298,12 @@ impl Explanation<'_> {
         if let Some((at, to)) = self.notified() {
             let repeats = self.groups.iter().filter_map(|(group, integrations)| {
                 let interval = delta(group.info.route.repeat_interval);
-                let repeat = integrations.iter().filter_map(|integration| integration.fired).max()? + interval;
+                let last = integrations
+                    .iter()
+                    .filter(|each| each.fired.is_some())
+                    .filter_map(|each| each.last_notified.map(|(at, _)| at))
+                    .max()?;
+                let repeat = forecast::repeat_after(self.cx.config, group, last)?;
                 Some(Html(format!(
                     "<bdi>{}</bdi>: next repeat at <b>{}</b> (after {}), unless the group changes.",
                     Shown(&group.info.receiver.name),
@@ -471,9 +487,9 @@ impl Explanation<'_> {
                 route.group_by.join(", ")
             };
             Html(format!(
-                "For <bdi>{}</bdi> with {} by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
+                "For <bdi>{}</bdi>: {}, grouped by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
                 Shown(&group.info.receiver.name),
-                count(group.members.len() - 1, "other alert", "other alerts"),
+                count(group.members.len(), "alert", "alerts"),
                 Shown(&by),
                 length(delta(route.group_wait)),
                 length(delta(route.group_interval)),
@@ -557,7 +573,7 @@ impl Explanation<'_> {
                     texts.push(Html(format!(
                         "{name}: {}, {}",
                         count(delivery.failures as usize, "try failed", "tries failed"),
-                        Shown(&cut(delivery.error.as_deref().unwrap_or_default(), 200))
+                        Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
                     )));
                 } else {
                     let words = match (integration.fired, integration.resolved) {

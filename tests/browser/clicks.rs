@@ -97,7 +97,7 @@ fn end_a_silence(night: &Night<'_>) {
     night.silence("ledger-1");
     night.go("/");
     night.click_in_row("ledger-1", "End silence");
-    night.window.see_text("#done", "Silence expired");
+    night.window.see_text("#done", "Silence ended");
     assert_eq!((night.clicks(), night.silenced_pods().len(), night.silences("expired").len()), (1, 0, 1));
 }
 
@@ -172,6 +172,15 @@ fn acknowledge_and_hand_back(night: &Night<'_>) {
     night.click_in_row("ledger-1", "Hand back");
     w.see_text("#done", "Handed back");
     assert_eq!((night.clicks(), night.silenced_pods().len()), (1, 0));
+
+    let groups = || w.run("return [...document.querySelectorAll('.active .g')].map(group => group.id)", &[]);
+    let before = groups();
+    night.click_in_row("gateway-1", "Acknowledge");
+    w.see_text("#done", "HighErrorRate pod=gateway-1");
+    assert_eq!(groups(), before, "the group stays in its place");
+    night.click_in_row("gateway-1", "Hand back");
+    w.see_text("#done", "Handed back");
+    assert_eq!(night.clicks(), 2);
 
     night.go(&format!("/why/{}", night.fingerprint("cart-1")));
     night.click(".verdict .btn", "Acknowledge");

@@ -61,7 +61,7 @@ fn a_failing_receiver_is_the_headline_until_it_recovers() {
         });
         let headline = page.split("<h1>").next().unwrap();
         assert!(headline.contains("Not delivered to 1 receiver since"), "{headline}");
-        assert!(headline.contains(&format!("status code {status}")), "{headline}");
+        assert!(headline.contains(&format!("answered {status}")), "{headline}");
         assert_eq!(page.matches("delivery fail").count(), 2);
         assert!(server.text("/silences").contains("1 receiver fails"));
         hook.answer(200);
@@ -166,4 +166,22 @@ impl ListPage<'_> {
         assert_eq!(self.eval("document.activeElement.matches('.a [open] summary')"), true);
         w.screenshot("wall");
     }
+}
+
+#[test]
+fn past_decisions_name_the_compared_label_and_announce_no_past_retry() {
+    let hook = Hook::start();
+    hook.answer(500);
+    let rule = "inhibit_rules: [{source_matchers: [alertname=A], target_matchers: [alertname=B], equal: [node]}]";
+    let dir = dir_with(&format!("{}\n{rule}", config(&hook)));
+    let server = Server::start(dir.path(), &[]);
+    for name in ["A", "B"] {
+        server.post_alerts(&json!([alert(&[("alertname", name), ("service", "s"), ("node", "n3")], &[], 0)]));
+    }
+    let see = |text: &str| wait_for(text, LIMIT, || Some(server.text("/why")).filter(|page| page.contains(text)));
+    see("<bdi>A node=n3</bdi></a>, rule 1");
+    see("next try at");
+    hook.answer(200);
+    let page = see("Delivered to");
+    assert!(page.contains("answered 500") && page.contains(">When<") && !page.contains("next try at"), "{page}");
 }

@@ -18,6 +18,8 @@ fn silences_do_what_the_pages_say() {
         the_preview_names_every_receiver,
         untouched_values_stay_as_they_are,
         the_first_page_of_a_browser_uses_its_zone,
+        the_end_follows_the_start_unless_somebody_set_it,
+        the_matchers_are_on_the_first_screen,
     ]);
 }
 
@@ -45,7 +47,7 @@ fn the_promised_notification_follows_an_expiry(night: &Night<'_>) {
     night.go(&format!("/silences/{id}/expire"));
     let promise = night.window.text(&night.window.see(".lead p"));
     night.window.click_on("button.stop");
-    night.window.see_text(".note.d", "Silence expired");
+    night.window.see(".note.d");
     night.wait_for_page("cart-1", 1);
     assert!(promise.contains("pager is notified at"), "{promise}");
 }
@@ -82,4 +84,41 @@ fn the_first_page_of_a_browser_uses_its_zone(night: &Night<'_>) {
     night.click(".durs label", "08:00");
     night.create_silence();
     assert_eq!(time(&night.silences("active")[0]["endsAt"]).format("%H:%M").to_string(), "01:00");
+}
+
+fn the_end_follows_the_start_unless_somebody_set_it(night: &Night<'_>) {
+    let w = night.window;
+    let end = || w.value(&w.see("#ea"));
+    let enter = |css: &str, value: &str| {
+        let script = "const field = document.querySelector(arguments[0]); field.value = arguments[1];
+            field.dispatchEvent(new Event('input', {bubbles: true}))";
+        w.run(script, &[json!(css), json!(value)]);
+    };
+    night.go("/silences/new?filter=pod%3Dcart-1");
+    enter("#sa", "2090-01-01T23:00");
+    assert_eq!(end(), "2090-01-02T01:00");
+    night.click(".durs label", "8 h");
+    night.click(".durs label", "exact");
+    enter("#sa", "2090-01-02T01:00");
+    assert_eq!(end(), "2090-01-02T09:00");
+    enter("#ea", "2090-01-05T00:00");
+    enter("#sa", "2090-01-03T00:00");
+    assert_eq!(end(), "2090-01-05T00:00", "typed");
+    night.create_silence();
+    night.go(&format!("/silences/{}/edit", night.silences("pending")[0]["id"].as_str().unwrap()));
+    enter("#sa", "2090-01-04T00:00");
+    assert_eq!(end(), "2090-01-05T00:00", "stored");
+}
+
+fn the_matchers_are_on_the_first_screen(night: &Night<'_>) {
+    let w = night.window;
+    night.go("/alerts?filter=ledger");
+    night.click(".g-acts a", "Silence");
+    w.type_into("#cm", "kept");
+    night.click(".scopes a", "later ones");
+    w.see_text(".scopes [aria-current=true]", "later ones");
+    assert_eq!(w.value(&w.see("#cm")), "kept");
+    let script = "return [...document.querySelectorAll('#cm, .durs, #rows')]
+        .every(part => part.getBoundingClientRect().bottom + scrollY <= innerHeight)";
+    assert_eq!(w.run(script, &[]), true);
 }

@@ -263,7 +263,7 @@ impl User<'_> {
         w.see_text(".note.d", "Silence created; silences 1 alert");
         let undo = w.see_text(".note.d button", "Undo");
         w.click(&undo);
-        w.see_text(".note.d", "Silence expired");
+        w.see_text(".note.d", "Silence ended");
     }
 
     pub fn silences_by_filter(&self, filter: &str, comment: &str) {
@@ -311,13 +311,13 @@ impl User<'_> {
         w.see_text("#endsay", "Ends in the past");
         // The confirmation names the alerts that become active.
         self.go("/silences");
-        let expire = w.see_text(".sil .btn", "Expire");
+        let expire = w.see_text(".sil .btn", "End silence");
         w.click(&expire);
         w.see_text("main", "2 alerts become active, 2 of them critical. If nothing else changes, ops");
         w.screenshot("expire");
-        let sure = w.see_text("button.stop", "Expire");
+        let sure = w.see_text("button.stop", "End silence");
         w.click(&sure);
-        w.see_text(".note.d", "Silence expired");
+        w.see_text(".note.d", "Silence ended");
         let undo = w.see_text(".note.d button", "Undo");
         w.click(&undo);
         w.see_text(".note.d", "Silence created; silences 2 alerts");
@@ -341,12 +341,12 @@ impl User<'_> {
         let ticks = w.all(".sil .pick input");
         assert_eq!(ticks.len(), 2);
         ticks.iter().for_each(|tick| w.click(tick));
-        let button = w.see_text(".selbar .btn", "Expire them");
+        let button = w.see_text(".selbar .btn", "End them");
         w.click(&button);
-        w.see_text("h1", "Expire 2 silences?");
-        let sure = w.see_text("button.stop", "Expire");
+        w.see_text("h1", "End 2 silences?");
+        let sure = w.see_text("button.stop", "End silence");
         w.click(&sure);
-        w.see_text(".note.d", "2 silences expired.");
+        w.see_text(".note.d", "2 silences ended.");
         let undo = w.see_text(".note.d button", "Undo");
         w.click(&undo);
         w.see_text(".note.d", "2 silences made again");
@@ -470,11 +470,11 @@ impl User<'_> {
         self.go("/silences");
         w.click(&w.see_text(".sil .btn", "Extend 2 h"));
         w.see_text(".note.d", "Silence extended");
-        let expire = w.see_text(".sil .btn", "Expire");
+        let expire = w.see_text(".sil .btn", "End silence");
         w.click(&expire);
-        let sure = w.see_text("button.stop", "Expire");
+        let sure = w.see_text("button.stop", "End silence");
         w.click(&sure);
-        w.see_text(".note.d", "Silence expired");
+        w.see_text(".note.d", "Silence ended");
         self.go("/routes?labels=team%3Dpayments");
         w.see_text(".rt.on .hit", "notifies oncall-db");
         self.go("/why");

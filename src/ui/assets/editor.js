@@ -87,6 +87,34 @@ function selectEditedField({ target }) {
   target.removeAttribute('aria-invalid');
 }
 
+// The end follows the start and the last chosen duration, unless it was typed or came with the form.
+function keepEndCurrent(form) {
+  const { sa: start, ea: end } = form.elements;
+  let length = $('[name=d]:checked').dataset, computed = length.ends ? end.defaultValue : null;
+  form.addEventListener('input', ({ target }) => {
+    if (target === end) computed = null;
+    if (end.value !== computed || !target.matches('#sa, [name=d]')) return;
+    if (target.dataset.ends) length = target.dataset;
+    // Both fields are in the page's zone, which need not be the browser's, so they are read as UTC.
+    const fromStart = Number(length.minutes) && start?.valueAsNumber + length.minutes * 60000;
+    end.valueAsNumber = Math.max(fromStart || 0, Date.parse(length.ends + 'Z'));
+    computed = end.value;
+  });
+}
+
+// The scopes of a group load another form, which gets the comment and the duration in its URL.
+function carryInputToScopes(form) {
+  form.addEventListener('input', () => {
+    const minutes = Number($('[name=d]:checked').dataset.minutes);
+    for (const scope of $$('.scopes a:not([data-ticks])')) {
+      const url = new URL(scope.href);
+      url.searchParams.set('comment', form.elements.comment.value);
+      url.searchParams.set('for', minutes ? `${minutes}m` : '');
+      scope.href = url;
+    }
+  });
+}
+
 // Ticks the lines of a scope in place, because following its link would lose what was typed.
 function switchScopesInPlace(form) {
   for (const scope of $$('[data-ticks]')) {
@@ -127,6 +155,8 @@ function setUpEditor(form) {
   reopenInOwnZone(form);
   if ('new' in form.dataset) offerLastValues(form);
   form.addEventListener('input', selectEditedField);
+  keepEndCurrent(form);
+  carryInputToScopes(form);
   switchScopesInPlace(form);
   keepPreviewCurrent(form);
   for (const button of $$('[data-addrow]')) {

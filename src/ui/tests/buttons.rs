@@ -108,3 +108,14 @@ async fn buttons_need_the_token_and_tests_need_a_login_or_the_flag() {
         }
     }
 }
+
+#[tokio::test]
+async fn an_alert_that_was_just_acknowledged_is_the_first_row_of_its_group() {
+    let browser = Browser::new();
+    crate::ui::testing::post_many(&browser.api, "A", 60).await;
+    crate::ui::testing::post_many(&browser.api, "B", 1).await;
+    let alert = crate::alert::Labels::from_pairs([("alertname", "A"), ("n", "7")]).fingerprint().to_string();
+    press(&browser, "/silences/acknowledge", &[MIRA, ("from", &alert)]).await;
+    let page = browser.page(&format!("/alerts?done=created&id={}", browser.api.silences.all()[0].id)).await;
+    assert_eq!(attribute(&page, "data-a"), Some(alert));
+}

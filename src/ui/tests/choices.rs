@@ -27,7 +27,7 @@ async fn several_expired_silences_come_back_as_they_were() {
     let (action, form) = fields(&browser.page(&path).await, "method=\"post\"");
     let done = resolved(&path, &browser.post(&resolved(&path, &action), &form).await.location.unwrap());
     let page = browser.page(&done).await;
-    assert!(page.contains("2 silences expired."), "{page}");
+    assert!(page.contains("2 silences ended."), "{page}");
     assert_eq!(browser.silences(State::Active).len(), 0);
 
     let (action, form) = fields(&page, "silences/restore");

@@ -78,8 +78,8 @@ async fn a_long_list_opens_only_critical_groups() {
 #[tokio::test]
 async fn rows_show_the_labels_that_tell_them_apart() {
     for (alerts, first_row) in [
-        (&["A dc=x instance=i job=j pod=p prometheus=k service=s"][..], "pod=p service=s instance=i"),
-        (&["A job=j pod=p queue=q uid=1 severity=warning", "A job=j pod=p queue=r uid=2"], "queue=q uid=1"),
+        (&["A dc=x instance=i job=j pod=p prometheus=k service=s"][..], "pod=p service=s instance=i +2"),
+        (&["A job=j pod=p queue=q uid=1 severity=warning", "A job=j pod=p queue=r uid=2"], "queue=q uid=1 +2"),
         (&["A dc=x pod=p severity=warning", "A dc=x pod=p severity=info"], "severity=warning pod=p"),
     ] {
         let page = with_alerts(alerts).await.page("/alerts").await;
@@ -117,9 +117,15 @@ async fn a_silenced_alert_keeps_its_severity_and_offers_to_extend_or_end_the_sil
     silence(&browser, "alertname", "A", "swap").await;
     let page = browser.page("/alerts?state=silenced").await;
     assert!(parts(&page, "a", "</summary>")[0].contains("aria-label=\"critical\""));
-    assert_eq!(texts(&page, "a-acts", "</li>")[0], "Extend 2 hEnd silenceWhy");
-    assert!(parts(&page, "g-acts", "</div>")[0].contains("End silence</button>"));
-    assert!(parts(&page, "a-acts", "</li>")[0].contains("End silence</a>"), "the other row is affected, so it asks");
+    assert_eq!(texts(&page, "a-acts", "</li>")[0], "Extend 2 hEnd silence 2 alertsWhy");
+    assert!(parts(&page, "g-acts", "</div>")[0].contains("End silence <small>2 alerts</small></button>"));
+    assert!(
+        parts(&page, "a-acts", "</li>")[0].contains("End silence <small>2 alerts</small></a>"),
+        "the other row is affected, so it asks"
+    );
+    let why = links(parts(&page, "a-acts", "</li>")[0]).pop().unwrap();
+    assert!(browser.page(&resolved("/alerts", &why)).await.contains("End silence (2 alerts)"));
+    assert!(browser.page("/alerts").await.contains("2 alerts fire (1 critical), silenced until"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -188,4 +194,9 @@ async fn why_names_the_matcher_that_keeps_an_alert_from_the_pager() {
     let why = links(parts(&list, "a-acts", "</li>")[0]).pop().unwrap();
     let page = browser.page(&resolved("/alerts", &why)).await;
     assert!(page.contains("Not to <bdi>pager</bdi>: its route needs") && !page.contains("Not to <bdi>team"), "{page}");
+}
+
+#[tokio::test]
+async fn a_group_without_severities_counts_alerts() {
+    assert_eq!(texts(&with_alerts(&["A"]).await.page("/alerts").await, "cnt", "</span>"), ["1 alert"]);
 }

@@ -83,3 +83,49 @@ async fn a_selected_alert_that_resolves_is_reported_before_saving() {
     assert_eq!(submit(&browser, &refused.text).await.status, 303);
     assert_eq!(browser.silences(State::Active), ["alertname=\"B\",x=\"2\""]);
 }
+
+/// The editor behind the Silence button of the list's first group.
+async fn group_editor(browser: &Browser, list: &str) -> String {
+    let page = browser.page(list).await;
+    resolved(list, &links(page.split("class=\"g-acts\"").nth(1).unwrap())[0])
+}
+
+#[tokio::test]
+async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
+    fn alert<'a>(service: &'a str, pod: &'a str) -> [(&'a str, &'a str); 4] {
+        [("alertname", "A"), ("service", service), ("pod", pod), ("instance", pod)]
+    }
+    // The last two: whether a later pod of the service is silenced, and an alert that the filter hid.
+    for (size, scope, later, hidden) in [
+        (1, "", false, false),
+        (2, "", false, false),
+        (2, "similar", true, false),
+        (2, "group", true, true),
+        (21, "", true, false),
+        (21, "alerts", false, false),
+    ] {
+        let browser = Browser::new();
+        browser.post_labels(&[&alert("db", "db"), &[("alertname", "Other")]]).await;
+        for n in 0..size {
+            browser.post_labels(&[&alert("ledger", &n.to_string())]).await;
+        }
+        let path = group_editor(&browser, "/alerts?filter=ledger").await;
+        let page = browser.page(&format!("{path}&scope={scope}")).await;
+        assert_eq!(page.contains("also silences 1 alert that the group did not show"), hidden);
+        assert_eq!(submit(&browser, &page).await.status, 303);
+        let all = [alert("ledger", "0"), alert("ledger", "new"), alert("db", "db")];
+        assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, later, hidden], "{size} {scope}");
+    }
+}
+
+#[tokio::test]
+async fn a_group_that_is_gone_does_not_fall_back_to_the_lists_filter() {
+    let page = Browser::new().page("/silences/new?filter=team%3Dweb&from=g-1").await;
+    assert!(page.contains("No labels yet"), "{page}");
+}
+
+#[tokio::test]
+async fn the_preview_says_what_is_wrong_with_a_pattern() {
+    let preview = Browser::new().page("/ui/preview?on=0&n=pod&o=%3D~&v=(a").await;
+    assert!(preview.contains("pod: Pattern not finished: a ) is missing"), "{preview}");
+}
