@@ -19,6 +19,8 @@ use crate::alert::Column;
 const FACETS_FROM: usize = 10;
 const FACETS_MAX: usize = 5;
 const FACET_VALUES_MAX: usize = 6;
+/// Characters of the values of one label: two lines on a phone. Two values are always shown.
+const FACET_WIDTH: usize = 64;
 /// Alerts sampled to choose the labels. The counts are exact.
 const SAMPLE: usize = 500;
 /// Labels that people filter by, best first.
@@ -198,11 +200,13 @@ fn facets(request: &PageRequest, query: &ListQuery, members: &[Member<'_>]) -> V
 fn facet(request: &PageRequest, query: &ListQuery, name: &str, counts: HashMap<&str, usize>) -> Facet {
     let mut counts: Vec<_> = counts.into_iter().collect();
     counts.sort_unstable_by_key(|(value, n)| (Reverse(*n), *value));
-    let values = counts.iter().take(FACET_VALUES_MAX).map(|(value, n)| CountLink {
+    let width = |n: usize| counts.iter().take(n).map(|(value, _)| value.chars().count()).sum::<usize>();
+    let shown = (2..=FACET_VALUES_MAX).rfind(|n| width(*n) <= FACET_WIDTH).unwrap_or(2);
+    let values = counts.iter().take(shown).map(|(value, n)| CountLink {
         href: query.with_label(request, name, value),
         icon: Html::default(),
         count: number(*n),
         text: cut(value, 40),
     });
-    Facet { name: cut(name, 40), values: values.collect(), more: counts.len().saturating_sub(FACET_VALUES_MAX) }
+    Facet { name: cut(name, 40), values: values.collect(), more: counts.len().saturating_sub(shown) }
 }

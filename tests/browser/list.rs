@@ -180,7 +180,7 @@ fn past_decisions_name_the_compared_label_and_announce_no_past_retry() {
     }
     let see = |text: &str| wait_for(text, LIMIT, || Some(server.text("/why")).filter(|page| page.contains(text)));
     see("<bdi>A node=n3</bdi></a>, rule 1");
-    see("next try at");
+    see("answered 500");
     hook.answer(200);
     let page = see("Delivered to");
     assert!(page.contains("answered 500") && page.contains(">When<") && !page.contains("next try at"), "{page}");

@@ -105,6 +105,7 @@ fn the_end_follows_the_start_unless_somebody_set_it(night: &Night<'_>) {
     enter("#sa", "2090-01-03T00:00");
     assert_eq!(end(), "2090-01-05T00:00", "typed");
     night.create_silence();
+    w.see_text(".lead", "pager is notified at");
     night.go(&format!("/silences/{}/edit", night.silences("pending")[0]["id"].as_str().unwrap()));
     enter("#sa", "2090-01-04T00:00");
     assert_eq!(end(), "2090-01-05T00:00", "stored");

@@ -200,3 +200,10 @@ async fn why_names_the_matcher_that_keeps_an_alert_from_the_pager() {
 async fn a_group_without_severities_counts_alerts() {
     assert_eq!(texts(&with_alerts(&["A"]).await.page("/alerts").await, "cnt", "</span>"), ["1 alert"]);
 }
+
+#[tokio::test]
+async fn fewer_values_are_counted_if_they_are_long() {
+    let alerts: Vec<String> = (0..12).map(|n| format!("A pod={n} node=ip-10-2-3-{}.ec2.internal", n % 6)).collect();
+    let page = with_alerts(&alerts.iter().map(String::as_str).collect::<Vec<_>>()).await.page("/alerts").await;
+    assert!(texts(&page, "facets", "</nav>")[0].ends_with("and 4 more"), "{page}");
+}
