@@ -11,7 +11,7 @@ route:
     - matchers: [alertname="Watchdog", from_site=""]
       receiver: other-site
       group_wait: 0s
-      group_interval: 1m
+      group_interval: 30s
       repeat_interval: 1m
     - matchers: [alertname="Watchdog"]
       receiver: nobody
@@ -23,5 +23,9 @@ receivers:
   - name: other-site
     webhook_configs:
       - url: http://carillon.b.example.org:9093/api/v2/alerts
-        send_resolved: false
-        payload: [{labels: {alertname: Watchdog, from_site: a}}]
+        payload:
+          - labels: {alertname: Watchdog, from_site: a}
+            # The Watchdog's end, once it has one. The zero time stands for the other site's resolve_timeout.
+            endsAt: >-
+              {{ if .Alerts.Firing }}0001-01-01T00:00:00Z
+              {{- else }}{{ (index .Alerts 0).EndsAt.Format "2006-01-02T15:04:05Z07:00" }}{{ end }}

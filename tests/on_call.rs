@@ -102,6 +102,32 @@ fn a_site_notifies_when_the_forwarded_watchdog_stops() {
 }
 
 #[test]
+fn the_end_of_the_last_watchdog_is_forwarded() {
+    let hook = Hook::start();
+    let site = |other: &str| local(TWO_SITES, &hook).replace("carillon.b.example.org:9093", other).replace("30s", "1s");
+    for program in programs() {
+        let dir = dir_with(&site(&hook.address));
+        let b = Server::start(dir.path(), &[]);
+        let dir = dir_with(&site(&b.address));
+        let a = start(&program, dir.path());
+        let post = |replica: &str, life| {
+            let labels = json!({"alertname": "Watchdog", "replica": replica});
+            assert!(a.post_alerts(&json!([{"labels": labels, "endsAt": in_seconds(life)}])));
+        };
+        let forwarded = || b.get("/api/v2/alerts?filter=alertname%3DWatchdog").get(0).cloned();
+        let refreshed = |old: &Value| forwarded().filter(|new| new["updatedAt"] != old["updatedAt"]);
+        post("1", 240);
+        let one = wait_for("the Watchdog is forwarded", LIMIT, forwarded);
+        post("2", 240);
+        let both = wait_for("the second one is forwarded", LIMIT, || refreshed(&one));
+        post("1", 0);
+        wait_for("one Watchdog keeps it firing", LIMIT, || refreshed(&both));
+        post("2", 0);
+        wait_for("it ends long before resolve_timeout", LIMIT, || forwarded().is_none().then_some(()));
+    }
+}
+
+#[test]
 fn a_route_that_expects_nothing_loads_with_a_warning() {
     let dir = dir_with(&EXPECTED.replacen("Watchdog|NightlyBackup", ".*", 1));
     let server = Server::start(dir.path(), &[]);
