@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// The longest delay from a flush to its request, for questions and positions.
-const TURNS: Ms = 3 * SECOND;
+pub const TURNS: Ms = 3 * SECOND;
 
 #[derive(Clone, Copy)]
 pub struct Flushes<'a> {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    flushes::Flushes,
+    flushes::{Flushes, TURNS},
     knowledge::Knowledge,
     losses, on_call,
     paths::MARGIN,
@@ -219,10 +219,12 @@ impl Judge<'_> {
         let life = &self.facts.alerts[status.alert];
         let Some(period) = life.periods.get(status.period as usize) else { return false };
         let accepted = period.accepted.first().map_or(period.starts, |post| post.at);
-        // For the nodes it fires until one of them receives the end, or until its last post expires.
-        let expired = period.accepted.last().filter(|_| !period.is_explicit).map_or(period.ends, |post| post.ends_at);
-        let ended = period.ended.first().map_or(expired, |post| post.at.max(period.ends));
+        // For the nodes it fires until one of them receives the end.
+        let ended = period.ended.first().map_or(period.ends, |post| post.at.max(period.ends));
+        // If its sender just stops, the last post may expire between a flush and its request.
+        let expiry = period.accepted.iter().map(|post| post.ends_at).max().filter(|_| !period.is_explicit);
         self.flushes.may_begin(life.group, accepted, ended)
+            || expiry.is_some_and(|at| self.flushes.may_begin(life.group, at.saturating_sub(TURNS), at))
     }
 
     /// Whether a flush can have fallen between the end of one of these firings and the next one.
@@ -312,7 +314,7 @@ impl Judge<'_> {
     fn silence(&mut self, id: usize) -> Option<bool> {
         let message = &self.requests[id];
         let firing = message.statuses.iter().filter(|status| status.firing);
-        let silences: Vec<bool> = firing.flat_map(|status| self.knowledge.of_silences(message, status.alert)).collect();
+        let silences: Vec<bool> = firing.flat_map(|status| self.knowledge.of_silences(id, status.alert)).collect();
         let is_known = silences.contains(&true);
         if is_known {
             self.verdict.silenced += 1;

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use crate::{
-    node::AHEAD_MAX,
+    node::{AHEAD_MAX, wall},
     paths::{MARGIN, Process},
     receiver::{End, Request, Status},
     scenario::{Ms, Scenario},
@@ -164,10 +164,14 @@ impl Knowledge<'_> {
         })
     }
 
-    /// Silences of this alert while it decided: whether it could know of each.
-    pub fn of_silences(&self, decider: &Request, alert: usize) -> Vec<bool> {
+    /// Silences of this alert when a request began: whether its sender could know of each.
+    pub fn of_silences(&self, id: usize, alert: usize) -> Vec<bool> {
+        let decider = &self.requests[id];
         let at = decider.sent;
-        let stand = |s: &&Silenced| s.alert == alert && s.acknowledged < at && at + AHEAD_MAX < s.until;
+        let has_begun = |s: &Silenced| s.acknowledged <= at && s.requests_before <= id;
+        // A silence ends by the node's clock, which the simulation lets run a little ahead.
+        let clock = decider.decided.clamp(wall(at), wall(at + AHEAD_MAX));
+        let stand = |s: &&Silenced| s.alert == alert && has_begun(s) && clock < wall(s.until);
         let silences = self.facts.silences.iter().filter(stand);
         silences.map(|silence| self.reaches(decider, silence.process, silence.acknowledged)).collect()
     }

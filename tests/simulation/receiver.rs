@@ -9,7 +9,7 @@ use std::{
 
 use carillon::{
     alert::Labels,
-    clock::Clock,
+    clock::{Clock, Time},
     notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
 };
 use tokio::{sync::oneshot, time::Instant};
@@ -76,6 +76,8 @@ pub struct Request {
     pub reason: &'static str,
     pub statuses: Vec<Status>,
     pub sent: Ms,
+    /// The sender's own clock when it chose the content.
+    pub decided: Time,
     pub taken: Option<Ms>,
     pub ended: Option<(Ms, End)>,
 }
@@ -355,6 +357,7 @@ impl Hook {
             reason: n.reason.as_str(),
             statuses: n.alerts.iter().map(status).collect(),
             sent,
+            decided: n.now,
             taken: None,
             ended: None,
         }

@@ -458,7 +458,9 @@ impl Run {
         let process = (node.index, node.lives);
         let created = move |id: String| {
             let acknowledged = receiver.state().now.max(now);
-            truth.facts().silences.push(Silenced { id, alert, process, acknowledged, until, planned: until });
+            let requests_before = receiver.state().requests.len();
+            let silence = Silenced { id, alert, process, acknowledged, requests_before, until, planned: until };
+            truth.facts().silences.push(silence);
         };
         if let Some(alertmanager) = node.alertmanager() {
             created(life.inside(|| alertmanager.silence(alert, until)));

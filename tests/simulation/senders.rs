@@ -51,6 +51,8 @@ pub struct Silenced {
     /// Who acknowledged it.
     pub process: Process,
     pub acknowledged: Ms,
+    /// How many requests had begun by then. This orders the events of one time step.
+    pub requests_before: usize,
     /// Its end, or the moment at which somebody began to end it.
     pub until: Ms,
     /// The end that it was created with.

@@ -97,6 +97,11 @@ impl Alertmanager {
         self.state.lock().records.has_silence(id)
     }
 
+    /// Whether alerts with this label are silenced now. Silences of the model have one matcher.
+    pub fn is_silenced(&self, name: &str, value: &str) -> bool {
+        self.state.lock().records.is_silenced(name, value, self.clock.now())
+    }
+
     fn now(&self) -> Ms {
         let age = self.clock.monotonic().saturating_duration_since(self.started.0);
         self.started.1 + u64::try_from(age.as_millis()).expect("a short run")

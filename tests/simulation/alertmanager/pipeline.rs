@@ -10,6 +10,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::{Alertmanager, records::Entry};
 use crate::{
+    node::wall,
     receiver::{Request, Status, duration},
     scenario::{Ms, SECOND},
     senders::PostedAlert,
@@ -65,7 +66,7 @@ impl Alertmanager {
     /// Returns whether all integrations succeeded.
     async fn flush(&self, group: usize, batch: &Group, tick: Ms) -> bool {
         sleep_until(self.started.0 + duration(SETTLE)).await;
-        let is_muted = |alert: &Alert| self.state.lock().records.is_silenced(alert.posted.alert, self.now());
+        let is_muted = |alert: &Alert| self.is_silenced("number", &alert.posted.alert.to_string());
         let batch: Vec<Alert> = batch.values().copied().filter(|alert| !is_muted(alert)).collect();
         if batch.is_empty() {
             return true;
@@ -91,7 +92,8 @@ impl Alertmanager {
         let Some(reason) = reason else { return true };
         let (receiver, (node, life)) = (&self.around.receiver, self.process);
         let sent = self.now().min(receiver.state().now);
-        let request = Request { node, life, integration, reason, statuses, sent, taken: None, ended: None };
+        let request =
+            Request { node, life, integration, reason, statuses, sent, decided: wall(tick), taken: None, ended: None };
         let is_sent = receiver.send(request).await.is_ok();
         if is_sent {
             self.state.lock().merge(&entry.logged(self.now(), self.now() + 2 * repeat), self.now());

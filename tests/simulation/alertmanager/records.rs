@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use carillon::{
+    clock::Time,
     cluster::memberlist::wire::{FullState, Part},
     storage::{
         MemoryDisk, SmallFiles,
@@ -142,9 +143,12 @@ impl Records {
         self.silences.contains_key(id)
     }
 
-    pub fn is_silenced(&self, alert: usize, now: Ms) -> bool {
-        let mut active = self.silences.values().filter(|(silence, _)| is_before(stamp(now), silence.ends_at));
-        active.any(|(silence, _)| silence.matchers[0].value == alert.to_string())
+    pub fn is_silenced(&self, name: &str, value: &str, now: Time) -> bool {
+        let now = Some(from_time(now));
+        self.silences.values().any(|(silence, _)| {
+            let is_active = !is_before(now, silence.starts_at) && is_before(now, silence.ends_at);
+            is_active && silence.matchers[0].name == name && silence.matchers[0].value == value
+        })
     }
 }
 
