@@ -50,6 +50,7 @@ use node::Node;
 use pipeline::Pipeline;
 use receiver_test::Tester;
 use reload::Reloader;
+pub use reload::warn_of_routes;
 use signals::{Signal, Signals};
 use state::State;
 use supervisor::Supervisor;

@@ -1,6 +1,6 @@
 //! Applies a configuration, at the start and on each reload. After any error the old configuration stays in effect.
 
-use std::{collections::HashMap, path::PathBuf, sync::Arc};
+use std::{collections::HashMap, path::PathBuf, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
@@ -47,7 +47,7 @@ pub enum ReloadError {
 /// Builds the dispatcher's [`Plan`] from a configuration.
 pub(super) struct Planner {
     path: PathBuf,
-    retention: std::time::Duration,
+    retention: Duration,
     events: Events,
     traces: Arc<TraceExport>,
     clock: Clock,
@@ -119,28 +119,9 @@ impl Planner {
         for (place, advice) in config::ending_services(config) {
             tracing::warn!(component = "configuration", "{place}: {advice}");
         }
-        self.warn_of_route(&config.route);
+        warn_of_routes(&config.route, self.retention);
         self.note_success(loaded);
         Ok(Plan::new(config, inhibitor, templates, integrations))
-    }
-
-    fn warn_of_route(&self, route: &Route) {
-        let repeat = route.repeat_interval;
-        let text = |time| format_go_duration(delta(time));
-        if repeat > self.retention {
-            tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), retention = text(self.retention),
-                "repeat_interval is greater than the data retention period. It can lead to notifications being repeated more often than expected.");
-        }
-        if repeat < route.group_interval {
-            tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), group_interval = text(route.group_interval),
-                "repeat_interval is less than group_interval. Notifications will not repeat until the next group_interval.");
-        }
-        if let Some(fault) = RouteFault::of(route) {
-            tracing::warn!(component = "configuration", route = %route.id, "{fault}; {}", fault.advice());
-        }
-        for child in &route.routes {
-            self.warn_of_route(child);
-        }
     }
 
     #[allow(clippy::cast_precision_loss, reason = "48 bits and milliseconds fit")]
@@ -149,6 +130,26 @@ impl Planner {
         self.metrics.config_last_reload_successful.set(1);
         let now = self.clock.now().timestamp_millis() as f64 / 1e3;
         self.metrics.config_last_reload_success_timestamp_seconds.set(now);
+    }
+}
+
+/// Logs the likely mistakes in a route and its children. `retention` is `--data.retention`.
+pub fn warn_of_routes(route: &Route, retention: Duration) {
+    let repeat = route.repeat_interval;
+    let text = |time| format_go_duration(delta(time));
+    if repeat > retention {
+        tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), retention = text(retention),
+            "repeat_interval is greater than the data retention period. It can lead to notifications being repeated more often than expected.");
+    }
+    if repeat < route.group_interval {
+        tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), group_interval = text(route.group_interval),
+            "repeat_interval is less than group_interval. Notifications will not repeat until the next group_interval.");
+    }
+    if let Some(fault) = RouteFault::of(route) {
+        tracing::warn!(component = "configuration", route = %route.id, "{fault}; {}", fault.advice());
+    }
+    for child in &route.routes {
+        warn_of_routes(child, retention);
     }
 }
 

@@ -463,6 +463,7 @@ fn plan(around: &Surrounding, hooks: &[Arc<Hook>]) -> Plan {
         Some(notifier) => around.loaded.config.receivers.iter().map(|receiver| served_by(notifier, receiver)).collect(),
         None => [("team".into(), hooks.iter().enumerate().map(integration).collect())].into(),
     };
+    app::warn_of_routes(&around.loaded.config.route, RETENTION);
     let inhibitor = Arc::new(Inhibitor::new(&around.loaded.config.inhibit_rules));
     Plan::new(&around.loaded.config, inhibitor, Arc::clone(&around.templates), integrations)
 }

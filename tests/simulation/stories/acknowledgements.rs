@@ -27,7 +27,10 @@ fn acknowledged(nodes: usize, end: u64) -> (Site, Value) {
 
 fn it_lasts_while_the_alert_fires(nodes: usize) {
     let (mut site, id) = acknowledged(nodes, 16 * MINUTE);
-    site.until(HOUR + 2 * MINUTE);
+    while site.now() < HOUR + 2 * MINUTE {
+        site.until(site.now() + 10);
+        site.assert_silenced_by(&id);
+    }
     let [ack] = site.silences(["active"]);
     assert_eq!((&ack["id"], second(&ack["endsAt"])), (&id, 71 * MINUTE));
     site.assert_sent(&[(30, "Disk/a")]);
@@ -55,8 +58,8 @@ fn a_flapping_alert_notifies_nobody(nodes: usize) {
 }
 
 fn it_ends_after_24_hours(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, DAY - 6 * MINUTE);
-    site.skip_to(DAY - 8 * MINUTE);
+    let (mut site, _) = acknowledged(nodes, 16 * MINUTE);
+    site.hop_to(DAY - 8 * MINUTE);
     site.until(DAY + 4 * MINUTE);
     assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), DAY + MINUTE);
     site.assert_sent(&[(30, "Disk/a"), (DAY + 90, "Disk/a")]);
@@ -69,13 +72,14 @@ fn an_end_beyond_24_hours_is_not_moved(nodes: usize) {
 }
 
 fn it_outlasts_an_inhibition(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 7 * MINUTE);
+    let (mut site, id) = acknowledged(nodes, 7 * MINUTE);
     site.fire("Outage/a");
     site.until(13 * MINUTE);
     assert_eq!(site.get(0, "/alerts?inhibited=false").len(), 1);
     site.resolve("Outage/a");
     site.until(16 * MINUTE);
     site.silences(["active"]);
+    site.assert_silenced_by(&id);
     site.assert_sent(&[(30, "Disk/a"), (90, "Outage/a"), (13 * MINUTE + 30, "Outage/a resolved")]);
 }
 

@@ -15,7 +15,7 @@ on_one_node_and_three!(
     an_alarm_that_was_resolved_by_hand_stays_resolved,
     a_sender_that_is_back_within_group_wait_is_not_notified,
     without_the_route_nothing_is_expected,
-    a_pattern_expects_nothing,
+    a_route_without_names_warns_and_expects_nothing,
     other_matchers_narrow_what_is_expected,
     reloads_start_and_stop_the_watch,
     an_alert_that_never_came_is_only_logged,
@@ -25,12 +25,14 @@ on_one_node_and_three!(
     the_last_post_of_a_daily_job_survives_the_node_that_got_it,
     a_site_notices_that_the_other_is_down,
     a_site_notices_that_the_other_has_lost_prometheus,
+    the_other_site_notifies_within_five_minutes_of_the_last_post,
 );
 
 const CONFIG: &str = include_str!("../../../config/expected-alerts.yml");
 const LIST: &str = "expected=~\"Watchdog|NightlyBackup\"";
 const MISSING: &str = "ExpectedAlertMissing/a";
 const BACK: &str = "ExpectedAlertMissing/a resolved";
+const NO_NAMES: &str = "lists no names: nothing is expected by it";
 /// The longest wait for a sweep.
 const SWEEP: u64 = 16;
 
@@ -64,11 +66,19 @@ fn assert_sent(site: &Site, expected: &[(u64, &str)]) {
     site.assert_sent_to("on-call", SWEEP, expected);
 }
 
+#[track_caller]
+fn assert_nothing_is_expected(site: &mut Site) {
+    assert_eq!(site.expected_states(), []);
+    assert!(alarms(site).is_empty());
+    assert_sent(site, &[]);
+}
+
 fn each_outage_of_a_sender_is_notified_once(nodes: usize) {
     let mut site = stopped(nodes, CONFIG, 14 * MINUTE);
     let alarm = alarms(&mut site).remove(0);
     assert_eq!((&alarm["labels"], second(&alarm["startsAt"])), (&alarm_labels(), 300));
     let notified = &site.sent("on-call")[0].alerts[0];
+    assert_eq!(notified.labels.iter().collect::<Value>(), alarm_labels());
     assert_eq!(notified.annotations.get("summary"), Some("Watchdog has not been received since 2027-03-20 12:01 UTC"));
     assert_eq!(&*notified.generator_url, "http://prometheus/");
     let states = site.expected_states();
@@ -90,7 +100,10 @@ fn a_restart_while_the_sender_lives_raises_nothing(nodes: usize) {
     site.kill_all();
     site.until(10 * MINUTE + 1);
     site.start();
-    site.until(16 * MINUTE);
+    while site.now() < 16 * MINUTE {
+        site.until(site.now() + 5);
+        assert!(alarms(&mut site).is_empty());
+    }
     assert_sent(&site, &[]);
 }
 
@@ -125,6 +138,8 @@ fn garbage_collection_does_not_hide_the_end(nodes: usize) {
 fn a_resolution_raises_the_alarm_at_the_next_sweep(nodes: usize) {
     let mut site = watching(nodes, CONFIG);
     site.resolve("Watchdog/a");
+    site.until(70 + SWEEP);
+    assert_eq!(second(&alarms(&mut site)[0]["startsAt"]), 70);
     site.until(180);
     assert_sent(&site, &[(100, MISSING)]);
 }
@@ -151,11 +166,22 @@ fn a_sender_that_is_back_within_group_wait_is_not_notified(nodes: usize) {
 }
 
 fn without_the_route_nothing_is_expected(nodes: usize) {
-    assert_sent(&stopped(nodes, &CONFIG.replace("ExpectedAlertMissing", "Other"), 400), &[]);
+    let mut site = stopped(nodes, &CONFIG.replace("ExpectedAlertMissing", "Other"), 400);
+    assert_eq!(site.warnings(NO_NAMES), 0);
+    assert_nothing_is_expected(&mut site);
 }
 
-fn a_pattern_expects_nothing(nodes: usize) {
-    assert_sent(&stopped(nodes, &CONFIG.replace(LIST, "expected=~\".*\""), 400), &[]);
+fn a_route_without_names_warns_and_expects_nothing(nodes: usize) {
+    for matcher in ["expected=~\".*\"", "expected!=Other", "instance=a"] {
+        let config = CONFIG.replace(LIST, matcher);
+        let mut site = stopped(nodes, &config, 400);
+        assert_eq!(site.warnings(NO_NAMES), nodes, "{matcher}");
+        assert_nothing_is_expected(&mut site);
+        site.reload(CONFIG);
+        assert_eq!(site.warnings(NO_NAMES), nodes, "{matcher}");
+        site.reload(&config);
+        assert_eq!(site.warnings(NO_NAMES), 2 * nodes, "{matcher}");
+    }
 }
 
 fn other_matchers_narrow_what_is_expected(nodes: usize) {
@@ -262,9 +288,11 @@ fn run_both(sites: &mut [Site; 2], until: u64) {
     for now in sites[0].now() + 1..=until {
         for (from, name) in ["a", "b"].into_iter().enumerate() {
             sites[from].until(now);
-            if sites[from].sent("other-site").len() > forwarded[from] {
+            if let Some(sent) = sites[from].sent("other-site").get(forwarded[from]) {
                 forwarded[from] += 1;
-                sites[1 - from].post_alerts(&json!([{"labels": {"alertname": "Watchdog", "from_site": name}}]));
+                let end = sent.alerts[0].ends_at.map_or("0001-01-01T00:00:00Z".to_owned(), |end| end.to_rfc3339());
+                let labels = json!({"alertname": "Watchdog", "from_site": name});
+                sites[1 - from].post_alerts(&json!([{"labels": labels, "endsAt": end}]));
             }
         }
     }
@@ -296,5 +324,17 @@ fn a_site_notices_that_the_other_has_lost_prometheus(nodes: usize) {
     sites[0].fire("Watchdog/own");
     run_both(&mut sites, 1300);
     assert_sent(&sites[0], &[(630, "ExpectedAlertMissing/own"), (1230, "ExpectedAlertMissing/own resolved")]);
-    assert_sent(&sites[1], &[(870, MISSING), (1170, BACK)]);
+    assert_sent(&sites[1], &[(630, MISSING), (1230, BACK)]);
+}
+
+fn the_other_site_notifies_within_five_minutes_of_the_last_post(nodes: usize) {
+    // Just after a flush, and between two.
+    for last_post in [391, 406] {
+        let mut sites = two_sites(nodes);
+        run_both(&mut sites, last_post);
+        sites[0].fire("Watchdog/own");
+        sites[0].stop_sending("Watchdog/own");
+        run_both(&mut sites, last_post + 5 * MINUTE + 1);
+        sites[1].assert_sent_to("on-call", MINUTE, &[(last_post + 4 * MINUTE, MISSING)]);
+    }
 }

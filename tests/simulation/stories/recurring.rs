@@ -15,6 +15,7 @@ on_one_node_and_three!(
     a_start_that_summer_time_skips_moves_to_the_end_of_the_gap,
     the_series_continues_after_a_missed_window,
     the_series_ends_with_a_warning_after_the_retention,
+    alertmanager_silences_one_more_window,
     a_new_schedule_gives_new_times_under_the_same_id,
     a_window_can_be_skipped_or_moved,
     a_wrong_schedule_is_refused,
@@ -87,6 +88,7 @@ fn expiring_the_active_one_ends_only_this_window(nodes: usize) {
     site.skip_to(SECOND + MINUTE);
     let [active, pending, _] = site.silences(["active", "pending", "expired"]);
     assert_eq!((times(&active), times(&pending)), (window(SECOND), window(THIRD)));
+    site.assert_silenced_by(&active["id"]);
 }
 
 fn expiring_the_pending_one_ends_the_series(nodes: usize) {
@@ -111,6 +113,10 @@ fn a_series_that_was_ended_can_be_created_again(nodes: usize) {
         site.skip_to(SECOND + MINUTE);
         let [active, ..] = site.silences(["active", "pending", "expired", "expired"]);
         assert_eq!(times(&active), window(SECOND));
+        site.fire("Disk/a");
+        site.until(SECOND + 2 * MINUTE);
+        site.assert_silenced_by(&active["id"]);
+        site.assert_sent(&[]);
     }
 }
 
@@ -129,6 +135,12 @@ fn a_start_that_summer_time_skips_moves_to_the_end_of_the_gap(nodes: usize) {
     let [active, pending] = site.silences(["active", "pending"]);
     assert_eq!(times(&active), (change, change + 30 * MINUTE));
     assert_eq!(pending["startsAt"], "2027-03-29T00:30:00.000Z");
+    site.skip_to(change + 31 * MINUTE);
+    site.silences(["pending", "expired"]);
+    let next = second(&pending["startsAt"]);
+    site.skip_to(next + MINUTE);
+    let [active, ..] = site.silences(["active", "pending", "expired"]);
+    assert_eq!(times(&active), (next, next + HOUR));
 }
 
 /// All nodes were down from Monday until `back`.
@@ -151,6 +163,27 @@ fn the_series_ends_with_a_warning_after_the_retention(nodes: usize) {
     let mut site = after_downtime(nodes, FIRST + 6 * DAY);
     site.silences(["expired"]);
     assert!((1..=nodes).contains(&site.warnings("a recurring silence is not continued")));
+}
+
+fn alertmanager_silences_one_more_window(nodes: usize) {
+    // A person created the silence for the first window, and the sweep that for the second.
+    for last in [FIRST, SECOND] {
+        let (mut site, _) = scheduled(nodes);
+        site.skip_to(FIRST.min(last - 2 * DAY) + MINUTE);
+        site.skip_to(last - DAY);
+        site.hand_over_to_alertmanager();
+        for start in [FIRST, SECOND, THIRD].into_iter().filter(|start| *start >= last) {
+            let (start, end) = window(start);
+            let silencing = [start, end].map(|edge| {
+                site.skip_to(edge - 1);
+                let before = site.silencing_alertmanagers();
+                site.until(edge + 1);
+                (before, site.silencing_alertmanagers())
+            });
+            let inside = if start == last { nodes } else { 0 };
+            assert_eq!(silencing, [(0, inside), (inside, 0)], "window at {start}");
+        }
+    }
 }
 
 fn a_new_schedule_gives_new_times_under_the_same_id(nodes: usize) {

@@ -36,6 +36,7 @@ fn a_silence_that_is_expired_causes_one_notification(nodes: usize) {
     site.expire(&id);
     site.until(600);
     site.assert_sent(&[(30, "Disk/a"), (210, "Disk/a"), (510, "Disk/a")]);
+    assert_eq!(site.sent("on-call")[1].reason, "repeat interval elapsed");
 }
 
 fn a_silence_that_is_undone_causes_none(nodes: usize) {

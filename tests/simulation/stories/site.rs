@@ -219,9 +219,22 @@ impl Site {
     /// Like [`Site::until`] for hours or days: the nodes are suspended until two minutes before `second`.
     pub fn skip_to(&mut self, second: u64) {
         self.until(self.now() + 2);
-        self.now = WARM_UP + (second - 2 * MINUTE) * SECOND;
-        self.nodes.iter_mut().filter_map(|node| node.life.as_mut()).for_each(|life| life.go_on(self.now));
+        self.suspend_until(second - 2 * MINUTE);
         self.until(second);
+    }
+
+    /// Like [`Site::skip_to`], but every three minutes the nodes run long enough for a post and a sweep.
+    pub fn hop_to(&mut self, second: u64) {
+        for minute in (self.now() / MINUTE + 2..second / MINUTE).step_by(3) {
+            self.suspend_until(minute * MINUTE - 1);
+            self.until(minute * MINUTE + 2);
+        }
+        self.until(second);
+    }
+
+    fn suspend_until(&mut self, second: u64) {
+        self.now = WARM_UP + second * SECOND;
+        self.nodes.iter_mut().filter_map(|node| node.life.as_mut()).for_each(|life| life.go_on(self.now));
     }
 
     // Nodes and network.
@@ -254,6 +267,23 @@ impl Site {
         }
     }
 
+    /// Stops all nodes cleanly, and starts the model of Alertmanager on their data directories.
+    pub fn hand_over_to_alertmanager(&mut self) {
+        self.nodes.iter_mut().for_each(Node::leave);
+        self.until(self.now() + 30);
+        assert!(self.nodes.iter().all(Node::has_left));
+        self.nodes.iter_mut().for_each(|node| node.starts_alertmanager = true);
+        self.restart_all();
+    }
+
+    /// How many Alertmanagers silence the alerts named `Disk`.
+    pub fn silencing_alertmanagers(&self) -> usize {
+        let silences = |node: &&Node| {
+            node.life.as_ref().unwrap().inside(|| node.alertmanager().unwrap().is_silenced("alertname", "Disk"))
+        };
+        self.nodes.iter().filter(silences).count()
+    }
+
     pub fn isolate_first(&self) {
         self.nodes[1..].iter().for_each(|peer| self.around.net.cut(self.nodes[0].ip, peer.ip));
     }
@@ -283,7 +313,8 @@ impl Site {
 
     /// How often the nodes have logged a warning with this text.
     pub fn warnings(&self, text: &str) -> usize {
-        String::from_utf8_lossy(&self.log.0.lock()).matches(text).count()
+        let log = self.log.0.lock();
+        String::from_utf8_lossy(&log).lines().filter(|line| line.contains("WARN") && line.contains(text)).count()
     }
 
     // Requests.
@@ -383,6 +414,15 @@ impl Site {
         let found: Vec<_> = lists[0].iter().map(|silence| silence["status"]["state"].as_str().unwrap()).collect();
         assert_eq!(found, states, "{:#?}", lists[0]);
         lists.remove(0).try_into().unwrap()
+    }
+
+    /// Asserts that on all nodes this silence, and no other, mutes the alert named `Disk`.
+    #[track_caller]
+    pub fn assert_silenced_by(&mut self, id: &Value) {
+        for node in self.running() {
+            let alerts = self.get(node, "/alerts?filter=alertname%3DDisk");
+            assert_eq!(alerts[0]["status"]["silencedBy"], json!([id]), "node {node} at {}", self.now());
+        }
     }
 
     // Receivers.
