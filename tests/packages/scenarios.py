@@ -4,7 +4,7 @@ import pathlib
 import re
 import tarfile
 
-from system import Skipped, wait_for
+from system import PEER_TIMEOUT_SECONDS, Skipped, wait_for
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 CONFIG = """route: {receiver: team, group_by: [alertname], group_wait: 0s, group_interval: 1s}
@@ -91,6 +91,8 @@ def takeover(system):
     start_alertmanager(system, "--cluster.listen-address=127.0.0.1:9094 --cluster.settle-timeout 1s \\\n"
                                r"""  '--cluster.label=a \"b\" \\\\d $c %h'""")
     flags = process(system, "prometheus-alertmanager", "cmdline")[1:]
+    system.run(manual("debian.md", "dpkg -x"), "/var/lib/prometheus/alertmanager")
+    system.check_service("prometheus-alertmanager")
     install(system, "has replaced")
     system.check_service("carillon")
     assert process(system, "carillon", "cmdline")[3:] == flags
@@ -105,6 +107,38 @@ def takeover(system):
     system.check_state()
     system.run("apt purge prometheus-alertmanager; systemctl restart carillon")
     system.check_state()
+
+
+@scenario
+def takeover_in_cluster(system):
+    """The package replaces one of three Alertmanagers, then Carillon replaces the others."""
+    def flags(node):
+        peers = " ".join(f"--cluster.peer=127.0.0.1:9{peer}94" for peer in range(3))
+        return (f"--web.listen-address=127.0.0.1:9{node}93 --cluster.listen-address=127.0.0.1:9{node}94 {peers} "
+                f"--cluster.peer-timeout={PEER_TIMEOUT_SECONDS}s --cluster.settle-timeout=1s")
+
+    def start(program, node):
+        system.run(f"systemd-run -u {program}-{node} {program} --config.file=/etc/prometheus/alertmanager.yml "
+                   f"--storage.path=/srv/{node} {flags(node)}")
+
+    def check_cluster():
+        for port in system.ports:
+            wait_for(f"port {port} counts three members",
+                     lambda: "\nalertmanager_cluster_members 3\n" in system.attempt(f"curl -s localhost:{port}/metrics").stdout)
+            wait_for(f"port {port} has settled", lambda: system.api("status", port=port)["cluster"]["status"] == "ready")
+        system.check_state()
+
+    start_alertmanager(system, flags(0))
+    for node in 1, 2:
+        start("prometheus-alertmanager", node)
+    system.ports += [9193, 9293]
+    check_cluster()
+    install(system, "has replaced")
+    check_cluster()
+    for node in 1, 2:
+        system.run(f"systemctl stop prometheus-alertmanager-{node}")
+        start("carillon", node)
+        check_cluster()
 
 
 @scenario

@@ -14,6 +14,7 @@ INSTALLED = "systemd,systemd-sysv,dbus,ca-certificates,curl"
 DOWNLOADED = "prometheus-alertmanager procps apache2-utils bash-completion zsh fish man-db rpm".split()
 # Two flushes at the scenarios' group_interval.
 DUPLICATE_WINDOW_SECONDS = 2.5
+PEER_TIMEOUT_SECONDS = 2
 
 
 class Skipped(Exception):
@@ -54,6 +55,8 @@ class System:
     def __init__(self, init, packages, notified):
         self.init, self.packages, self.notified = init, packages, notified
         self.alerts, self.silences = [], set()
+        # The web port of each node.
+        self.ports = [9093]
 
     def attempt(self, script, stdin=""):
         """Runs a script as root, in the directory of the packages."""
@@ -70,12 +73,15 @@ class System:
     def write(self, path, text):
         self.run(f"cat > {path}", stdin=text)
 
-    def api(self, path, body=None):
-        output = self.run(f"curl -fsS localhost:9093/api/v2/{path} {'--json @-' if body else ''}", stdin=json.dumps(body))
+    def api(self, path, body=None, port=9093):
+        output = self.run(f"curl -fsS localhost:{port}/api/v2/{path} {'--json @-' if body else ''}", stdin=json.dumps(body))
         return json.loads(output or "null")
 
     def is_serving(self):
         return self.attempt("curl -f localhost:9093/-/ready").returncode == 0
+
+    def has_silences(self, port):
+        return self.silences <= {silence["id"] for silence in self.api("silences", port=port)}
 
     def check_service(self, expected):
         """Only the service `expected` runs and is enabled."""
@@ -86,15 +92,18 @@ class System:
     def check_state(self):
         """Earlier silences exist and earlier alerts are not notified again. Adds a silence, and an alert that is notified."""
         wait_for("the server is ready", self.is_serving)
-        assert self.silences <= {silence["id"] for silence in self.api("silences")}, "a silence is lost"
+        assert self.has_silences(9093), "a silence is lost"
         name = f"Alert{len(self.alerts)}"
         self.alerts.append(name)
         self.silences.add(self.api("silences", {
             "matchers": [{"name": "alertname", "value": f"Silenced{name}", "isRegex": False}], "createdBy": "ops",
             "comment": "test", "startsAt": "2024-01-01T00:00:00Z", "endsAt": "2099-01-01T00:00:00Z"})["silenceID"])
-        self.api("alerts", [{"labels": {"alertname": prefix + alert}} for alert in self.alerts for prefix in ("", "Silenced")])
+        wait_for("all nodes have the silences", lambda: all(map(self.has_silences, self.ports)))
+        alerts = [{"labels": {"alertname": prefix + alert}} for alert in self.alerts for prefix in ("", "Silenced")]
+        for port in self.ports:
+            self.api("alerts", alerts, port)
         wait_for(f"{name} is notified", lambda: (name, "firing") in self.notified)
-        time.sleep(DUPLICATE_WINDOW_SECONDS)
+        time.sleep(DUPLICATE_WINDOW_SECONDS + PEER_TIMEOUT_SECONDS * (len(self.ports) - 1))
         assert self.notified == [(alert, "firing") for alert in self.alerts], self.notified
 
 
