@@ -81,15 +81,58 @@ impl GracePeriods {
             let LastStatus::Resolved(end) = logged.status(grace.hash) else { return true };
             let Some(entry) = alerts.get(*fingerprint) else { return false };
             let mut alert = entry.lock();
-            if end.is_end_of(&alert) {
+            let is_over = end.is_end_of(&alert);
+            if is_over {
                 grace.end(&mut alert);
             }
-            false
+            !is_over
         });
     }
 
     /// Drops grace periods that are over.
     pub fn expire(&mut self, now: Time) {
         self.0.retain(|_, grace| grace.until > now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::{
+        alert::Labels,
+        alert_store::AlertsConfig,
+        nflog::{History, Memory, Resolved, Writer},
+    };
+
+    #[test]
+    fn a_logged_resolution_ends_the_grace_period_of_its_own_firing_only() {
+        let at = |seconds| Time::from_timestamp(seconds, 0).unwrap();
+        let alert = Alert {
+            labels: [("alertname", "Disk")].into_iter().collect(),
+            annotations: Labels::default(),
+            generator_url: "".into(),
+            starts_at: at(0),
+            ends_at: Some(at(60)),
+            updated_at: at(0),
+            timeout: false,
+            period: 2,
+            accepted_at: at(0),
+            explicit: false,
+            bounds: None,
+        };
+        for (period, is_over) in [(1, false), (2, true)] {
+            let alerts = Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: Duration::from_secs(3600) });
+            let mut grace_periods = GracePeriods::of(std::slice::from_ref(&alert), at(100));
+            alerts.restore([alert.clone()], at(100));
+            let (done, sent, ends_at) = (at(70), at(70), at(60));
+            let end = Resolved { done, writer: Writer(1), sent, period, explicit: false, ends_at, saw: None };
+            let history = (AlertHash::of(&alert.labels), History { resolved: Some(end), ..History::default() });
+            grace_periods.end_for_resolved(&LogEntry::new(1, done, at(999), (Memory::new(), done), [history]), &alerts);
+            let after = alerts.get(alert.fingerprint()).unwrap().alert();
+            assert_eq!(after.resolved_at(at(100)), is_over);
+            assert_eq!(grace_periods.holds(alert.fingerprint(), after.ends_at), !is_over, "a guess must stay local");
+        }
     }
 }
