@@ -135,7 +135,15 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
 
 #[test]
 fn a_cluster_is_replaced_node_by_node_and_everything_is_notified_once() {
-    replace_node_by_node([0, 1, 2], &[]);
+    replace_node_by_node([0, 1, 2], "127.0.0.1", &[]);
+}
+
+#[test]
+fn a_cluster_on_ipv6_is_replaced_node_by_node() {
+    if std::net::UdpSocket::bind("[::1]:0").is_err() {
+        return eprintln!("skipped: this machine has no IPv6");
+    }
+    replace_node_by_node([1, 2, 0], "[::1]", &[]);
 }
 
 #[test]
@@ -152,10 +160,10 @@ tls_client_config: {cert_file: pem, key_file: key, ca_file: pem}
         std::fs::write(dir.path().join(name), text).unwrap();
     }
     let tls = format!("--cluster.tls-config={}", dir.path().join("tls.yml").display());
-    replace_node_by_node([2, 1, 0], &[&tls, "--cluster.label=blue"]);
+    replace_node_by_node([2, 1, 0], "127.0.0.1", &[&tls, "--cluster.label=blue"]);
 }
 
-fn replace_node_by_node(order: [usize; 3], more_flags: &[&str]) {
+fn replace_node_by_node(order: [usize; 3], host: &str, more_flags: &[&str]) {
     let Some(theirs) = peer("alertmanager") else { return };
     let theirs = theirs.to_str().unwrap().to_owned();
     let hook = Hook::start();
@@ -166,9 +174,9 @@ fn replace_node_by_node(order: [usize; 3], more_flags: &[&str]) {
     let flags = |i: usize| {
         let (home, web) = place(i);
         let mut flags = cluster::command(&home, &format!("n{i}"), &web);
-        flags.push(format!("--cluster.listen-address=127.0.0.1:{}", mesh[i]));
+        flags.push(format!("--cluster.listen-address={host}:{}", mesh[i]));
         flags.extend(["--cluster.peer-timeout=1s", "--cluster.settle-timeout=2s"].map(str::to_owned));
-        flags.extend(mesh.iter().map(|port| format!("--cluster.peer=127.0.0.1:{port}")));
+        flags.extend(mesh.iter().map(|port| format!("--cluster.peer={host}:{port}")));
         flags.extend(more_flags.iter().map(|flag| (*flag).to_owned()));
         flags
     };

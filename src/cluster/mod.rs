@@ -75,6 +75,10 @@ pub trait State: Send + Sync + 'static {
     fn missing(&self, kind: Kind, theirs: &Digest) -> Vec<Bytes>;
     /// Merges a record from the peer `from` (empty if unknown).
     fn merge(&self, kind: Kind, record: &[u8], from: &str) -> Merge;
+    /// The form of a record that Alertmanagers get. Merging it into the whole record must change nothing.
+    fn for_alertmanager(&self, _kind: Kind, record: Bytes) -> Bytes {
+        record
+    }
 }
 
 /// What a record did to the state.

@@ -20,7 +20,7 @@ use crate::{
     clock::{Clock, Time, delta},
     cluster::{self, Digest, Merge, codec::Blob},
     dispatch::Dispatcher,
-    nflog::{LogEntry, LogKey, Writer},
+    nflog::{LogEntry, LogKey, Nflog, Writer},
     notify::peer::{Life, Mark, claims::KeyId},
     outbox::Kind,
     replication::{Merged, Pauses, Replica, decode_alert, encode_alert},
@@ -77,6 +77,13 @@ impl cluster::State for Records {
                 tracing::warn!(component = "cluster", from, ?kind, "cannot decode a peer's record");
                 Merge::Unreadable
             }
+        }
+    }
+
+    fn for_alertmanager(&self, number: cluster::Kind, record: Bytes) -> Bytes {
+        match kind(number) {
+            Some(Kind::Log) => Nflog::without_old_resolutions(&record).map_or(record, Bytes::from),
+            _ => record,
         }
     }
 }

@@ -218,6 +218,13 @@ impl Nflog {
         wire::message(key, entry).encode_to_vec()
     }
 
+    /// A record without the histories of alerts that were notified as resolved long before its last notification.
+    /// The fields that Alertmanager reads stay complete. `None` if there are no such histories, or it is no entry.
+    #[must_use]
+    pub fn without_old_resolutions(record: &[u8]) -> Option<Vec<u8>> {
+        Some(MeshEntry::decode(record).ok()?.without_old_resolutions()?.encode_to_vec())
+    }
+
     /// The name of a record among nodes.
     #[must_use]
     pub fn record_key(key: &LogKey) -> Box<[u8]> {

@@ -436,3 +436,19 @@ fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_e
     let later = Known { period: 1, explicit: true, ends_at: at(30) };
     assert_eq!(note(30), Some((AlertHash(1), Note::Ended(later))), "nodes may number firings differently");
 }
+
+#[test]
+fn alertmanager_gets_complete_lists_but_no_history_of_old_resolutions() {
+    let ended = |second| History { resolved: Some(resolved(second, second, 1, None)), ..History::default() };
+    let open = History { fired: Some(fired(10, 20, 1, None)), ..History::default() };
+    let histories = [ended(699), ended(700), open, History { missed: Some(at(30)), ..ended(20) }];
+    let whole = LogEntry::new(1, at(1000), at(2000), (Memory::new(), at(0)), (0..).map(AlertHash).zip(histories));
+    let record = Nflog::without_old_resolutions(&Nflog::encode(&key(), &whole)).unwrap();
+    let message = MeshEntry::decode(&*record).unwrap();
+    let (_, Read::Alertmanager(batch)) = wire::read(message.clone().unmarked()).unwrap() else { panic!("marked") };
+    assert_eq!((batch.firing, batch.resolved), whole.listed());
+    let short = understand(wire::read(message).unwrap().1, None);
+    assert_eq!(short.histories().map(|(alert, _)| alert.0).collect::<Vec<_>>(), [1, 2, 3]);
+    assert_eq!(joined(&whole, &short), whole);
+    assert_eq!(Nflog::without_old_resolutions(&record), None);
+}

@@ -6,10 +6,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use chrono::TimeDelta;
 use prost_types::Timestamp;
 
 use super::{
-    AlertHash, Fired, History, Known, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Resolved, Writer,
+    AlertHash, Fired, History, Known, LastStatus, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Resolved, Writer,
     entry::clamp,
 };
 use crate::{
@@ -19,6 +20,9 @@ use crate::{
         timestamp::{from_time, to_time},
     },
 };
+
+/// With the default `resolve_timeout`, a firing copy that missed a resolution has expired after this long.
+const RECENT_RESOLUTION: TimeDelta = TimeDelta::minutes(5);
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct MeshEntry {
@@ -302,9 +306,22 @@ fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
     (AlertHash(message.hash), History { fired, resolved, known, missed: message.missed.map(time) })
 }
 
-#[cfg(test)]
 impl MeshEntry {
+    /// See [`Nflog::without_old_resolutions`](super::Nflog::without_old_resolutions).
+    pub fn without_old_resolutions(mut self) -> Option<Self> {
+        let entry = self.entry.as_mut()?;
+        let horizon = to_time(entry.notified_at.as_ref()).checked_sub_signed(RECENT_RESOLUTION)?;
+        let is_old = |history: History| match history.last_status() {
+            LastStatus::Resolved(end) => end.done < horizon && history.missed < Some(end.done),
+            LastStatus::None | LastStatus::Fired(_) | LastStatus::Unsure => false,
+        };
+        let before = entry.history.len();
+        entry.history.retain(|history| !is_old(read_history(history).1));
+        (entry.history.len() < before).then_some(self)
+    }
+
     /// Without the field that marks it as Carillon's.
+    #[cfg(test)]
     pub fn unmarked(self) -> Self {
         MeshEntry { entry: self.entry.map(|entry| EntryMessage { notified_at: None, ..entry }), ..self }
     }

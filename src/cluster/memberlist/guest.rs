@@ -13,6 +13,8 @@ use super::wire::{Ack, Message, Node, NodeState, Part, Ping, Report, VERSIONS};
 pub const META: &[u8] = b"carillon";
 
 const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// A member's own pings replace this node's while its last ack is younger than this.
+const ACK_FRESH_FOR: Duration = Duration::from_secs(3);
 /// Without an answer for this long, a member is pinged over TCP too.
 const SILENT_AFTER: Duration = Duration::from_millis(2500);
 /// About as long as Alertmanager takes to declare a member dead.
@@ -102,6 +104,13 @@ impl Remote {
         now > self.seen_at + SILENT_AFTER
     }
 
+    /// Answering a ping costs an Alertmanager more than merging a record, so its own ping saves it the next one.
+    fn needs_ping(&self, now: Instant) -> bool {
+        let Some((_, acked_at)) = self.round_trip else { return true };
+        let has_pinged = acked_at < self.seen_at && now < self.seen_at + PING_INTERVAL;
+        !has_pinged || now >= acked_at + ACK_FRESH_FOR
+    }
+
     #[must_use]
     pub fn is_carillon(&self) -> bool {
         self.node.meta.starts_with(META)
@@ -174,7 +183,8 @@ impl Guest {
         self.ping_at = now + PING_INTERVAL;
         self.pings.retain(|_, (sent, _)| now < *sent + DOWN_AFTER);
         self.members.retain(|_, member| now < member.seen_at + FORGET_AFTER);
-        let probed: Vec<_> = self.probed().map(|member| (member.node.clone(), member.is_silent(now))).collect();
+        let due = self.probed().filter(|member| member.needs_ping(now));
+        let probed: Vec<_> = due.map(|member| (member.node.clone(), member.is_silent(now))).collect();
         for (node, is_silent) in probed {
             self.ping(&node.name, node.address, Purpose::Probe(node.name.clone()), is_silent, now);
         }

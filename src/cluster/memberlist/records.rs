@@ -28,7 +28,8 @@ pub(super) fn full_state(env: &Env) -> FullState {
         let mut records = env.state.missing(kind, &Digest::default());
         // The state has no order of its own, and a simulation must be repeatable.
         records.sort_unstable();
-        let fitting = records.into_iter().take_while(|record| {
+        let shortened = records.into_iter().map(|record| env.state.for_alertmanager(kind, record));
+        let fitting = shortened.take_while(|record| {
             bytes += record.len() + LENGTH_BYTES_MAX;
             bytes <= STATE_BYTES_MAX
         });

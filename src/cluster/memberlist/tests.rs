@@ -189,6 +189,18 @@ fn new_and_old_reports_about_this_node_are_refuted_at_a_limited_rate() {
 }
 
 #[test]
+fn a_member_that_pings_is_pinged_every_third_second() {
+    let (mut guest, start) = guest();
+    let pings = [1, 2, 3, 4].map(|second| {
+        let now = start + second * SECOND;
+        guest.on_ping(&ping(second, "me"), now - SECOND / 2);
+        guest.advance(now);
+        answer_pings(&mut guest, b"", now).len()
+    });
+    assert_eq!(pings, [1, 1, 2, 1]);
+}
+
+#[test]
 fn a_silent_member_is_tried_over_tcp_then_down_then_forgotten() {
     let (mut guest, now) = guest();
     guest.on_message(Message::Suspect(report("am-b", 1, "am-a")), address(11), now);

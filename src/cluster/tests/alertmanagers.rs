@@ -1,92 +1,23 @@
 //! Nodes beside a memberlist member that only answers. `tests/migration.rs` and `tests/mixed` use real Alertmanagers.
 
-use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 
 use chrono::TimeDelta;
-use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    time::{Instant, sleep},
+    time::sleep,
 };
 
-use super::lab::{KIND, Lab, PORT, Records, TestNode, all_see, config, ip, until, with_seeds};
+use super::{
+    lab::{KIND, PORT, Records, TestNode, all_see, config, ip, until, with_seeds},
+    mock_alertmanager::Alertmanager,
+};
 use crate::cluster::{
     ClusterConfig, ReadReason, SecretKey,
-    memberlist::{
-        Guest, Output,
-        wire::{FullState, Message, Part, StreamMessage, WireError},
-    },
-    network::Stream,
+    memberlist::wire::{FullState, Message, Part, StreamMessage},
 };
 
 const SECOND: Duration = Duration::from_secs(1);
-
-struct Alertmanager {
-    table: Mutex<Guest>,
-    records: Mutex<BTreeSet<Vec<u8>>>,
-}
-
-impl Alertmanager {
-    async fn start(lab: &Lab, name: &str, host: u8) -> Arc<Self> {
-        let (network, address) = (lab.net.host(ip(host)), SocketAddr::new(ip(host), PORT));
-        let (udp, mut listener) = (network.bind(address).await.unwrap(), network.listen(address).await.unwrap());
-        let table = Mutex::new(Guest::new(name, address, 1, b"", Instant::now()));
-        let handle = Arc::new(Alertmanager { table, records: Mutex::default() });
-        let (this, mut buffer) = (Arc::clone(&handle), [0; 1400]);
-        tokio::spawn(async move {
-            loop {
-                tokio::select! {
-                    biased;
-                    Ok((stream, _)) = listener.accept() => drop(tokio::spawn(Arc::clone(&this).serve(stream))),
-                    Ok((length, from)) = udp.receive(&mut buffer) => {
-                        for message in Message::decode(&buffer[..length], "").unwrap_or_default() {
-                            this.table.lock().on_message(message, from, Instant::now());
-                        }
-                    }
-                }
-                for output in this.table.lock().take_output() {
-                    if let Output::Send(to, message) = output {
-                        udp.send(to, &message.encode("")).unwrap();
-                    }
-                }
-            }
-        });
-        handle
-    }
-
-    async fn serve(self: Arc<Self>, mut stream: Box<dyn Stream>) -> Option<()> {
-        let mut bytes = Vec::new();
-        while StreamMessage::decode(&bytes, "") == Err(WireError::Incomplete) {
-            stream.read_buf(&mut bytes).await.ok().filter(|length| *length > 0)?;
-        }
-        let answer = self.answer(StreamMessage::decode(&bytes, "").ok()?)?;
-        stream.write_all(&answer.encode("")).await.ok()
-    }
-
-    fn answer(&self, request: StreamMessage) -> Option<StreamMessage> {
-        let (mut table, mut records, now) = (self.table.lock(), self.records.lock(), Instant::now());
-        let (parts, answer) = match request {
-            StreamMessage::PushPull { join, nodes, state } => {
-                table.on_nodes(nodes, now);
-                let own = FullState { parts: vec![Part::new("sil", &*records)] };
-                (state.parts, Some(StreamMessage::PushPull { join, nodes: table.nodes(now), state: own }))
-            }
-            StreamMessage::User(part) => (vec![part], None),
-            StreamMessage::Ping(ping) => (vec![], table.on_ping(&ping, now).map(StreamMessage::Ack)),
-            _ => return None,
-        };
-        records.extend(parts.iter().flat_map(Part::records).map(|record| record.unwrap().to_vec()));
-        answer
-    }
-
-    fn put(&self, key: &str) {
-        self.records.lock().insert(Records::encode(key, 1, b"").to_vec());
-    }
-
-    fn members(&self) -> usize {
-        self.table.lock().members().count()
-    }
-}
 
 fn alertmanagers(node: &TestNode) -> usize {
     node.cluster.view().live_alertmanagers().count()
@@ -97,7 +28,7 @@ fn a_node_joins_shares_records_reads_and_leaves_with_or_without_udp() {
     with_seeds(0..4, |mut lab| async move {
         lab.net.block_udp(lab.seed % 2 == 1);
         lab.kinds = vec![KIND, KIND + 1];
-        let theirs = Alertmanager::start(&lab, "a", 1).await;
+        let theirs = Alertmanager::start(&lab.net, "a", 1).await;
         theirs.put("before");
         let node = lab.start("b", 2, &["10.0.0.1:9094"]).await;
         assert!(node.cluster.is_settled() && node.state.version("before").is_some());
@@ -117,7 +48,7 @@ fn a_node_joins_shares_records_reads_and_leaves_with_or_without_udp() {
 #[test]
 fn nodes_find_each_other_through_an_alertmanager_and_an_alertmanager_through_each_other() {
     with_seeds(0..3, |mut lab| async move {
-        let theirs = Alertmanager::start(&lab, "a", 1).await;
+        let theirs = Alertmanager::start(&lab.net, "a", 1).await;
         let b = lab.start("b", 2, &["10.0.0.1:9094"]).await;
         sleep(SECOND).await;
         let c = lab.start("c", 3, &["10.0.0.1:9094"]).await;
@@ -130,9 +61,23 @@ fn nodes_find_each_other_through_an_alertmanager_and_an_alertmanager_through_eac
 }
 
 #[test]
+fn gossip_that_reaches_one_node_is_forwarded_to_its_peers() {
+    with_seeds(0..3, |mut lab| async move {
+        Alertmanager::start(&lab.net, "a", 1).await;
+        let b = lab.start("b", 2, &["10.0.0.1:9094"]).await;
+        let c = lab.start("c", 3, &["10.0.0.2:9094"]).await;
+        sleep(40 * SECOND).await;
+        let udp = lab.net.host(ip(9)).bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
+        let gossip = Message::User(Part::new("sil", [Records::encode("k", 1, b"")]));
+        udp.send(b.cluster.address(), &gossip.encode("")).unwrap();
+        until("the peer has it", SECOND / 5, || c.state.version("k").is_some()).await;
+    });
+}
+
+#[test]
 fn records_made_during_a_partition_arrive_after_it() {
     with_seeds(0..3, |mut lab| async move {
-        let theirs = Alertmanager::start(&lab, "a", 1).await;
+        let theirs = Alertmanager::start(&lab.net, "a", 1).await;
         let node = lab.start("b", 2, &["10.0.0.1:9094"]).await;
         lab.net.cut(ip(1), ip(2));
         sleep(20 * SECOND).await;
@@ -149,7 +94,7 @@ fn a_killed_peer_that_an_alertmanager_has_replaced_is_not_missed() {
         let mut nodes = lab.cluster(2).await;
         sleep(5 * SECOND).await;
         lab.kill(nodes.remove(1));
-        Alertmanager::start(&lab, if lab.seed % 2 == 0 { "b" } else { "other" }, 2).await;
+        Alertmanager::start(&lab.net, if lab.seed % 2 == 0 { "b" } else { "other" }, 2).await;
         let node = &nodes[0];
         until("it is replaced", 5 * SECOND, || alertmanagers(node) == 1 && node.member("b").is_none()).await;
         assert_eq!((node.metrics.failed_peers.get(), node.cluster.view().absent.len()), (0, 0));
@@ -159,7 +104,7 @@ fn a_killed_peer_that_an_alertmanager_has_replaced_is_not_missed() {
 #[test]
 fn a_sealed_node_shares_nothing_with_an_alertmanager() {
     with_seeds(0..1, |mut lab| async move {
-        let theirs = Alertmanager::start(&lab, "a", 1).await;
+        let theirs = Alertmanager::start(&lab.net, "a", 1).await;
         let keys = vec![SecretKey::new(b"0123456789abcdef").unwrap()];
         let sealed = ClusterConfig { keys, ..config("b", ip(2), &["10.0.0.1:9094"]) };
         let node = lab.try_start(sealed, TimeDelta::zero(), None).await.unwrap();

@@ -9,6 +9,7 @@ mod heal;
 mod hostile;
 mod lab;
 mod membership;
+pub mod mock_alertmanager;
 mod real;
 pub mod recorded;
 mod transports;

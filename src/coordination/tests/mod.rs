@@ -1,5 +1,6 @@
 //! Three whole nodes and one receiver, on a simulated network in virtual time.
 
+mod alertmanagers;
 mod faults;
 mod queries;
 mod upgrade;

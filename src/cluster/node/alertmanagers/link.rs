@@ -16,10 +16,10 @@ pub(super) const PAUSE_FACTOR: u32 = 9;
 /// A slow read of a small state was delayed by the network, and then gossip is being lost too.
 const PAUSE_PER_BYTE_MAX: Duration = Duration::from_micros(5);
 const PAUSE_AFTER_FAILURE_MAX: Duration = Duration::from_secs(5);
-/// Routine reads average at most this, which costs an Alertmanager about a thousandth of a core.
-const ROUTINE_BYTES_PER_SECOND: f64 = 16_384.0;
+/// Routine reads average at most this, which costs an Alertmanager about half a second of CPU time an hour.
+const ROUTINE_BYTES_PER_SECOND: f64 = 2048.0;
 /// How far routine reads may run ahead of that average.
-const ROUTINE_BURST: Duration = Duration::from_secs(60);
+const ROUTINE_BURST: Duration = Duration::from_secs(512);
 
 /// Dropped when a read has ended. Its receiver waits until all clones are.
 pub(in crate::cluster) type ReadGuard = mpsc::Sender<()>;
@@ -143,9 +143,10 @@ mod tests {
         assert_eq!(link.read(ReadReason::Routine, &guard, at(1000)), Read::Skipped);
         assert_eq!(link.read(ReadReason::Takeover, &guard, at(1000)), Read::Start);
         link.on_read(Some(2 << 20), at(1100));
-        assert_eq!(link.read(ReadReason::Routine, &guard, at(69_000)), Read::Start);
-        link.on_read(Some(1000), at(70_000));
-        assert_eq!(link.read(ReadReason::Takeover, &guard, at(70_006)), Read::Start);
+        assert_eq!(link.read(ReadReason::Routine, &guard, at(512_000)), Read::Skipped);
+        assert_eq!(link.read(ReadReason::Routine, &guard, at(513_000)), Read::Start);
+        link.on_read(Some(1000), at(514_000));
+        assert_eq!(link.read(ReadReason::Takeover, &guard, at(514_006)), Read::Start);
     }
 
     #[test]

@@ -50,6 +50,8 @@ pub(super) struct Alertmanagers {
     guest: Guest,
     /// By the addresses of the live Alertmanagers.
     links: BTreeMap<SocketAddr, Link>,
+    /// The live Carillon nodes that understand memberlist's packets.
+    other_guests: Vec<SocketAddr>,
     exchanges: Exchanges,
     /// The next periodic exchange.
     exchange_at: Instant,
@@ -69,6 +71,7 @@ impl Alertmanagers {
         Alertmanagers {
             guest: Guest::new(&own.name, own.address, incarnation, META, now),
             links: BTreeMap::new(),
+            other_guests: Vec::new(),
             exchanges: Exchanges::default(),
             exchange_at: now + env.config.push_pull_interval,
             aliases: BTreeMap::new(),
@@ -127,9 +130,9 @@ impl Alertmanagers {
     /// Sends a local change to every live Alertmanager.
     pub fn send(&mut self, change: &Change, transport: &mut Transport, now: Instant) {
         let Some(key) = records::key_of(&self.env, change.kind).filter(|_| !self.links.is_empty()) else { return };
-        let record = (key, change.record.clone());
+        let record = (key, self.env.state.for_alertmanager(change.kind, change.record.clone()));
         // A packet needs no new connection, and does not wait behind a stalled batch.
-        let is_sent = change.urgency == Urgency::AtOnce && self.send_packet(&record, transport);
+        let is_sent = change.urgency == Urgency::AtOnce && self.send_packet(&record, self.links.keys(), transport);
         self.queue(&[record], if is_sent && !transport.has_udp() { now + TLS_BATCH_WAIT } else { now });
     }
 
@@ -200,13 +203,13 @@ impl Alertmanagers {
 
     /// Lets the two member tables learn from each other.
     pub fn reconcile(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
+        self.other_guests =
+            peers.live().filter(|peer| peer.speaks_memberlist()).map(|peer| peer.identity.address).collect();
         for member in self.guest.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
             peers.on_replaced(&member.node.name, member.node.address, now);
             // A guest does not gossip, so peers would not learn of an Alertmanager that joined through this node.
             let packet = Message::Alive(member.node.clone()).encode(&self.env.config.label);
-            for peer in peers.live().filter(|peer| peer.speaks_memberlist()) {
-                transport.send_memberlist(peer.identity.address, &packet);
-            }
+            self.other_guests.iter().for_each(|to| transport.send_memberlist(*to, &packet));
         }
         for peer in peers.iter().filter(|peer| !peer.is_live()) {
             if self.live.iter().all(|(name, _)| **name != *peer.identity.name) {
@@ -315,23 +318,31 @@ impl Alertmanagers {
         });
     }
 
-    /// Sends one Alertmanager's records to all, because their gossip loses some.
+    /// Sends one Alertmanager's records to all members, because its gossip reaches three at most. Carillon nodes
+    /// get what does not go in packets by their next comparison.
     fn forward(&mut self, mut records: Vec<Record>, transport: &mut Transport, now: Instant) {
-        if self.links.len() < 2 {
-            return;
-        }
+        // A single Alertmanager is where the records came from.
+        let has_others = self.links.len() > 1;
         if records.len() <= FORWARDED_PACKETS_MAX {
-            records.retain(|record| !self.send_packet(record, transport));
+            let to = || self.links.keys().filter(|_| has_others).chain(&self.other_guests);
+            records.retain(|record| !self.send_packet(record, to(), transport));
         }
-        self.queue(&records, now + FORWARD_WAIT);
+        if has_others {
+            self.queue(&records, now + FORWARD_WAIT);
+        }
     }
 
     /// Returns false if the record does not fit.
-    fn send_packet(&self, (key, record): &Record, transport: &mut Transport) -> bool {
+    fn send_packet<'a>(
+        &self,
+        (key, record): &Record,
+        to: impl Iterator<Item = &'a SocketAddr>,
+        transport: &mut Transport,
+    ) -> bool {
         let packet = Message::User(Part::new(key, [record])).encode(&self.env.config.label);
         let fits = packet.len() <= PACKET_BYTES_MAX;
         if fits {
-            self.links.keys().for_each(|to| transport.send_memberlist(*to, &packet));
+            to.for_each(|to| transport.send_memberlist(*to, &packet));
         }
         fits
     }
