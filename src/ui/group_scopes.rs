@@ -13,8 +13,6 @@ use super::{
     title,
 };
 
-/// A larger group starts with similar alerts, because it may take one silence for each alert to match it exactly.
-const EXACT_MAX: usize = 20;
 /// A label with more values gets no line, unless it is `alertname`.
 const VALUES_MAX: usize = 32;
 
@@ -44,13 +42,12 @@ impl<'s> GroupScopes<'s> {
         if alerts.len() <= SELECTED_MAX {
             choices.push(("alerts", "Only these alerts", alerts.len(), None));
         }
-        let default = if alerts.len() > EXACT_MAX && similar_count == alerts.len() { choices.len() } else { 0 };
         let is_wider = whole.chosen().next().is_some() && whole != similar;
         choices.push(("similar", "Also later ones like them", similar_count, Some(similar)));
         if is_wider {
             choices.push(("group", "Everything with the group’s labels", matched(cx, &whole), Some(whole)));
         }
-        let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(default);
+        let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
 
         let editor = query.fragment(request, "silences/new").with("from", from).with("back", &request.back_field());
         let scopes = choices.iter().enumerate().map(|(index, (id, text, n, _))| Scope {
@@ -62,6 +59,11 @@ impl<'s> GroupScopes<'s> {
         let scopes = scopes.collect();
         let (.., n, lines) = choices.into_iter().nth(chosen)?;
         let mut lead = format!("From the group <b>{}</b>.", title::group_name(&group).0);
+        if alerts.len() > SELECTED_MAX {
+            lead += &format!(
+                " <b class=\"crit\">It has more than {SELECTED_MAX} alerts, so later ones like them are silenced too.</b>"
+            );
+        }
         if n > alerts.len() {
             let others = count(n - alerts.len(), "alert", "alerts");
             lead += &format!(" <b class=\"crit\">This choice also silences {others} that the group did not show.</b>");

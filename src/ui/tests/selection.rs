@@ -101,8 +101,8 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         (2, "", false, false),
         (2, "similar", true, false),
         (2, "group", true, true),
-        (21, "", true, false),
-        (21, "alerts", false, false),
+        (200, "", false, false),
+        (201, "", true, false),
     ] {
         let browser = Browser::new();
         browser.post_labels(&[&alert("db", "db"), &[("alertname", "Other")]]).await;
@@ -112,6 +112,7 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         let path = group_editor(&browser, "/alerts?filter=ledger").await;
         let page = browser.page(&format!("{path}&scope={scope}")).await;
         assert_eq!(page.contains("also silences 1 alert that the group did not show"), hidden);
+        assert_eq!(page.contains("later ones like them are silenced too"), size > 200);
         assert_eq!(submit(&browser, &page).await.status, 303);
         let all = [alert("ledger", "0"), alert("ledger", "new"), alert("db", "db")];
         assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, later, hidden], "{size} {scope}");
