@@ -11,6 +11,8 @@ pub const FILES: &[&str] = &[
     "packages/debian/postinst",
     "packages/debian/postrm",
     "packages/debian/prerm",
+    "packages/musl/cc",
+    "packages/musl/find_object.c",
     "packages/release",
 ];
 
@@ -66,4 +68,11 @@ fn wrong_arguments_are_explained() {
         assert_eq!(result.status.code(), Some(1), "{args:?}");
         assert!(String::from_utf8_lossy(&result.stderr).contains(message), "{result:?}");
     }
+}
+
+#[test]
+fn the_unwinder_support_for_musl_compiles_without_warnings() {
+    let Some(mut gcc) = tool("gcc") else { return };
+    gcc.args(["-fsyntax-only", "-Wall", "-Werror"]).arg(deploy("packages/musl/find_object.c"));
+    output(gcc);
 }
