@@ -8,6 +8,7 @@
 
 mod ended;
 mod index;
+mod label_names;
 mod ledger;
 mod model;
 mod renewal;
@@ -24,6 +25,7 @@ use std::{
 };
 
 use chrono::TimeDelta;
+pub use label_names::{LABEL_NAMES, limits_label_names, matches};
 pub use ledger::Counts;
 use ledger::{Ledger, Work};
 use model::{Checked, Refusal};

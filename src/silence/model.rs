@@ -5,7 +5,7 @@ use std::{cmp::Ordering, collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 
-use super::schedule::ScheduleError;
+use super::{label_names, schedule::ScheduleError};
 use crate::{
     alert::{
         Labels,
@@ -91,7 +91,7 @@ pub type MatcherSets = Arc<[Box<[Matcher]>]>;
 
 /// Whether any of the sets matches these labels.
 pub(super) fn fits(sets: &MatcherSets, labels: &Labels) -> bool {
-    sets.iter().any(|set| set.iter().all(|matcher| matcher.matches(labels)))
+    sets.iter().any(|set| set.iter().all(|matcher| label_names::matches(matcher, labels)))
 }
 
 /// A silence. Values are never changed: an edit makes a new one under the same id.

@@ -138,7 +138,7 @@ impl Form {
             ([], _) => (form.lines, form.lead) = Lines::from_query(&request.query, mode),
             ([alert], Some(lines)) => {
                 form.lines = lines;
-                form.scopes = selection::scopes(snapshot, request, alert, &mut form.lines);
+                form.scopes = selection::scopes(cx, alert, &mut form.lines);
                 let name = alert_summary(alert.labels());
                 form.lead = Html(format!("From <b><bdi>{}</bdi></b>. Untick a line to silence more.", Shown(&name)));
             }

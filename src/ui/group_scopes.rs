@@ -8,7 +8,7 @@ use super::{
     html::{Html, count},
     lines::{Lines, alternatives},
     list_query::ListQuery,
-    selection::{REPLICA_LABELS, SELECTED_MAX, Scope, value},
+    selection::{REPLICA_LABELS, SELECTED_MAX, Scope, matched, value},
     snapshot::ShownAlert,
     title,
 };
@@ -37,7 +37,7 @@ impl<'s> GroupScopes<'s> {
         let alerts: Vec<_> = group.members.iter().map(|member| member.alert).collect();
 
         let (similar, whole) = wider_lines(&query, &group, &alerts);
-        let similar_count = matched(cx, &similar);
+        let similar_count = matched(cx, similar.chosen());
         let mut choices = Vec::new();
         if alerts.len() <= SELECTED_MAX {
             choices.push(("alerts", "Only these alerts", alerts.len(), None));
@@ -45,7 +45,7 @@ impl<'s> GroupScopes<'s> {
         let is_wider = whole.chosen().next().is_some() && whole != similar;
         choices.push(("similar", "Also later ones like them", similar_count, Some(similar)));
         if is_wider {
-            choices.push(("group", "Everything with the group’s labels", matched(cx, &whole), Some(whole)));
+            choices.push(("group", "Everything with the group’s labels", matched(cx, whole.chosen()), Some(whole)));
         }
         let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
 
@@ -90,9 +90,4 @@ fn wider_lines(query: &ListQuery, group: &ListGroup<'_>, alerts: &[&ShownAlert])
     }
     similar.0.sort_by_key(|line| !line.on);
     (similar, whole)
-}
-
-fn matched(cx: &Context<'_>, lines: &Lines) -> usize {
-    let matchers: Vec<_> = lines.chosen().filter_map(|line| line.compile(cx.mode).ok()).collect();
-    cx.snapshot.alerts.iter().filter(|alert| matchers.iter().all(|matcher| matcher.matches(alert.labels()))).count()
 }

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     alert::matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers, valid_label_name},
-    silence::MatcherText,
+    silence::{MatcherText, limits_label_names},
 };
 
 /// Lines of one form.
@@ -52,12 +52,19 @@ impl Line {
         }
     }
 
+    pub fn limits_label_names(&self) -> bool {
+        limits_label_names(&self.name, self.op, &self.value)
+    }
+
     pub fn op_text(&self) -> &'static str {
         self.op.as_str()
     }
 
     /// The line's label. A long list of alternatives is shown as a count.
     pub fn shown(&self) -> Html {
+        if self.limits_label_names() {
+            return no_further_labels();
+        }
         let alternatives = self.value.matches('|').count() + 1;
         let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
             format!("{alternatives} values")
@@ -178,6 +185,11 @@ impl Lines {
         lines.truncate(LINES_MAX);
         (Lines(lines), bad)
     }
+}
+
+/// How the pages show the matcher [`crate::silence::LABEL_NAMES`].
+pub fn no_further_labels() -> Html {
+    Html("<span class=\"l\"><i>no further labels</i></span>".to_owned())
 }
 
 /// The opposite of [`Line::field`].

@@ -15,7 +15,7 @@ use crate::{
     alert::{Labels, matcher::Matcher},
     clock::Time,
     dispatch::Dispatcher,
-    silence::{Schedule, SilenceId},
+    silence::{self, Schedule, SilenceId},
 };
 
 /// Alerts that are listed.
@@ -255,7 +255,7 @@ impl<'s> Tally<'s> {
             let mut failing = None;
             let mut failures = 0;
             for (index, matcher) in lines().filter(|(index, _)| is_on(*index)) {
-                if !matcher.matches(alert.labels()) {
+                if !silence::matches(matcher, alert.labels()) {
                     failing = Some(index);
                     failures += 1;
                     if failures == 2 {
@@ -267,7 +267,7 @@ impl<'s> Tally<'s> {
                 (0, _) => {
                     tally.matching.push(alert);
                     for (index, matcher) in lines().filter(|(index, _)| !is_on(*index)) {
-                        if matcher.matches(alert.labels()) {
+                        if silence::matches(matcher, alert.labels()) {
                             tally.by_line[index] += 1;
                         }
                     }

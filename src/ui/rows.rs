@@ -8,9 +8,10 @@ use super::{
     deliveries,
     grouping::{ListGroup, Member, ROWS_MAX},
     html::{
-        Breakable, Html, Icon, Label, LabelLink, Linked, Plain, Prose, Shown, count, cut, is_web_url, label,
+        Breakable, Html, Icon, LabelLink, Linked, Plain, Prose, Shown, count, cut, is_web_url, label, matcher,
         matcher_text, number, shown_text,
     },
+    lines::no_further_labels,
     list_query::ListQuery,
     overview::Counts,
     request::{PageRequest, escaped},
@@ -25,7 +26,7 @@ use crate::{
     config::Config,
     dispatch::Dispatcher,
     notify::mute::Suppression,
-    silence::Silence,
+    silence::{Silence, limits_label_names},
     timeinterval::TimeInterval,
 };
 
@@ -381,5 +382,6 @@ pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Opt
 /// The matchers of a silence, formatted like labels.
 pub fn matchers(silence: &Silence) -> Vec<Html> {
     let sets = silence.matcher_sets.iter().flat_map(|set| set.iter());
-    sets.map(|m| Html::of(Label { name: m.name(), op: m.op().as_str(), value: m.value() })).collect()
+    sets.map(|m| if limits_label_names(m.name(), m.op(), m.value()) { no_further_labels() } else { matcher(m) })
+        .collect()
 }

@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
+    context::Context,
     filter::Filter,
     html::{count, cut, shown_text},
     lines::{Line, Lines, alternatives},
-    request::PageRequest,
     snapshot::{ShownAlert, Snapshot},
 };
-use crate::alert::Fingerprint;
+use crate::{
+    alert::Fingerprint,
+    silence::{self, LABEL_NAMES},
+};
 
 /// Selected alerts that are read from a URL or a form.
 pub const SELECTED_MAX: usize = 200;
@@ -48,13 +51,15 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     if combinations != selected.len() || values.values().all(|values| values.contains("")) {
         return None;
     }
-    // Alerts with the same values and further labels are excluded by requiring those labels to be absent.
+    let only_names = alternatives(true, LABEL_NAMES, &Vec::from_iter([""].into_iter().chain(values.keys().copied())));
+    // Alertmanagers and earlier releases in the cluster ignore that line. For them, known further labels must be absent.
     let similar =
         snapshot.alerts.iter().filter(|alert| values.iter().all(|(name, values)| values.contains(value(alert, name))));
     let absent: BTreeSet<&str> =
         similar.filter_map(|alert| alert.labels().names().find(|name| !values.contains_key(name))).collect();
     let present = values.into_iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values)));
-    Some(Lines(present.chain(absent.into_iter().map(|name| alternatives(true, name, &[""]))).collect()))
+    let absent = absent.into_iter().map(|name| alternatives(true, name, &[""]));
+    Some(Lines(present.chain(absent).chain([only_names]).collect()))
 }
 
 /// The matchers of `filter`, narrowed to the names, severities and common labels of its alerts, `selected`. They also
@@ -72,10 +77,11 @@ pub fn shared_lines(selected: &[&ShownAlert], filter: &Filter) -> Option<Lines> 
 }
 
 /// The choices for one alert, narrowest first. Ticks `lines`, its exact lines, as the URL's `scope` asks.
-pub fn scopes(snapshot: &Snapshot, request: &PageRequest, alert: &ShownAlert, lines: &mut Lines) -> Vec<Scope> {
+pub fn scopes(cx: &Context<'_>, alert: &ShownAlert, lines: &mut Lines) -> Vec<Scope> {
+    let request = cx.request;
     let labels = alert.labels();
     let ticks = |keeps: fn(&str) -> bool| -> Vec<bool> {
-        lines.0.iter().map(|line| !line.value.is_empty() && keeps(&line.name)).collect()
+        lines.0.iter().map(|line| !line.value.is_empty() && !line.limits_label_names() && keeps(&line.name)).collect()
     };
     let mut choices = vec![("alert", "Only this alert".to_owned(), vec![true; lines.0.len()])];
     if let Some(service) = SERVICE_LABELS.iter().find_map(|name| labels.get(name)) {
@@ -107,18 +113,22 @@ pub fn scopes(snapshot: &Snapshot, request: &PageRequest, alert: &ShownAlert, li
             lines.0.iter_mut().zip(ticks).for_each(|(line, on)| line.on = *on);
         }
         let ticked: Vec<(usize, &Line)> = lines.0.iter().enumerate().filter(|(at, _)| ticks[*at]).collect();
-        let matching = snapshot
-            .alerts
-            .iter()
-            .filter(|other| ticked.iter().all(|(_, line)| value(other, &line.name) == line.value));
+        let matching = matched(cx, ticked.iter().map(|(_, line)| *line));
         scopes.push(Scope {
-            text: format!("{} ({})", shown_text(text), count(matching.count(), "alert", "alerts")),
+            text: format!("{} ({})", shown_text(text), count(matching, "alert", "alerts")),
             href: editor.clone().with("scope", id).done(),
             ticks: Some(ticked.iter().map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
             is_chosen: index == chosen,
         });
     }
     scopes
+}
+
+/// The number of alerts that match all of `lines`.
+pub fn matched<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> usize {
+    let matchers: Vec<_> = lines.filter_map(|line| line.compile(cx.mode).ok()).collect();
+    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    cx.snapshot.alerts.iter().filter(matches).count()
 }
 
 /// Matchers treat an absent label as empty.

@@ -13,7 +13,7 @@ use super::{
     last_silenced::LastSilenced,
     layout::{Layout, Tab},
     list_query::ListQuery,
-    request::{PageRequest, escaped},
+    request::{Address, PageRequest, escaped},
     response::render,
     rows::{RowView, RowWriter, matchers},
     snapshot::{ShownAlert, Snapshot},
@@ -206,11 +206,10 @@ fn effect(
     history: &LastSilenced,
 ) -> Html {
     let list = |n: usize, words: String| {
-        let filters = silence.matchers().unwrap_or_default();
-        let to = filters.iter().fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
+        let to = alerts_address(request, silence);
         let all = ["active", "silenced", "inhibited", "muted"];
         let to = all.iter().fold(to, |to, state| to.with("state", state)).done();
-        if n == 0 || filters.is_empty() { words } else { format!("<a href=\"{}\">{words}</a>", Plain(&to)) }
+        if n == 0 || silence.matchers().is_none() { words } else { format!("<a href=\"{}\">{words}</a>", Plain(&to)) }
     };
     let critical =
         |n: usize| if n == 0 { String::new() } else { format!(", <b class=\"crit\">{} critical</b>", number(n)) };
@@ -235,6 +234,13 @@ fn effect(
         }
         State::Expired => Html(history.remark(&request.time, silence, state)),
     }
+}
+
+/// The list of alerts, filtered by the silence's matchers on label values.
+fn alerts_address(request: &PageRequest, silence: &Silence) -> Address {
+    let matchers = silence.matchers().unwrap_or_default().iter();
+    let filters = matchers.filter(|m| !silence::limits_label_names(m.name(), m.op(), m.value()));
+    filters.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()))
 }
 
 fn wanted_state(request: &PageRequest) -> State {
@@ -360,8 +366,7 @@ pub async fn detail_page(
         }
         Some(row)
     });
-    let list = silence.matchers().unwrap_or_default().iter();
-    let list = list.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()));
+    let list = alerts_address(request, &silence);
     let words = match state {
         State::Active => format!("Silences {} now", count(alerts.len(), "alert", "alerts")),
         State::Pending => format!("Would silence {} now", count(alerts.len(), "alert", "alerts")),

@@ -280,10 +280,11 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
             .map(|at| format!("{}{}{}", n[at], o[at], v[at]))
             .collect::<Vec<_>>()
     };
-    assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1", "zone=z"]);
+    let names = "__label_names__=~|alertname|dc|instance|zone";
+    assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1", "zone=z", names]);
     assert!(one.contains("Silences 1 alert now"));
     let two = browser.page(&format!("/silences/new?pick={}&pick={}", fingerprint("i.1"), fingerprint("i.2"))).await;
-    assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z"]);
+    assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z", names]);
     assert!(two.contains("Silences 2 alerts now"));
     let filter = browser
         .page("/silences/new?filter=%7Balertname%3D%22X%22%2C%20dc%3D~%22a.*%22%7D&comment=maintenance&for=8h")

@@ -36,7 +36,9 @@ fn two_selected_alerts_silence_no_third(night: &Night<'_>) {
 fn one_alert_does_not_silence_a_later_neighbour(night: &Night<'_>) {
     night.go(&format!("/silences/new?from={}", night.fingerprint("cart-1")));
     night.create_silence();
-    night.server.post_alerts(&json!([pod_alert("CrashLooping", "cart", "database-1")]));
+    let mut sidecar = pod_alert("CrashLooping", "cart", "cart-1");
+    sidecar["labels"]["container"] = json!("proxy");
+    night.server.post_alerts(&json!([pod_alert("CrashLooping", "cart", "database-1"), sidecar]));
     assert_eq!(night.silenced_pods(), ["cart-1"]);
 }
 

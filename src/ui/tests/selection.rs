@@ -52,6 +52,23 @@ async fn an_alert_with_further_labels_is_not_silenced() {
 }
 
 #[tokio::test]
+async fn a_later_alert_with_further_labels_is_silenced_only_by_a_wider_scope() {
+    let (selected, later) = ([("alertname", "A")], [("alertname", "A"), ("severity", "critical")]);
+    for (scope, silenced) in [("", 1), ("name", 2)] {
+        let browser = Browser::new();
+        browser.post_labels(&[&selected]).await;
+        let page = browser.page(&format!("{}&scope={scope}", editor_path("from", &[&selected]))).await;
+        assert_eq!(submit(&browser, &page).await.status, 303);
+        browser.post_labels(&[&later]).await;
+        let list = browser.page("/silences").await;
+        assert!(list.contains(&format!("silences <b>{silenced}</b> now")), "{list}");
+        assert_eq!(list.contains("no further labels"), silenced == 1);
+        let editor = browser.page(&format!("/silences/{}/edit", browser.api.silences.all()[0].id)).await;
+        assert_eq!(editor.contains("would be 2 without it"), silenced == 1);
+    }
+}
+
+#[tokio::test]
 async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
     let browser = Browser::new();
     let alert = |name, team| [("alertname", name), ("severity", "critical"), ("team", team)];
@@ -81,7 +98,7 @@ async fn a_selected_alert_that_resolves_is_reported_before_saving() {
     let refused = submit(&browser, &page).await;
     assert!(refused.status == 422 && refused.text.contains("1 selected alert has resolved"));
     assert_eq!(submit(&browser, &refused.text).await.status, 303);
-    assert_eq!(browser.silences(State::Active), ["alertname=\"B\",x=\"2\""]);
+    assert_eq!(browser.silences(State::Active), [r#"alertname="B",x="2",__label_names__=~"|alertname|x""#]);
 }
 
 /// The editor behind the Silence button of the list's first group.
