@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     dispatch::Dispatcher,
-    silence::{Silence, SilenceId, Silences, State},
+    silence::{self, Silence, SilenceId, Silences, State},
 };
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,10 +73,28 @@ fn address_with(
         (None, _) => request.to("silences").with("sort", "new"),
     };
     let to = to.with("done", CHANGES.iter().find(|(known, _)| *known == change).map_or("", |(_, name)| name));
-    if ids.is_empty() || ids.len() > SILENCES_MAX {
-        return to.with("count", &ids.len().to_string());
+    if (1..=SILENCES_MAX).contains(&ids.len()) {
+        return parameters.fold(to, |to, (name, value)| to.with(name, &value));
     }
-    parameters.fold(to, |to, (name, value)| to.with(name, &value))
+    let to = to.with("count", &ids.len().to_string());
+    match ids {
+        [first, .., last] if change == Change::Created => to.with("id", first.as_str()).with("id", last.as_str()),
+        _ => to,
+    }
+}
+
+/// The silences that the URL names. Of a large batch it has only the first, the last and the count.
+fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State)> {
+    let ids = request.query.all("id").chain(undo::ids(request)).take(SILENCES_MAX);
+    let found: Vec<_> = ids.filter_map(|id| silences.get(id)).collect();
+    let Some(count) = request.query.text("count") else { return found };
+    let [(first, _), (last, _)] = &*found else { return Vec::new() };
+    let mut batch = silences.query(&silence::Query::default());
+    batch.retain(|(silence, _)| {
+        silence.created_by == first.created_by && (first.updated_at..=last.updated_at).contains(&silence.updated_at)
+    });
+    // Undo must not end another silence from the same moment.
+    if count.parse() == Ok(batch.len()) { batch } else { Vec::new() }
 }
 
 impl Done {
@@ -84,9 +102,8 @@ impl Done {
     pub fn of(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Option<Self> {
         let request = cx.request;
         let (change, _) = CHANGES.into_iter().find(|(_, name)| request.query.text("done") == Some(name))?;
-        let found =
-            request.query.all("id").chain(undo::ids(request)).take(SILENCES_MAX).filter_map(|id| silences.get(id));
-        let changed: Vec<Arc<Silence>> = found
+        let changed: Vec<Arc<Silence>> = named(request, silences)
+            .into_iter()
             .filter(|(_, state)| (*state == State::Expired) == (change == Change::Expired))
             .map(|(silence, _)| silence)
             .collect();

@@ -13,7 +13,7 @@ use super::{
     repeat::{self, Repeat},
     request::{PageRequest, Pairs, escaped},
     rows::alert_summary,
-    selection::{self, Scope},
+    selection::{self, SELECTED_MAX, Scope},
     snapshot::{ShownAlert, Snapshot},
     times::LocalTime,
     untouched,
@@ -149,7 +149,17 @@ impl Form {
             }
             (_, None) => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
         }
+        if request.query.all("pick").count() > SELECTED_MAX {
+            let text =
+                format!("Only the first {SELECTED_MAX} selected alerts are silenced. For more, silence their group.");
+            form.lead = Html(format!("<b class=\"crit\">{text}</b>"));
+        }
         form
+    }
+
+    /// Whether the user has to choose a scope before the form is shown.
+    pub fn needs_scope(&self) -> bool {
+        !self.scopes.is_empty() && self.scopes.iter().all(|scope| !scope.is_chosen)
     }
 
     pub fn selected<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s ShownAlert> {

@@ -19,7 +19,7 @@ const VALUES_MAX: usize = 32;
 pub struct GroupScopes<'s> {
     /// The members that the list showed.
     pub alerts: Vec<&'s ShownAlert>,
-    /// The lines of the chosen scope; `None` if it is exactly `alerts`.
+    /// The lines of the chosen scope; `None` if it is exactly `alerts`. Blank while the user has to choose.
     pub lines: Option<Lines>,
     pub scopes: Vec<Scope>,
     pub lead: Html,
@@ -47,23 +47,26 @@ impl<'s> GroupScopes<'s> {
         if is_wider {
             choices.push(("group", "Everything with the group’s labels", matched(cx, whole.chosen()), Some(whole)));
         }
-        let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
+        let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id));
+        // A wider scope is never the default.
+        let chosen = chosen.or((alerts.len() <= SELECTED_MAX).then_some(0));
 
         let editor = query.fragment(request, "silences/new").with("from", from).with("back", &request.back_field());
         let scopes = choices.iter().enumerate().map(|(index, (id, text, n, _))| Scope {
             text: format!("{text} ({})", count(*n, "alert", "alerts")),
             href: editor.clone().with("scope", id).done(),
             ticks: None,
-            is_chosen: index == chosen,
+            is_chosen: Some(index) == chosen,
         });
         let scopes = scopes.collect();
-        let (.., n, lines) = choices.into_iter().nth(chosen)?;
         let mut lead = format!("From the group <b>{}</b>.", title::group_name(&group).0);
-        if alerts.len() > SELECTED_MAX {
+        let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
             lead += &format!(
-                " <b class=\"crit\">It has more than {SELECTED_MAX} alerts, so later ones like them are silenced too.</b>"
+                " It has more than {SELECTED_MAX} alerts, too many to silence one by one. \
+                 Choose a wider silence, or go back and filter the list."
             );
-        }
+            return Some(GroupScopes { alerts, lines: Some(Lines::blank()), scopes, lead: Html(lead) });
+        };
         if n > alerts.len() {
             let others = count(n - alerts.len(), "alert", "alerts");
             lead += &format!(" <b class=\"crit\">This choice also silences {others} that the group did not show.</b>");

@@ -22,7 +22,7 @@ use crate::{
     silence::{Draft, Silence, Silences, State, Window},
 };
 
-/// Undo is not offered for more, because the URL would be too long.
+/// Silences that the URL of a confirmation lists. With more, an expiry has no Undo.
 pub const SILENCES_MAX: usize = 50;
 
 /// The value of `was` for a silence before the change.

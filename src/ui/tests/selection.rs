@@ -119,7 +119,7 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         (2, "similar", true, false),
         (2, "group", true, true),
         (200, "", false, false),
-        (201, "", true, false),
+        (201, "similar", true, false),
     ] {
         let browser = Browser::new();
         browser.post_labels(&[&alert("db", "db"), &[("alertname", "Other")]]).await;
@@ -129,11 +129,25 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         let path = group_editor(&browser, "/alerts?filter=ledger").await;
         let page = browser.page(&format!("{path}&scope={scope}")).await;
         assert_eq!(page.contains("also silences 1 alert that the group did not show"), hidden);
-        assert_eq!(page.contains("later ones like them are silenced too"), size > 200);
-        assert_eq!(submit(&browser, &page).await.status, 303);
+        assert_eq!(browser.page(&path).await.contains("id=\"ed\""), size <= 200, "a form without a choice");
+        let next = resolved("/silences/new", &submit(&browser, &page).await.location.unwrap());
         let all = [alert("ledger", "0"), alert("ledger", "new"), alert("db", "db")];
         assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, later, hidden], "{size} {scope}");
+
+        let (action, undo) = fields(&browser.page(&next).await, "silences/expire");
+        browser.post(&resolved(&next, &action), &undo).await;
+        assert_eq!(browser.silences(State::Active), [""; 0], "{size} {scope}");
     }
+}
+
+#[tokio::test]
+async fn a_selection_past_the_limit_is_reported() {
+    let browser = Browser::new();
+    crate::ui::testing::post_many(&browser.api, "A", 201).await;
+    let picks: Vec<_> =
+        browser.api.alerts.snapshot().iter().map(|entry| format!("pick={}", entry.fingerprint())).collect();
+    let page = browser.page(&format!("/silences/new?{}", picks.join("&"))).await;
+    assert!(page.contains("Only the first 200") && page.contains("Silences 200 alerts now"), "{page}");
 }
 
 #[tokio::test]
