@@ -105,7 +105,13 @@ impl Preview {
             let k = tally.by_line.get(index).copied().unwrap_or_default();
             line.effect = match (line.on, &line.error) {
                 (_, Some(_)) => String::new(),
-                (true, _) if k == 0 => String::new(),
+                (true, _) if k == 0 => {
+                    if n > 0 && chosen > 1 {
+                        "not needed now".to_owned()
+                    } else {
+                        String::new()
+                    }
+                }
                 (true, _) => format!("would be {} without it", number(n + k)),
                 (false, _) if k == n => "no difference".to_owned(),
                 (false, _) => format!("narrows to {}", number(k)),

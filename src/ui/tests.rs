@@ -283,6 +283,7 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
     let names = "__label_names__=~|alertname|dc|instance|zone";
     assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1", "zone=z", names]);
     assert!(one.contains("Silences 1 alert now"));
+    assert_eq!(one.matches("class=\"w\">not needed now").count(), 4, "all lines but the instance");
     let two = browser.page(&format!("/silences/new?pick={}&pick={}", fingerprint("i.1"), fingerprint("i.2"))).await;
     assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z", names]);
     assert!(two.contains("Silences 2 alerts now"));
