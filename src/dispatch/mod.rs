@@ -295,6 +295,12 @@ impl Dispatcher {
         self.0.deliveries.failing()
     }
 
+    /// The group's integrations to which one of `alerts` was due and not delivered, and since when. Survives a restart.
+    #[must_use]
+    pub fn missed_deliveries(&self, group: &GroupSnapshot, alerts: &[&Labels]) -> Vec<(LogKey, Time)> {
+        self.0.inspector.missed(group, alerts)
+    }
+
     /// The status of each integration of the group's receiver, in the order of the configuration.
     #[must_use]
     pub fn integration_statuses(&self, group: &GroupSnapshot) -> Vec<IntegrationStatus> {

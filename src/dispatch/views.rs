@@ -7,7 +7,7 @@ use crate::{
     alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
     clock::Time,
     config::model::{Receiver, Route},
-    nflog::{AlertHash, LogEntry, Nflog, Writer},
+    nflog::{AlertHash, History, LogEntry, LogKey, Nflog, Writer},
     notify::{Peer, mute::Suppression, peer::claims},
 };
 
@@ -48,6 +48,14 @@ pub struct IntegrationStatus {
     /// When the requested alert was last notified as firing, and as resolved.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,
+}
+
+impl IntegrationStatus {
+    /// When the requested alert was last notified as firing, unless a resolution has followed.
+    #[must_use]
+    pub fn notified_firing(&self) -> Option<Time> {
+        self.fired.filter(|fired| self.resolved < Some(*fired))
+    }
 }
 
 /// A delivery in progress.
@@ -194,6 +202,17 @@ impl Inspector {
         let integrations = snapshot.group.lock().route.integrations.clone();
         let hash = alert.map(AlertHash::of);
         integrations.iter().map(|integration| self.status(snapshot, integration, hash)).collect()
+    }
+
+    pub fn missed(&self, snapshot: &GroupSnapshot, alerts: &[&Labels]) -> Vec<(LogKey, Time)> {
+        let integrations = snapshot.group.lock().route.integrations.clone();
+        let missed = |integration: &Arc<IntegrationInfo>| {
+            let key = integration.log_key(&snapshot.key);
+            let entry = self.nflog.peek(&key)?;
+            let histories = alerts.iter().filter_map(|alert| entry.history(AlertHash::of(alert)));
+            Some((key, histories.filter_map(History::undelivered_since).min()?))
+        };
+        integrations.iter().filter_map(missed).collect()
     }
 
     fn status(

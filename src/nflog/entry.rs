@@ -173,6 +173,12 @@ impl History {
         self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
     }
 
+    /// [`Self::missed`], unless a notification has followed.
+    #[must_use]
+    pub fn undelivered_since(&self) -> Option<Time> {
+        self.missed.filter(|missed| self.last_notified() < Some(*missed))
+    }
+
     /// When the alert was last notified or missed.
     fn last_noted(&self) -> Option<Time> {
         self.last_notified().max(self.missed)

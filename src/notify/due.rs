@@ -134,8 +134,7 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
 
 /// For a resolved alert that the receiver does not know as firing: due only if its firing was due and not delivered.
 fn if_missed(fact: &Fact, history: &History, otherwise: Standing) -> Standing {
-    let missed = fact.was_due
-        || history.missed.is_some_and(|missed| history.last_notified().is_none_or(|notified| notified < missed));
+    let missed = fact.was_due || history.undelivered_since().is_some();
     if missed && !fact.muted { Standing::Due } else { otherwise }
 }
 

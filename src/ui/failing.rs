@@ -15,6 +15,7 @@ use super::{
 use crate::{
     clock::Time,
     dispatch::{DeliveryStatus, Dispatcher},
+    nflog::LogKey,
 };
 
 /// Receivers that the headline names.
@@ -32,10 +33,11 @@ pub struct FailingReceiver {
 /// The failing receivers, oldest failure first. Also sets [`Group::failure`].
 pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]) -> Vec<FailingReceiver> {
     let mut deliveries = dispatcher.failing_deliveries();
+    deliveries.extend(groups.iter().flat_map(|group| from_before_restart(dispatcher, group, alerts)));
     if deliveries.is_empty() {
         return Vec::new();
     }
-    // Those that are only queued have no error, and come last.
+    // Those that were not tried yet come last.
     deliveries.sort_by_key(|(_, status)| (status.failures == 0, status.since));
     let mut receivers: BTreeMap<&str, (FailingReceiver, HashSet<usize>)> = BTreeMap::new();
     let mut by_group = HashMap::new();
@@ -62,6 +64,25 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
         .collect();
     found.sort_by_key(|receiver| receiver.since.timestamp());
     found
+}
+
+/// Undelivered notifications of restored alerts. No attempt is made until the alerts are confirmed, so only the log
+/// knows of them.
+fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
+    let members = group.members.iter().filter_map(|at| alerts.get(*at));
+    let (labels, deadlines): (Vec<_>, Vec<_>) = members
+        .filter(|alert| group.state(alert) == AlertState::Active)
+        .filter_map(|alert| Some((alert.labels(), alert.unconfirmed_until?)))
+        .unzip();
+    let Some(deadline) = deadlines.into_iter().min() else { return Vec::new() };
+    let status = |since| DeliveryStatus {
+        since,
+        failures: 0,
+        error: Some("after its restart, this node waits for the alert to be posted again".to_owned()),
+        next_try: Some(deadline.max(group.info.next_flush)),
+        is_running: false,
+    };
+    dispatcher.missed_deliveries(&group.info, &labels).into_iter().map(|(key, since)| (key, status(since))).collect()
 }
 
 /// An integration's error as the pages word it. The log and the API keep Alertmanager's text.

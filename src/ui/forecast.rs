@@ -45,6 +45,8 @@ pub fn after_silence(cx: &Context<'_>, dispatcher: &Dispatcher, alerts: &[Releas
         let info = &group.info;
         let repeat = next_repeat(dispatcher, group, alerts, end);
         let at = first_flush(info.next_flush, delta(info.route.group_interval), repeat.unwrap_or(end));
+        let unconfirmed_until = alerts.iter().map(|(alert, _)| alert.unconfirmed_until).min().flatten();
+        let at = at.max(unconfirmed_until.unwrap_or(at));
         let outcome = match repeat {
             _ if is_muted(cx.config, &info.route, at) => Outcome::Muted,
             Some(_) => Outcome::Repeat,
@@ -93,8 +95,7 @@ fn next_repeat(dispatcher: &Dispatcher, group: &Group, alerts: &[Released<'_>], 
     let mut last = None;
     for (alert, start) in alerts {
         for integration in dispatcher.integration_statuses_for(&group.info, Some(alert.labels())) {
-            let notified =
-                integration.fired.filter(|fired| integration.resolved.is_none_or(|resolved| resolved < *fired))?;
+            let notified = integration.notified_firing()?;
             if end - notified.max(*start) >= delta(route.group_interval) {
                 return None;
             }

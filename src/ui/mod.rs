@@ -231,7 +231,7 @@ impl Ui {
             (Endpoint::Group, None) => alerts::group_rows(cx, dispatcher),
             (Endpoint::Live, None) => live::fragment(cx, dispatcher),
             (Endpoint::Suggest, None) => suggest::fragment(cx),
-            (Endpoint::Silences, None) => silences::list_page(cx, silences, decisions).await,
+            (Endpoint::Silences, None) => silences::list_page(cx, silences, decisions, dispatcher).await,
             (Endpoint::Silence(id), None) => silences::detail_page(cx, silences, decisions, dispatcher, id).await,
             (Endpoint::NewSilence, None) => editor::page(cx, silences, dispatcher, None),
             (Endpoint::NewSilence, Some(trusted)) => editor::save(cx, silences, dispatcher, None, trusted).await,

@@ -45,6 +45,8 @@ pub struct SilenceView {
     pub plain: String,
     pub matchers: Vec<Html>,
     pub effect: Html,
+    /// On the list, if it ends soon: who is notified then.
+    pub forecast: Html,
     pub comment: Html,
     pub author: Html,
     pub made: Moment,
@@ -143,6 +145,7 @@ impl SilenceView {
             plain: shown_text(&cut(if comment.is_empty() { silence.id.as_str() } else { comment }, 60)),
             matchers: matchers(silence),
             effect: effect(request, snapshot, silence, state, effects, history),
+            forecast: Html::default(),
             comment: if comment.is_empty() {
                 Html("<span class=\"dim\">no comment</span>".into())
             } else {
@@ -165,6 +168,22 @@ impl SilenceView {
             is_alone: false,
         }
     }
+}
+
+fn ends_soon(request: &PageRequest, silence: &Silence) -> bool {
+    forecast::latest_end(silence) - request.time.now <= SOON
+}
+
+fn silenced<'s>(snapshot: &'s Snapshot, silence: &Silence) -> Vec<&'s ShownAlert> {
+    snapshot.alerts.iter().filter(|alert| alert.silenced_by.contains(&silence.id)).collect()
+}
+
+/// Who is notified of `alerts` when their silence ends.
+fn after_end(cx: &Context<'_>, dispatcher: &Dispatcher, silence: &Silence, alerts: &[&ShownAlert]) -> Html {
+    let end = forecast::latest_end(silence);
+    let released = alerts.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, Some(&silence.id), end));
+    let released: Vec<_> = released.map(|alert| (*alert, silence.starts_at)).collect();
+    forecast::after_silence(cx, dispatcher, &released, end)
 }
 
 fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
@@ -221,7 +240,7 @@ fn effect(
                 return Html(format!("<span class=\"warn\">{} silences nothing now</span>{before}", Icon("warn", "f")));
             }
             let words = list(n, format!("silences <b>{}</b> now", number(n)));
-            let soon = if forecast::latest_end(silence) - request.time.now <= SOON {
+            let soon = if ends_soon(request, silence) {
                 format!("; <span class=\"warn\">{} ends soon</span>", Icon("wait", ""))
             } else {
                 String::new()
@@ -260,7 +279,7 @@ fn has_text(silence: &Silence, text: &str) -> bool {
         || matchers.any(|matcher| contains(&matcher.to_string(), text))
 }
 
-pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader) -> Answer {
+pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let state = wanted_state(request);
     let texts: Vec<String> =
@@ -299,7 +318,13 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         if state == State::Pending { LastSilenced::default() } else { LastSilenced::query(decisions, idle).await };
     let shown: Vec<SilenceView> = on_page
         .iter()
-        .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
+        .map(|(silence, state)| {
+            let mut view = SilenceView::of(request, snapshot, silence, *state, &effects, &history);
+            if effects.get(&silence.id).0 > 0 && ends_soon(request, silence) {
+                view.forecast = after_end(cx, dispatcher, silence, &silenced(snapshot, silence));
+            }
+            view
+        })
         .collect();
     let chips = texts.iter().enumerate().map(|(index, text)| {
         let mut rest = texts.clone();
@@ -349,7 +374,7 @@ pub async fn detail_page(
     let mut view = SilenceView::of(request, snapshot, &silence, state, &effects, &history);
     view.is_alone = true;
     let mut alerts: Vec<&ShownAlert> = match state {
-        State::Active => snapshot.alerts.iter().filter(|alert| alert.silenced_by.contains(&silence.id)).collect(),
+        State::Active => silenced(snapshot, &silence),
         State::Pending => matching(snapshot, &silence),
         State::Expired => Vec::new(),
     };
@@ -372,11 +397,8 @@ pub async fn detail_page(
         State::Pending => format!("Would silence {} now", count(alerts.len(), "alert", "alerts")),
         State::Expired => "Silences nothing any more".to_owned(),
     };
-    let end = forecast::latest_end(&silence);
-    let released = alerts.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, Some(&silence.id), end));
-    let released: Vec<_> = released.map(|alert| (*alert, silence.starts_at)).collect();
     let page = SilencePage {
-        forecast: forecast::after_silence(cx, dispatcher, &released, end),
+        forecast: after_end(cx, dispatcher, &silence, &alerts),
         layout: cx.layout(Tab::Silences, format!("Silence: {}", view.plain)),
         facts: facts(request, &silence, state, &history),
         rows: rows.collect(),

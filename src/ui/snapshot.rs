@@ -48,6 +48,8 @@ pub struct ShownAlert {
     pub entry: Arc<Entry>,
     pub severity: Severity,
     pub starts_at: Time,
+    /// After a restart or a pause, it causes no notification before this time unless it is posted again.
+    pub unconfirmed_until: Option<Time>,
     pub silenced_by: Vec<SilenceId>,
     /// One of its silences is an acknowledgement.
     pub is_acknowledged: bool,
@@ -207,6 +209,7 @@ impl Snapshot {
                 snapshot.alerts.push(ShownAlert {
                     severity: Severity::of(entry.labels()),
                     starts_at,
+                    unconfirmed_until: entry.unconfirmed_until().filter(|until| *until > now),
                     silenced_by: sources.silences.silenced_by(fingerprint, entry.labels(), now),
                     is_acknowledged: false,
                     inhibited_by: inhibitor.inhibited_by(entry.labels(), now),

@@ -239,10 +239,10 @@ impl Explanation<'_> {
 
     /// The time of the last firing notification, and all integrations that got one, as HTML.
     fn notified(&self) -> Option<(Time, String)> {
-        let last = self.integrations().filter_map(|(_, integration)| integration.fired).max()?;
+        let last = self.integrations().filter_map(|(_, integration)| integration.notified_firing()).max()?;
         let names = self
             .integrations()
-            .filter(|(_, integration)| integration.fired.is_some())
+            .filter(|(_, integration)| integration.notified_firing().is_some())
             .map(|(group, integration)| integration_name(group, integration));
         Some((last, listing(names)))
     }
@@ -259,9 +259,9 @@ impl Explanation<'_> {
         let (mut receivers, mut texts) = (Vec::new(), Vec::new());
         for (group, _) in &self.groups {
             let Some(delivery) = &group.failure else { continue };
-            let tries = match delivery.failures {
-                0 => "queued behind failed tries".to_owned(),
-                n => count(n as usize, "failed try", "failed tries"),
+            let (tries, cause) = match delivery.failures {
+                0 => ("queued".to_owned(), "Reason"),
+                n => (count(n as usize, "failed try", "failed tries"), "Last error"),
             };
             let next = delivery
                 .next_try
@@ -269,7 +269,7 @@ impl Explanation<'_> {
                 .map(|at| format!(" The next try is at {}.", time.clock(at)));
             receivers.push(Shown(&group.info.receiver.name).to_string());
             texts.push(Html(format!(
-                "<bdi>{}</bdi>: {tries} since {}. Last error: <b>{}</b>.{}",
+                "<bdi>{}</bdi>: {tries} since {}. {cause}: <b>{}</b>.{}",
                 Shown(&group.info.receiver.name),
                 time.short(delivery.since),
                 Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
@@ -300,7 +300,7 @@ impl Explanation<'_> {
                 let interval = delta(group.info.route.repeat_interval);
                 let last = integrations
                     .iter()
-                    .filter(|each| each.fired.is_some())
+                    .filter(|each| each.notified_firing().is_some())
                     .filter_map(|each| each.last_notified.map(|(at, _)| at))
                     .max()?;
                 let repeat = forecast::repeat_after(self.cx.config, group, last)?;
@@ -329,15 +329,18 @@ impl Explanation<'_> {
                 texts: vec![Html("Its route ends at a receiver that notifies nobody.".to_owned())],
             };
         }
-        let texts = next
-            .map(|at| vec![Html(format!("The next check of its group is at {}.", time.clock(at)))])
-            .unwrap_or_default();
-        Verdict {
-            class: " w",
-            icon: Icon("wait", "warn"),
-            title: Html("Not notified yet: its group waits.".to_owned()),
-            texts,
-        }
+        let (title, text) = match shown.unconfirmed_until {
+            Some(until) => (
+                "Not notified yet: it may have resolved while this node was down.",
+                Some(format!("The node waits until {} for it to be posted again.", time.clock(until))),
+            ),
+            None => (
+                "Not notified yet: its group waits.",
+                next.map(|at| format!("The next check of its group is at {}.", time.clock(at))),
+            ),
+        };
+        let texts = Vec::from_iter(text.map(Html));
+        Verdict { class: " w", icon: Icon("wait", "warn"), title: Html(title.to_owned()), texts }
     }
 
     fn suppressed(&self, shown: &ShownAlert) -> Verdict {
@@ -567,7 +570,7 @@ impl Explanation<'_> {
                     integration.kind,
                     integration.index
                 );
-                notified |= integration.fired.is_some();
+                notified |= integration.notified_firing().is_some();
                 if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
                     failed = true;
                     texts.push(Html(format!(

@@ -44,6 +44,13 @@ fn see(server: &Server, path: &str, text: &str) -> String {
     })
 }
 
+/// Checks the time that follows `html`.
+fn assert_in_four_hours(page: &str, html: &str) {
+    let at = page.split(&format!("{html}<time datetime=\"")).nth(1).unwrap().split('"').next().unwrap();
+    let minutes = (at.parse::<DateTime<Utc>>().unwrap() - Utc::now()).num_minutes();
+    assert!((238..=240).contains(&minutes), "{minutes}");
+}
+
 #[test]
 fn all_receivers_of_an_alert_are_named() {
     // 401 is not retried before the next flush.
@@ -64,12 +71,47 @@ fn names_all_receivers(status_of_mail: u16) {
 }
 
 #[test]
+fn an_undelivered_alert_stays_in_the_headline_after_a_restart() {
+    let (pager, mail) = (Hook::start(), Hook::start());
+    mail.answer(500);
+    let dir = dir_with(&config(&pager, &mail));
+    let server = Server::start(dir.path(), &[]);
+    let why = format!("/why/{}", fire(&server));
+    see(&server, &why, ": pager (webhook/0). Not delivered to mail.");
+    server.stop();
+
+    let server = Server::start(dir.path(), &[]);
+    see(&server, "/alerts", "Not delivered to 1 receiver since");
+    see(&server, &why, "waits for the alert to be posted again. The next try is at");
+    mail.answer(200);
+    fire(&server);
+    see(&server, &why, "pager (webhook/0), mail (webhook/0).");
+    assert!(!server.text("/alerts").contains("Not delivered"));
+}
+
+#[test]
+fn an_alert_that_fires_again_is_not_shown_as_notified() {
+    let (pager, mail) = (Hook::start(), Hook::start());
+    let dir = dir_with(&config(&pager, &mail));
+    let server = Server::start(dir.path(), &[]);
+    let why = format!("/why/{}", fire(&server));
+    see(&server, &why, "pager (webhook/0), mail (webhook/0).");
+    server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": Utc::now().to_rfc3339()}]));
+    mail.wait("the resolution", |received| (received.len() == 2).then_some(()));
+    mail.answer(500);
+    fire(&server);
+    see(&server, &why, ": pager (webhook/0). Not delivered to mail.");
+}
+
+#[test]
 fn the_end_of_a_silence_notifies_as_predicted() {
     let (pager, mail) = (Hook::start(), Hook::start());
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
     see(&server, &format!("/why/{alert}"), "pager (webhook/0), mail (webhook/0).");
+    let page = see(&server, &format!("/why/{alert}"), "pager: next repeat at");
+    assert_in_four_hours(&page, "next repeat at <b>");
     // Only a silence of at least `group_interval` causes a notification at its end.
     let repeat = "pager was already notified and gets a repeat at";
     see(&server, &format!("/silences/new?from={alert}&for=30m"), repeat);
@@ -83,9 +125,8 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     let path = format!("/silences/{id}");
     see(&server, &format!("/why/{alert}"), repeat);
     let page = see(&server, &format!("{path}/expire"), "mail is notified at");
-    let at = page.split("gets a repeat at <time datetime=\"").nth(1).unwrap().split('"').next().unwrap();
-    let minutes = (at.parse::<DateTime<Utc>>().unwrap() - Utc::now()).num_minutes();
-    assert!((238..=240).contains(&minutes), "{minutes}");
+    assert_in_four_hours(&page, "gets a repeat at ");
+    assert_in_four_hours(&see(&server, "/silences", "mail is notified at"), "gets a repeat at ");
 
     mail.wait("mail is notified again", |received| (received.len() == 2).then_some(()));
     see(&server, &format!("{path}?done=expired&id={id}"), repeat);
