@@ -1,6 +1,6 @@
 //! Runs one attempt: gets a permit, calls the integration, and writes the notification log.
 
-use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc};
+use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use tokio::{
@@ -20,8 +20,12 @@ use super::{
 use crate::{
     clock::{Clock, Time},
     nflog::Nflog,
-    notify::{FailureReason, Notification, NotifyError, Progress, Receipt, retry},
+    notify::{FailureReason, NotifyError, Progress, Receipt, retry},
 };
+
+/// A request without an answer for this long is logged as missed, in case the process is killed. Faster ones are spared
+/// the write.
+const SLOW_REQUEST: Duration = Duration::from_secs(1);
 
 pub(super) struct Sender {
     clock: Clock,
@@ -84,7 +88,7 @@ impl Sender {
             Reporter::request_skipped(target, request);
             return self.delivered(target, content, (sent, sent), Receipt::default());
         }
-        let call = || self.call(target, notification, permit, &cancel, began);
+        let call = || self.call(target, &content, permit, &cancel, (sent, began));
         match self.reporter.request(target, request, &content, call).await {
             Response::Accepted(receipt) => self.delivered(target, content, (sent, self.clock.now()), receipt),
             Response::Failed(failure) => {
@@ -102,11 +106,12 @@ impl Sender {
     async fn call(
         &self,
         target: &Target,
-        notification: &Notification,
+        content: &Content,
         mut permit: Permit,
         cancel: &Notify,
-        began: Instant,
+        (sent, began): (Time, Instant),
     ) -> Response {
+        let notification = &content.notification;
         let mut answer = pin!(async {
             tokio::select! {
                 biased;
@@ -115,7 +120,11 @@ impl Sender {
                 () = self.abandoned() => None,
             }
         });
-        let mut in_time = timeout_at(began + permit.limit(), &mut answer).await;
+        let mut in_time = timeout_at(began + SLOW_REQUEST.min(permit.limit()), &mut answer).await;
+        if in_time.is_err() {
+            log_notes::missed(&self.nflog, &target.key, content.firing(), sent);
+            in_time = timeout_at(began + permit.limit(), &mut answer).await;
+        }
         if in_time.is_err() && permit.limit() < retry::ATTEMPT_LIMIT_MAX && notification.handed_over.is_set() {
             permit.extend(target, retry::ATTEMPT_LIMIT_MAX);
             in_time = timeout_at(began + permit.limit(), answer).await;

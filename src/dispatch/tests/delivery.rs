@@ -24,6 +24,18 @@ async fn the_whole_back_off_is_waited_after_a_slow_failure() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_request_is_logged_as_missed_until_it_is_answered() {
+    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+    w.hook(0).script([Answer::AcceptAfter(3.0)]);
+    w.fire(&["a"]);
+    for (at, missed) in [(0.5, 0), (1.5, 1), (3.5, 0)] {
+        w.at(at).await;
+        let group = &w.dispatcher.group_snapshots(w.time(at))[0];
+        assert_eq!(w.dispatcher.missed_deliveries(group, &[group.entries[0].labels()]).len(), missed, "at {at} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_error_is_retried_until_it_succeeds_as_one_notification() {
     let w = World::new(Setup::new(0.0, 5.0, 3600.0));
     w.hook(0).script([Answer::Status(500), Answer::Status(503)]);
