@@ -134,20 +134,21 @@ impl Form {
         }
         let ids = selection::fingerprints(request.query.all("from").chain(request.query.all("pick")));
         let selected: Vec<&ShownAlert> = ids.iter().filter_map(|id| snapshot.find(*id)).collect();
-        match (&*selected, selection::exact_lines(snapshot, &selected)) {
-            ([], _) => (form.lines, form.lead) = Lines::from_query(&request.query, mode),
-            ([alert], Some(lines)) => {
-                form.lines = lines;
-                form.scopes = selection::scopes(cx, alert, &mut form.lines);
-                let name = alert_summary(alert.labels());
-                form.lead = Html(format!("From <b><bdi>{}</bdi></b>. Untick a line to silence more.", Shown(&name)));
+        let source = match *selected {
+            [] => {
+                (form.lines, form.lead) = Lines::from_query(&request.query, mode);
+                return form;
             }
-            (_, Some(lines)) => {
-                form.lines = lines;
-                form.lead =
-                    Html(format!("Only the {} selected alerts. Untick a line to silence more.", selected.len()));
+            [alert] => format!("<b><bdi>{}</bdi></b>", Shown(&alert_summary(alert.labels()))),
+            _ => format!("{} selected alerts", selected.len()),
+        };
+        let (scopes, lines) = selection::scopes(cx, &selected);
+        form.scopes = scopes;
+        match lines {
+            Some(lines) => {
+                (form.lines, form.lead) = (lines, Html(format!("From {source}. Untick a line to silence more.")))
             }
-            (_, None) => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
+            None => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
         }
         if request.query.all("pick").count() > SELECTED_MAX {
             let text =

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     context::Context,
     filter::Filter,
-    html::{count, cut, shown_text},
+    html::{count, cut, listing, shown_text},
     lines::{Line, Lines, alternatives},
     snapshot::{ShownAlert, Snapshot},
 };
@@ -40,12 +40,16 @@ pub fn fingerprints<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<Fingerprint
     all.into_iter().map(Fingerprint).collect()
 }
 
+/// The values of each label that any of the alerts has.
+fn values_by_name<'a>(alerts: &[&'a ShownAlert]) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
+    let names: BTreeSet<&str> = alerts.iter().flat_map(|alert| alert.labels().names()).collect();
+    names.into_iter().map(|name| (name, alerts.iter().map(|alert| value(alert, name)).collect())).collect()
+}
+
 /// Lines for all labels of `selected`, which has no duplicates. `None` if they would also match a combination of values
 /// that was not selected; each alert then needs a silence of its own.
 pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Lines> {
-    let names: BTreeSet<&str> = selected.iter().flat_map(|alert| alert.labels().names()).collect();
-    let values: BTreeMap<&str, BTreeSet<&str>> =
-        names.into_iter().map(|name| (name, selected.iter().map(|alert| value(alert, name)).collect())).collect();
+    let values = values_by_name(selected);
     let combinations = values.values().try_fold(1usize, |product, values| product.checked_mul(values.len()))?;
     // A silence needs a matcher that an alert without the label fails.
     if combinations != selected.len() || values.values().all(|values| values.contains("")) {
@@ -76,52 +80,55 @@ pub fn shared_lines(selected: &[&ShownAlert], filter: &Filter) -> Option<Lines> 
     Some(Lines(shared.chain(Lines::of_matchers(&needed).0).collect()))
 }
 
-/// The choices for one alert, narrowest first. Ticks `lines`, its exact lines, as the URL's `scope` asks.
-pub fn scopes(cx: &Context<'_>, alert: &ShownAlert, lines: &mut Lines) -> Vec<Scope> {
+/// The choices for selected alerts, narrowest first, and the lines of the one that the URL's `scope` names. Without
+/// lines, each alert needs a silence of its own.
+pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option<Lines>) {
     let request = cx.request;
-    let labels = alert.labels();
-    let ticks = |keeps: fn(&str) -> bool| -> Vec<bool> {
-        lines.0.iter().map(|line| !line.value.is_empty() && !line.limits_label_names() && keeps(&line.name)).collect()
+    let (values, exact) = (values_by_name(selected), exact_lines(cx.snapshot, selected));
+    let all = exact.clone().unwrap_or_else(|| {
+        Lines(values.iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values.clone()))).collect())
+    });
+    let only = |keeps: fn(&str) -> bool| {
+        let is_on = |line: &Line| values.contains_key(&*line.name) && keeps(&line.name);
+        Some(Lines(all.0.iter().map(|line| Line { on: is_on(line), ..line.clone() }).collect()))
     };
-    let mut choices = vec![("alert", "Only this alert".to_owned(), vec![true; lines.0.len()])];
-    if let Some(service) = SERVICE_LABELS.iter().find_map(|name| labels.get(name)) {
+    // The values of a label that all alerts have.
+    let listed = |name: &str| {
+        let values = values.get(name).filter(|values| !values.contains(""))?;
+        Some(listing(values.iter().map(|value| cut(value, 40))))
+    };
+    let (alone, subject) =
+        if selected.len() == 1 { ("Only this alert", "This alert") } else { ("Only these alerts", "These alerts") };
+    let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
+    if let Some(service) = SERVICE_LABELS.into_iter().find_map(listed) {
         choices.push((
             "service",
-            format!("This alert for all of {}", cut(service, 40)),
-            ticks(|name| !REPLICA_LABELS.contains(&name)),
+            format!("{subject} for all of {service}"),
+            only(|name| !REPLICA_LABELS.contains(&name)),
         ));
     }
-    if let Some(name) = labels.get("alertname") {
-        let within = labels.get("namespace").or_else(|| labels.get("cluster"));
-        let within = within.map(|value| format!(" in {}", cut(value, 40))).unwrap_or_default();
-        choices.push((
-            "name",
-            format!("Everything named {}{within}", cut(name, 40)),
-            ticks(|name| NAME_LABELS.contains(&name)),
-        ));
+    if let Some(name) = listed("alertname") {
+        let within = listed("namespace").or_else(|| listed("cluster")).map(|values| format!(" in {values}"));
+        let text = format!("Everything named {name}{}", within.unwrap_or_default());
+        choices.push(("name", text, only(|name| NAME_LABELS.contains(&name))));
     }
     choices.dedup_by(|a, b| a.2 == b.2);
 
     let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
-    let editor = request
-        .to("silences/new")
-        .with("from", &alert.entry.fingerprint().to_string())
-        .with("back", &request.back_field());
-    let mut scopes = Vec::new();
-    for (index, (id, text, ticks)) in choices.iter().enumerate() {
-        if index == chosen {
-            lines.0.iter_mut().zip(ticks).for_each(|(line, on)| line.on = *on);
-        }
-        let ticked: Vec<(usize, &Line)> = lines.0.iter().enumerate().filter(|(at, _)| ticks[*at]).collect();
-        let matching = matched(cx, ticked.iter().map(|(_, line)| *line));
-        scopes.push(Scope {
+    let ids = selected.iter().map(|alert| alert.entry.fingerprint().to_string());
+    let editor =
+        ids.fold(request.to("silences/new"), |to, id| to.with("from", &id)).with("back", &request.back_field());
+    let scopes = choices.iter().enumerate().map(|(index, (id, text, lines))| {
+        let matching = lines.as_ref().map_or(selected.len(), |lines| matched(cx, lines.chosen()));
+        let ticked = lines.iter().flat_map(|lines| &lines.0).enumerate().filter(|(_, line)| line.on);
+        Scope {
             text: format!("{} ({})", shown_text(text), count(matching, "alert", "alerts")),
             href: editor.clone().with("scope", id).done(),
-            ticks: Some(ticked.iter().map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
+            ticks: exact.is_some().then(|| ticked.map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
             is_chosen: index == chosen,
-        });
-    }
-    scopes
+        }
+    });
+    (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
 }
 
 /// The number of alerts that match all of `lines`.

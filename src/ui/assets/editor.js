@@ -102,7 +102,7 @@ function keepEndCurrent(form) {
   });
 }
 
-// The scopes of a group load another form, which gets the comment and the duration in its URL.
+// Some scopes load another form, which gets the comment and the duration in its URL.
 function carryInputToScopes(form) {
   form.addEventListener('input', () => {
     const minutes = Number($('[name=d]:checked').dataset.minutes);

@@ -43,6 +43,22 @@ async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
 }
 
 #[tokio::test]
+async fn several_alerts_have_the_same_scopes() {
+    let pod = |deployment, pod| [("alertname", "CrashLoop"), ("deployment", deployment), ("pod", pod), ("node", pod)];
+    let all = [pod("api", "1"), pod("api", "2"), pod("api", "3"), pod("db", "4")];
+    for (text, silenced) in
+        [("Only these alerts", 2), ("These alerts for all of api", 3), ("Everything named CrashLoop", 4)]
+    {
+        let browser = Browser::new();
+        browser.post_labels(&[&all[0], &all[1], &all[2], &all[3], &[("alertname", "Other")]]).await;
+        let page = browser.page(&editor_path("pick", &[&all[0], &all[1]])).await;
+        let link = links(page.split_once(&format!("{text} ({silenced} alerts)")).unwrap().0).pop().unwrap();
+        assert_eq!(submit(&browser, &browser.page(&resolved("/silences/new", &link)).await).await.status, 303);
+        assert_eq!(all.iter().filter(|pairs| is_silenced(&browser, *pairs)).count(), silenced);
+    }
+}
+
+#[tokio::test]
 async fn an_alert_with_further_labels_is_not_silenced() {
     let browser = Browser::new();
     let (selected, other) = ([("alertname", "A")], [("alertname", "A"), ("disk", "b")]);
