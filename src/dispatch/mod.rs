@@ -295,10 +295,10 @@ impl Dispatcher {
         self.0.deliveries.failing()
     }
 
-    /// The group's integrations to which one of `alerts` was due and not delivered, and since when. Survives a restart.
+    /// The log entry of each integration of the group's receiver.
     #[must_use]
-    pub fn missed_deliveries(&self, group: &GroupSnapshot, alerts: &[&Labels]) -> Vec<(LogKey, Time)> {
-        self.0.inspector.missed(group, alerts)
+    pub fn log_entries(&self, group: &GroupSnapshot) -> Vec<(LogKey, Option<Arc<LogEntry>>)> {
+        self.0.inspector.log_entries(group)
     }
 
     /// The status of each integration of the group's receiver, in the order of the configuration.

@@ -7,7 +7,7 @@ use crate::{
     alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
     clock::Time,
     config::model::{Receiver, Route},
-    nflog::{AlertHash, History, LogEntry, LogKey, Nflog, Writer},
+    nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
     notify::{Peer, mute::Suppression, peer::claims},
 };
 
@@ -204,15 +204,10 @@ impl Inspector {
         integrations.iter().map(|integration| self.status(snapshot, integration, hash)).collect()
     }
 
-    pub fn missed(&self, snapshot: &GroupSnapshot, alerts: &[&Labels]) -> Vec<(LogKey, Time)> {
+    pub fn log_entries(&self, snapshot: &GroupSnapshot) -> Vec<(LogKey, Option<Arc<LogEntry>>)> {
         let integrations = snapshot.group.lock().route.integrations.clone();
-        let missed = |integration: &Arc<IntegrationInfo>| {
-            let key = integration.log_key(&snapshot.key);
-            let entry = self.nflog.peek(&key)?;
-            let histories = alerts.iter().filter_map(|alert| entry.history(AlertHash::of(alert)));
-            Some((key, histories.filter_map(History::undelivered_since).min()?))
-        };
-        integrations.iter().filter_map(missed).collect()
+        let keys = integrations.iter().map(|integration| integration.log_key(&snapshot.key));
+        keys.map(|key| (key.clone(), self.nflog.peek(&key))).collect()
     }
 
     fn status(

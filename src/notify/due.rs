@@ -272,16 +272,20 @@ fn is_repeat_due(
             fires && matches!(entry.status(fact.hash), LastStatus::Fired(status) if lifted(place, status.sent))
         })
     };
-    is_repeat_over(entry, tick, terms) || lifted.is_some_and(any_back)
+    // The first test spares idle groups a pass over the entry.
+    let is_over = plus(entry.due_at, terms.repeat_interval) <= tick
+        && repeat_at(entry, terms.group_interval, terms.repeat_interval) <= tick;
+    is_over || lifted.is_some_and(any_back)
 }
 
-/// Whether `repeat_interval` has elapsed at `tick`. It counts from the flush time of the newest notification, so that a
-/// slow receiver does not shift it, or from the request if that was late.
-fn is_repeat_over(entry: &LogEntry, tick: Time, terms: Terms) -> bool {
-    let is_over = plus(entry.due_at, terms.repeat_interval) <= tick;
-    let tolerance = ON_TIME.min(terms.group_interval / 2);
-    let left = entry.histories().flat_map(|(_, history)| sendings(history)).map(|(_, sent)| sent).max();
-    is_over && left.is_none_or(|sent| plus(sent, terms.repeat_interval) <= plus(tick, tolerance))
+/// When `repeat_interval` has elapsed. It counts from the flush time of the newest notification, so that a slow receiver
+/// does not shift it, or from the request if that was late.
+#[must_use]
+pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Duration) -> Time {
+    let tolerance = delta(ON_TIME.min(group_interval / 2));
+    let sent = entry.histories().flat_map(|(_, history)| sendings(history)).map(|(_, sent)| sent).max();
+    let late = sent.and_then(|sent| sent.checked_sub_signed(tolerance));
+    plus(late.map_or(entry.due_at, |late| late.max(entry.due_at)), repeat_interval)
 }
 
 fn plus(at: Time, interval: Duration) -> Time {

@@ -11,7 +11,8 @@ use super::{
 };
 use crate::{alert::Labels, clock::Time};
 
-const KEPT_FOR: TimeDelta = TimeDelta::hours(1);
+/// For this long after its end, a silence makes its alerts due again.
+pub const END_KEPT_FOR: TimeDelta = TimeDelta::hours(1);
 
 #[derive(Default)]
 pub(super) struct Ended {
@@ -32,7 +33,7 @@ impl Ended {
 
     /// Adds a silence that has ended, unless it ended too long before `now`.
     pub fn insert(&mut self, slot: Slot, silence: &Silence, now: Time) {
-        if silence.is_usable() && silence.ends_at >= now - KEPT_FOR {
+        if silence.is_usable() && silence.ends_at >= now - END_KEPT_FOR {
             let places = self.index.insert(slot, silence);
             self.places.insert((silence.ends_at, slot), places);
         }
@@ -47,7 +48,7 @@ impl Ended {
     /// Drops those that ended more than an hour before `now`.
     pub fn drop_old(&mut self, now: Time) {
         while let Some(first) = self.places.first_entry()
-            && first.key().0 < now - KEPT_FOR
+            && first.key().0 < now - END_KEPT_FOR
         {
             let ((_, slot), places) = first.remove_entry();
             self.index.remove(slot, &places);

@@ -246,6 +246,15 @@ impl Ledger {
         fitting.filter(|entry| entry.silence.silences_at(now)).map(|entry| Arc::clone(&entry.silence)).collect()
     }
 
+    /// See [`super::Silences::matching`].
+    pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        let mut slots = BTreeSet::new();
+        self.index.candidates(labels, 0, |slot, sets| slots.extend(fits(sets, labels).then_some(slot)));
+        self.ended.candidates(labels, |slot| slots.extend([slot]));
+        let silences = slots.iter().filter_map(|slot| self.records.get(slot)).map(|entry| &entry.silence);
+        silences.filter(|silence| silence.matches(labels)).cloned().collect()
+    }
+
     fn learn(&mut self, alert: Fingerprint, labels: &Labels, up_to: Slot, work: &mut Work) {
         let mut fitting: Vec<Slot> = match self.known.get(&alert) {
             Some(known) => known.slots.iter().copied().filter(|slot| self.is_indexed(*slot)).collect(),

@@ -25,6 +25,7 @@ use std::{
 };
 
 use chrono::TimeDelta;
+pub use ended::END_KEPT_FOR;
 pub use label_names::{LABEL_NAMES, limits_label_names, matches};
 pub use ledger::Counts;
 use ledger::{Ledger, Work};
@@ -532,6 +533,12 @@ impl Silences {
         let mut ids: Vec<SilenceId> = found.iter().map(|silence| silence.id.clone()).collect();
         ids.sort_unstable();
         ids
+    }
+
+    /// The silences that match these labels and are pending, active, or ended within [`END_KEPT_FOR`].
+    #[must_use]
+    pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        self.ledger().matching(labels)
     }
 
     /// Whether [`Silences::lifted`] can return a silence for any alert. Takes no lock.

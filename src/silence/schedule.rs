@@ -21,7 +21,7 @@ const SEARCH_DAYS: usize = 21;
 pub struct Days(u8);
 
 /// One occurrence of a schedule. The end is exclusive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Window {
     pub starts_at: Time,
     pub ends_at: Time,

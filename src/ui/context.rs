@@ -15,7 +15,7 @@ use super::{
     snapshot::Snapshot,
 };
 use crate::{
-    alert::matcher::ParseMode,
+    alert::{Labels, matcher::ParseMode},
     api::{Answer, ClusterStatus, Handles},
     clock::Time,
     config::Config,
@@ -45,6 +45,11 @@ impl<'a> Context<'a> {
     /// A silence in any state, as long as it is retained.
     pub fn silence(&self, id: &str) -> Option<Arc<Silence>> {
         self.handles.silences.get(id).map(|(silence, _)| silence)
+    }
+
+    /// See [`crate::silence::Silences::matching`].
+    pub fn matching_silences(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        self.handles.silences.matching(labels)
     }
 
     /// Whether writes to the disk fail.

@@ -130,7 +130,8 @@ fn error(decision: &Decision) -> Option<&str> {
     decision.attempt.as_ref()?.error.as_deref()
 }
 
-fn target(decision: &Decision) -> String {
+/// The receiver and integration, as HTML.
+pub fn target(decision: &Decision) -> String {
     match &decision.integration {
         Some(slot) => format!("<bdi>{}</bdi> {}/{}", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
         None => format!("<bdi>{}</bdi>", Shown(&decision.receiver)),

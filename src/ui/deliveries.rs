@@ -7,7 +7,7 @@ use super::{
     html::{Html, Icon, Shown, count, cut, number},
     list_query::View,
     rows::RowWriter,
-    snapshot::{Delivery, DeliveryState, Group},
+    snapshot::{Delivery, DeliveryState, Group, ShownAlert},
     times::LocalTime,
 };
 
@@ -38,8 +38,10 @@ pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
             unnamed += 1;
             continue;
         }
-        let groups = routed.chunk_by(|a, b| a.0.id == b.0.id).filter_map(|same| Some(same.first()?.0));
-        let deliveries = groups.map(|group| Delivery::of(writer.dispatcher, group, writer.snapshot.now, &writer.nodes));
+        let deliveries = routed.chunk_by(|a, b| a.0.id == b.0.id).filter_map(|same| {
+            let alerts = same.iter().filter_map(|(_, index)| Some(members.get(*index)?.alert));
+            Some(delivery(writer, same.first()?.0, alerts))
+        });
         let alerts = routed.iter().map(|(_, index)| index).collect::<HashSet<_>>().len();
         if let Some(delivery) = deliveries.min_by_key(urgency) {
             push(&mut out, writer, &delivery, (alerts < active).then_some(alerts));
@@ -51,13 +53,30 @@ pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
     Html(out)
 }
 
+/// The state of a routing group for some of its alerts, which may have joined since its last notification.
+fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Item = &'s ShownAlert>) -> Delivery {
+    let now = writer.snapshot.now;
+    let mut delivery = Delivery::of(writer.dispatcher, group, now, &writer.nodes);
+    if let DeliveryState::Notified { unsent, .. } = &mut delivery.kind {
+        let entries = writer.dispatcher.log_entries(&group.info);
+        let (sent, new): (Vec<&ShownAlert>, Vec<_>) = alerts
+            .partition(|alert| entries.iter().any(|(_, entry)| alert.notified_at(entry.as_deref(), now).is_some()));
+        *unsent = new.len();
+        if sent.is_empty() {
+            delivery.kind = DeliveryState::NotSent;
+        }
+    }
+    delivery
+}
+
 /// Of a receiver's routing groups, the one with the lowest value is shown.
 fn urgency(delivery: &Delivery) -> (u8, i64) {
     match delivery.kind {
         DeliveryState::Failing { since, .. } => (0, since.timestamp()),
-        DeliveryState::Sending | DeliveryState::Waiting | DeliveryState::NotSent => {
-            (1, delivery.next_flush.timestamp())
-        }
+        DeliveryState::Sending
+        | DeliveryState::Waiting
+        | DeliveryState::NotSent
+        | DeliveryState::Notified { unsent: 1.., .. } => (1, delivery.next_flush.timestamp()),
         DeliveryState::Notified { at, .. } => (2, -at.timestamp()),
         DeliveryState::Muted | DeliveryState::NoIntegration => (3, 0),
     }
@@ -86,7 +105,8 @@ fn push(out: &mut String, writer: &RowWriter<'_>, delivery: &Delivery, part: Opt
 
 fn when(time: &LocalTime, delivery: &Delivery) -> String {
     match delivery.kind {
-        DeliveryState::Notified { at, .. } => format!(" {}", time.short(at)),
+        DeliveryState::Notified { at, unsent: 0, .. } => format!(" {}", time.short(at)),
+        DeliveryState::Notified { at, unsent, .. } => format!(" {} ({} not sent yet)", time.short(at), number(unsent)),
         DeliveryState::Failing { since, .. } => format!(" since {}", time.short(since)),
         DeliveryState::Waiting => format!(", first check {}", time.clock(delivery.next_flush)),
         DeliveryState::NotSent => format!(", next check {}", time.clock(delivery.next_flush)),

@@ -6,11 +6,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use super::{
     context::Context,
-    forecast,
+    forecast::Forecast,
     html::{Html, Plain, Shown, count, cut, listing},
     request::{Address, PageRequest, escaped},
     rows::alert_summary,
-    snapshot::ShownAlert,
+    snapshot::{AlertState, ShownAlert},
     undo::{self, SILENCES_MAX},
 };
 use crate::{
@@ -109,7 +109,7 @@ impl Done {
             .collect();
         let text = match changed.first() {
             None => counted(change, request.query.text("count")?.parse().ok()?),
-            Some(first) if change == Change::Expired => expired(cx, dispatcher, first, &changed),
+            Some(_) if change == Change::Expired => expired(cx, dispatcher, &changed),
             Some(first) => saved(cx, change, first, &changed),
         };
         let (undo_path, undo_fields) = match change {
@@ -159,7 +159,10 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
                 Plain(&list)
             )
         }
-        _ if all.len() > 1 + usize::from(schedule.is_some()) => counted(change, all.len()),
+        _ if all.len() > 1 + usize::from(schedule.is_some()) => match change {
+            Change::Created => format!("{} They last until {until}.", counted(change, all.len())),
+            _ => counted(change, all.len()),
+        },
         _ => format!("<b>{silence} {verb}; silences {alerts}</b> until {until}."),
     };
     subject(cx, &silenced)
@@ -167,7 +170,7 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
         + &schedule.map(|schedule| format!(" Repeats {}.", Shown(&schedule))).unwrap_or_default()
 }
 
-fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, first: &Silence, all: &[Arc<Silence>]) -> String {
+fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> String {
     let headline = match all {
         _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => "<b>Handed back.</b>".to_owned(),
         [one] if one.schedule().is_some() => "<b>The silence no longer repeats.</b>".to_owned(),
@@ -176,18 +179,13 @@ fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, first: &Silence, all: &[Ar
     };
     // One that never began ends where it starts.
     let begun = || all.iter().filter(|silence| silence.starts_at < silence.ends_at);
-    let start = |alert: &ShownAlert| begun().filter(|old| old.matches(alert.labels())).map(|old| old.starts_at).min();
-    let (held, released): (Vec<_>, Vec<_>) = (cx.snapshot.alerts.iter())
-        .filter_map(|alert| Some((alert, start(alert)?)))
-        .partition(|(alert, _)| forecast::stays_suppressed(cx, alert, None, first.ends_at));
-    let alerts: Vec<_> = released.iter().chain(&held).map(|(alert, _)| *alert).collect();
-    let mut text = format!(
-        "{}{headline} {}",
-        subject(cx, &alerts),
-        forecast::after_silence(cx, dispatcher, &released, first.ends_at)
-    );
-    if !held.is_empty() {
-        text += &format!(" {} suppressed by something else.", count(held.len(), "alert stays", "alerts stay"));
+    let alerts: Vec<_> =
+        cx.snapshot.alerts.iter().filter(|alert| begun().any(|old| old.matches(alert.labels()))).collect();
+    let forecast = Forecast::new(cx, dispatcher).text(&alerts, cx.request.time.now);
+    let mut text = format!("{}{headline} {forecast}", subject(cx, &alerts));
+    let held = alerts.iter().filter(|alert| alert.state() != AlertState::Active).count();
+    if held > 0 {
+        text += &format!(" {} suppressed by something else.", count(held, "alert stays", "alerts stay"));
     }
     text
 }

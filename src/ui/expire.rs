@@ -1,6 +1,6 @@
 //! Expires one or several silences, after a confirmation that names the receivers that will be notified.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use askama::Template;
 use http::StatusCode;
@@ -8,7 +8,7 @@ use http::StatusCode;
 use super::{
     context::Context,
     done::{self, Change},
-    forecast,
+    forecast::Forecast,
     html::{self, Html, Shown, count, number},
     last_silenced::LastSilenced,
     layout::{Layout, Tab},
@@ -137,16 +137,17 @@ pub async fn submit(
 
 /// Which alerts become active, and their receivers.
 fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) -> Html {
-    let ends = |alert: &&ShownAlert| {
-        // Another silence, an inhibition or a time interval may still suppress the alert.
-        !alert.silenced_by.is_empty()
-            && alert.silenced_by.iter().all(|id| chosen.iter().any(|(silence, _)| silence.id == *id))
-            && alert.inhibited_by.is_none()
-            && alert.is_unmuted
+    let ids: HashSet<_> = chosen.iter().map(|(silence, _)| &silence.id).collect();
+    let silenced: Vec<&ShownAlert> =
+        cx.snapshot.alerts.iter().filter(|alert| alert.silenced_by.iter().any(|id| ids.contains(id))).collect();
+    let forecast = Forecast::new(cx, dispatcher).ending(ids.iter().copied()).text(&silenced, cx.request.time.now);
+    // Another silence, an inhibition or a time interval may still suppress the alert.
+    let becomes_active = |alert: &&ShownAlert| {
+        alert.silenced_by.iter().all(|id| ids.contains(id)) && alert.inhibited_by.is_none() && alert.is_unmuted
     };
-    let active: Vec<&ShownAlert> = cx.snapshot.alerts.iter().filter(ends).collect();
+    let active: Vec<_> = silenced.into_iter().filter(becomes_active).collect();
     if active.is_empty() {
-        return Html("Nobody will be notified because of this: no alert becomes active.".to_owned());
+        return Html(format!("No alert becomes active now. {forecast}"));
     }
     let critical = active.iter().filter(|alert| alert.severity.rank() == 0).count();
     let worst = match (critical, active.len()) {
@@ -154,10 +155,5 @@ fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) 
         (_, 1) => "; it is critical".to_owned(),
         _ => format!(", {critical} of them critical"),
     };
-    let start = |alert: &ShownAlert| {
-        alert.silenced_by.iter().filter_map(|id| Some(cx.snapshot.silences.get(id)?.starts_at)).min()
-    };
-    let released: Vec<_> = active.iter().filter_map(|alert| Some((*alert, start(alert)?))).collect();
-    let forecast = forecast::after_silence(cx, dispatcher, &released, cx.request.time.now);
     Html(format!("{} active{worst}. {forecast}", count(active.len(), "alert becomes", "alerts become")))
 }

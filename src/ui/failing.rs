@@ -15,7 +15,7 @@ use super::{
 use crate::{
     clock::Time,
     dispatch::{DeliveryStatus, Dispatcher},
-    nflog::LogKey,
+    nflog::{AlertHash, LogKey},
 };
 
 /// Receivers that the headline names.
@@ -70,9 +70,9 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
 /// knows of them.
 fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
     let members = group.members.iter().filter_map(|at| alerts.get(*at));
-    let (labels, deadlines): (Vec<_>, Vec<_>) = members
+    let (hashes, deadlines): (Vec<_>, Vec<_>) = members
         .filter(|alert| group.state(alert) == AlertState::Active)
-        .filter_map(|alert| Some((alert.labels(), alert.unconfirmed_until?)))
+        .filter_map(|alert| alert.unconfirmed_until.map(|until| (AlertHash::of(alert.labels()), until)))
         .unzip();
     let Some(deadline) = deadlines.into_iter().min() else { return Vec::new() };
     let status = |since| DeliveryStatus {
@@ -82,7 +82,11 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
         next_try: Some(deadline.max(group.info.next_flush)),
         is_running: false,
     };
-    dispatcher.missed_deliveries(&group.info, &labels).into_iter().map(|(key, since)| (key, status(since))).collect()
+    let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|(key, entry)| {
+        let since = hashes.iter().filter_map(|hash| entry.as_ref()?.history(*hash)?.undelivered_since()).min()?;
+        Some((key, status(since)))
+    });
+    missed.collect()
 }
 
 /// An integration's error as the pages word it. The log and the API keep Alertmanager's text.

@@ -2,7 +2,8 @@
 
 use super::{
     context::Context,
-    distinct, forecast,
+    distinct,
+    forecast::Forecast,
     html::{Breakable, Html, Plain, Shown, count, number},
     lines::Lines,
     receivers,
@@ -15,7 +16,7 @@ use crate::{
     alert::{Labels, matcher::Matcher},
     clock::Time,
     dispatch::Dispatcher,
-    silence::{self, Schedule, SilenceId},
+    silence::{self, Schedule, SilenceId, Window},
 };
 
 /// Alerts that are listed.
@@ -191,9 +192,9 @@ impl Preview {
             self.headline = format!("Would silence {} now", count(tally.matching.len(), "alert", "alerts"));
         }
         let Some(end) = times.end.filter(|end| *end > now && !times.is_acknowledgement) else { return };
-        let active = tally.matching.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, own, end));
-        let released: Vec<_> = active.map(|alert| (*alert, times.start.unwrap_or(now))).collect();
-        self.end = Html(format!("{} {}", self.end, forecast::after_silence(cx, dispatcher, &released, end)));
+        let first = Window { starts_at: times.start.unwrap_or(now), ends_at: end };
+        let forecast = Forecast::new(cx, dispatcher).ending(own).with_draft(first, times.schedule);
+        self.end = Html(format!("{} {}", self.end, forecast.text(&tally.matching, end)));
     }
 
     /// Repeats the times, because the browser may format date fields differently from the page.

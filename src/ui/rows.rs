@@ -222,7 +222,8 @@ impl<'s> RowWriter<'s> {
     pub fn suppressed_by(&self, alert: &ShownAlert, group: &Group) -> Html {
         let time = self.time();
         let mut out = String::new();
-        if let Some(id) = alert.silenced_by.first() {
+        let last = self.snapshot.silences_of(alert).max_by_key(|silence| silence.ends_at);
+        if let Some(id) = last.map(|silence| &silence.id).or(alert.silenced_by.first()) {
             let href = self.request.to(&format!("silences/{}", escaped(id.as_str()))).done();
             let text = self
                 .snapshot

@@ -8,7 +8,7 @@ use http::StatusCode;
 use super::{
     context::Context,
     filter::contains,
-    forecast,
+    forecast::{self, Forecast},
     html::{self, Html, Icon, Linked, Plain, Shown, count, cut, number, shown_text},
     last_silenced::LastSilenced,
     layout::{Layout, Tab},
@@ -178,14 +178,6 @@ fn silenced<'s>(snapshot: &'s Snapshot, silence: &Silence) -> Vec<&'s ShownAlert
     snapshot.alerts.iter().filter(|alert| alert.silenced_by.contains(&silence.id)).collect()
 }
 
-/// Who is notified of `alerts` when their silence ends.
-fn after_end(cx: &Context<'_>, dispatcher: &Dispatcher, silence: &Silence, alerts: &[&ShownAlert]) -> Html {
-    let end = forecast::latest_end(silence);
-    let released = alerts.iter().filter(|alert| !forecast::stays_suppressed(cx, alert, Some(&silence.id), end));
-    let released: Vec<_> = released.map(|alert| (*alert, silence.starts_at)).collect();
-    forecast::after_silence(cx, dispatcher, &released, end)
-}
-
 fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
     let whole = (silence.ends_at - silence.starts_at).num_milliseconds().max(1);
     let rest = (silence.ends_at - time.now).num_milliseconds().clamp(0, whole);
@@ -316,12 +308,13 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     let idle = on_page.iter().map(|(silence, _)| &**silence).filter(|silence| effects.get(&silence.id).0 == 0);
     let history =
         if state == State::Pending { LastSilenced::default() } else { LastSilenced::query(decisions, idle).await };
+    let forecast = Forecast::new(cx, dispatcher);
     let shown: Vec<SilenceView> = on_page
         .iter()
         .map(|(silence, state)| {
             let mut view = SilenceView::of(request, snapshot, silence, *state, &effects, &history);
             if effects.get(&silence.id).0 > 0 && ends_soon(request, silence) {
-                view.forecast = after_end(cx, dispatcher, silence, &silenced(snapshot, silence));
+                view.forecast = forecast.text(&silenced(snapshot, silence), forecast::latest_end(silence));
             }
             view
         })
@@ -398,7 +391,7 @@ pub async fn detail_page(
         State::Expired => "Silences nothing any more".to_owned(),
     };
     let page = SilencePage {
-        forecast: after_end(cx, dispatcher, &silence, &alerts),
+        forecast: Forecast::new(cx, dispatcher).text(&alerts, forecast::latest_end(&silence)),
         layout: cx.layout(Tab::Silences, format!("Silence: {}", view.plain)),
         facts: facts(request, &silence, state, &history),
         rows: rows.collect(),

@@ -17,6 +17,8 @@ use crate::{
     api::Handles,
     clock::{Clock, Time},
     dispatch::{DeliveryStatus, Dispatcher, GroupSnapshot},
+    nflog::{AlertHash, LastStatus, LogEntry},
+    notify::due::{Fact, Standing, standing_in},
     silence::{Silence, SilenceId, Silences},
 };
 
@@ -123,6 +125,14 @@ impl ShownAlert {
 
     pub fn name(&self) -> &str {
         self.labels().get("alertname").unwrap_or("")
+    }
+
+    /// When the integration of this log entry last got the alert; `None` if this firing is still due.
+    pub fn notified_at(&self, entry: Option<&LogEntry>, now: Time) -> Option<Time> {
+        let hash = AlertHash::of(self.labels());
+        let LastStatus::Fired(fired) = entry?.status(hash) else { return None };
+        let fact = Fact::of(&self.entry.lock(), hash, now);
+        (standing_in(entry, &fact) != Standing::Due).then_some(fired.sent)
     }
 
     /// The state in a group that is `muted` or not. A silence takes precedence, then an inhibition.
@@ -412,8 +422,8 @@ pub struct Delivery {
 
 /// See [`Delivery`].
 pub enum DeliveryState {
-    /// When, and by which node if that is known.
-    Notified { at: Time, by: Option<String> },
+    /// When, by which node if that is known, and how many of the shown alerts have joined since.
+    Notified { at: Time, by: Option<String>, unsent: usize },
     /// Since when, what the last answer was, how many tries, and when the next one is.
     Failing { since: Time, error: String, tries: u32, next: Option<Time> },
     /// An attempt is in flight.
@@ -447,6 +457,7 @@ impl Delivery {
         let notified = notified.map(|(at, writer)| DeliveryState::Notified {
             at,
             by: nodes.iter().find(|name| crate::nflog::Writer::named(name) == writer).cloned(),
+            unsent: 0,
         });
         let is_sending = integrations
             .iter()

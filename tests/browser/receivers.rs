@@ -68,6 +68,9 @@ fn names_all_receivers(status_of_mail: u16) {
     see(&server, &format!("/silences/new?from={alert}"), "but currently fails");
     see(&server, "/alerts?view=flat", "pager  notified");
     assert!(!see(&server, "/alerts?view=flat", "mail  not delivered").contains("notifies nobody"));
+    server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": Utc::now().to_rfc3339()}]));
+    see(&server, &format!("/why/{alert}"), "mail webhook/0: not delivered");
+    see(&server, &format!("/why/{alert}"), "pager webhook/0: notified");
 }
 
 #[test]
@@ -110,8 +113,8 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
     see(&server, &format!("/why/{alert}"), "pager (webhook/0), mail (webhook/0).");
-    let page = see(&server, &format!("/why/{alert}"), "pager: next repeat at");
-    assert_in_four_hours(&page, "next repeat at <b>");
+    let page = see(&server, &format!("/why/{alert}"), "pager was already notified");
+    assert_in_four_hours(&page, "gets a repeat at ");
     // Only a silence of at least `group_interval` causes a notification at its end.
     let repeat = "pager was already notified and gets a repeat at";
     see(&server, &format!("/silences/new?from={alert}&for=30m"), repeat);

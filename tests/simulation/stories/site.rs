@@ -19,6 +19,8 @@ use carillon::{
     config::{self, LoadOptions},
     notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
     on_call::{self, ExpectedState},
+    random::Random,
+    ui::{Endpoint, Ui, UiParts, Visitor},
 };
 use chrono::TimeDelta;
 use http_body_util::{BodyExt as _, Full};
@@ -324,14 +326,33 @@ impl Site {
         let body = Full::new(if body.is_null() { Bytes::new() } else { body.to_string().into() });
         let request = http::Request::builder().method(method).uri(uri).header("content-type", "application/json");
         let (request, api) = (request.body(body).unwrap(), self.nodes[node].program().unwrap().api);
-        let (sender, response) = mpsc::channel();
-        let life = self.nodes[node].life.as_ref().unwrap();
-        life.spawn(async move {
+        self.wait_for(node, async move {
             let path = request.uri().path().to_owned();
             let (parts, body) = api.handle(&path, &path, request).await.into_parts();
-            let json: Value = serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap_or_default();
-            sender.send((parts.status.as_u16(), json)).unwrap();
-        });
+            (
+                parts.status.as_u16(),
+                serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap_or_default(),
+            )
+        })
+    }
+
+    /// The HTML of a web page.
+    pub fn page(&mut self, node: usize, uri: &str) -> String {
+        let request = http::Request::get(uri).body(Full::<Bytes>::default()).unwrap();
+        let api = self.nodes[node].program().unwrap().api;
+        self.wait_for(node, async move {
+            let ui =
+                Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
+            let path = request.uri().path().to_owned();
+            let response = ui.handle(Endpoint::of(&path).unwrap(), request, Visitor::default()).await;
+            String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().into()).unwrap()
+        })
+    }
+
+    fn wait_for<T: Send + 'static>(&mut self, node: usize, task: impl Future<Output = T> + Send + 'static) -> T {
+        let (sender, response) = mpsc::channel();
+        let life = self.nodes[node].life.as_ref().unwrap();
+        life.spawn(async move { sender.send(task.await).unwrap() });
         life.run_until(self.now);
         for _ in 0..100 {
             match response.try_recv() {
@@ -339,7 +360,7 @@ impl Site {
                 Err(_) => self.step(),
             }
         }
-        panic!("no response to {method} {uri}");
+        panic!("no response from node {node}");
     }
 
     /// A request that must succeed.

@@ -3,22 +3,23 @@
 //! Decisions come from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
 //! log) is this node's.
 
+mod verdict;
+
 use std::{fmt::Write as _, sync::Arc};
 
 use askama::Template;
 use http::StatusCode;
+use verdict::Verdict;
 
 use super::{
     context::Context,
     decision_text::{self, Event},
     distinct,
     failing::plain_error,
-    forecast,
     history::{self, History},
-    html::{self, Html, Icon, LabelLink, Plain, Shown, count, cut, is_web_url, listing, matcher},
+    html::{self, Html, LabelLink, Plain, Shown, count, cut, is_web_url, matcher},
     layout::{Layout, Tab},
     list_query::ListQuery,
-    receivers,
     request::{PageRequest, escaped},
     response::render,
     routes::missed_routes,
@@ -30,9 +31,9 @@ use crate::{
     alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
     alert_store::Alerts,
     api::Answer,
-    clock::{Time, delta},
+    clock::delta,
     config::Route,
-    decision_log::{Cursor, Decision, LIMIT_MAX, Outcome, Query, Reader},
+    decision_log::{Cursor, Decision, LIMIT_MAX, Query, Reader},
     dispatch::{Dispatcher, IntegrationStatus},
 };
 
@@ -65,13 +66,6 @@ struct Action {
     href: String,
     /// The field that a POST sends; `None` for a link.
     field: Option<(&'static str, String)>,
-}
-
-struct Verdict {
-    class: &'static str,
-    icon: Icon,
-    title: Html,
-    texts: Vec<Html>,
 }
 
 /// A stage of the pipeline. The one that stopped the alert is marked.
@@ -134,8 +128,9 @@ pub async fn page(
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
     let groups = groups.map(|group| (group, dispatcher.integration_statuses_for(&group.info, Some(&labels)))).collect();
+    let most = whole_day.as_ref().filter(|day| day.decisions.len() >= found.decisions.len()).unwrap_or(&found);
     let explanation =
-        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, decisions: &found.decisions };
+        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, decisions: &most.decisions };
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
     let page = WhyPage {
@@ -237,179 +232,6 @@ impl Explanation<'_> {
         actions
     }
 
-    /// The time of the last firing notification, and all integrations that got one, as HTML.
-    fn notified(&self) -> Option<(Time, String)> {
-        let last = self.integrations().filter_map(|(_, integration)| integration.notified_firing()).max()?;
-        let names = self
-            .integrations()
-            .filter(|(_, integration)| integration.notified_firing().is_some())
-            .map(|(group, integration)| integration_name(group, integration));
-        Some((last, listing(names)))
-    }
-
-    fn integrations(&self) -> impl Iterator<Item = (&Group, &IntegrationStatus)> {
-        self.groups
-            .iter()
-            .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
-    }
-
-    /// The verdict if any integration fails. It also names those that were notified.
-    fn failing(&self) -> Option<Verdict> {
-        let time = &self.request.time;
-        let (mut receivers, mut texts) = (Vec::new(), Vec::new());
-        for (group, _) in &self.groups {
-            let Some(delivery) = &group.failure else { continue };
-            let (tries, cause) = match delivery.failures {
-                0 => ("queued".to_owned(), "Reason"),
-                n => (count(n as usize, "failed try", "failed tries"), "Last error"),
-            };
-            let next = delivery
-                .next_try
-                .filter(|at| *at > time.now)
-                .map(|at| format!(" The next try is at {}.", time.clock(at)));
-            receivers.push(Shown(&group.info.receiver.name).to_string());
-            texts.push(Html(format!(
-                "<bdi>{}</bdi>: {tries} since {}. {cause}: <b>{}</b>.{}",
-                Shown(&group.info.receiver.name),
-                time.short(delivery.since),
-                Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
-                next.unwrap_or_default()
-            )));
-        }
-        if receivers.is_empty() {
-            return None;
-        }
-        receivers.dedup();
-        texts.push(Html("Carillon keeps trying until it is accepted.".to_owned()));
-        let notified = self.notified().map(|(at, to)| format!("Notified at {}: {to}. ", time.clock(at)));
-        let title = format!("{}Not delivered to {}.", notified.unwrap_or_default(), listing(receivers.into_iter()));
-        Some(Verdict { class: " c", icon: Icon("fail", "crit"), title: Html(title), texts })
-    }
-
-    fn verdict(&self) -> Verdict {
-        let Some(shown) = self.shown else { return self.resolved() };
-        if shown.state() != AlertState::Active {
-            return self.suppressed(shown);
-        }
-        let time = &self.request.time;
-        if let Some(verdict) = self.failing() {
-            return verdict;
-        }
-        if let Some((at, to)) = self.notified() {
-            let repeats = self.groups.iter().filter_map(|(group, integrations)| {
-                let interval = delta(group.info.route.repeat_interval);
-                let last = integrations
-                    .iter()
-                    .filter(|each| each.notified_firing().is_some())
-                    .filter_map(|each| each.last_notified.map(|(at, _)| at))
-                    .max()?;
-                let repeat = forecast::repeat_after(self.cx.config, group, last)?;
-                Some(Html(format!(
-                    "<bdi>{}</bdi>: next repeat at <b>{}</b> (after {}), unless the group changes.",
-                    Shown(&group.info.receiver.name),
-                    time.clock(repeat),
-                    length(interval)
-                )))
-            });
-            let texts = repeats.collect();
-            return Verdict {
-                class: "",
-                icon: Icon("ok", "good"),
-                title: Html(format!("Notified at {}: {to}.", time.clock(at))),
-                texts,
-            };
-        }
-        let next = self.groups.iter().map(|(group, _)| group.info.next_flush).min();
-        let has_no_integration = self.groups.iter().all(|(_, integrations)| integrations.is_empty());
-        if has_no_integration {
-            return Verdict {
-                class: " w",
-                icon: Icon("warn", "f warn"),
-                title: Html("Nobody is notified: the receiver has no integration.".to_owned()),
-                texts: vec![Html("Its route ends at a receiver that notifies nobody.".to_owned())],
-            };
-        }
-        let (title, text) = match shown.unconfirmed_until {
-            Some(until) => (
-                "Not notified yet: it may have resolved while this node was down.",
-                Some(format!("The node waits until {} for it to be posted again.", time.clock(until))),
-            ),
-            None => (
-                "Not notified yet: its group waits.",
-                next.map(|at| format!("The next check of its group is at {}.", time.clock(at))),
-            ),
-        };
-        let texts = Vec::from_iter(text.map(Html));
-        Verdict { class: " w", icon: Icon("wait", "warn"), title: Html(title.to_owned()), texts }
-    }
-
-    fn suppressed(&self, shown: &ShownAlert) -> Verdict {
-        let state = shown.state();
-        let group = self.groups.first().map(|(group, _)| *group);
-        let by = group.map(|group| self.writer.suppressed_by(shown, group)).unwrap_or_default();
-        let notified = self.notified();
-        let title = match (state, &notified) {
-            (AlertState::Silenced, None) => "Not notified: silenced",
-            (AlertState::Inhibited, None) => "Not notified: inhibited",
-            (AlertState::Muted, None) => "Not notified: muted by time",
-            (AlertState::Silenced, Some(_)) => "No longer notified: silenced",
-            (AlertState::Inhibited, Some(_)) => "No longer notified: inhibited",
-            _ => "No longer notified: muted by time",
-        };
-        let mut texts = Vec::new();
-        if let Some((at, to)) = &notified {
-            texts.push(Html(format!(
-                "Before that a notification was sent, at {} to {to}.",
-                self.request.time.clock(*at)
-            )));
-        }
-        if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
-            let time = &self.request.time;
-            let (since, until) = (time.short(silence.starts_at), time.short(forecast::latest_end(silence)));
-            let note = Shown(silence.acknowledgement().unwrap_or_default());
-            texts.insert(0, Html(format!("“{note}”. Silenced until it resolves, {until} at the latest.")));
-            let title = Html(format!("<bdi>{}</bdi> is on it since {since}.", Shown(&silence.created_by)));
-            return Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title, texts };
-        }
-        let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
-        if let Some(last) = silences.max_by_key(|silence| silence.ends_at).filter(|_| shown.inhibited_by.is_none()) {
-            texts.push(forecast::after_silence(
-                self.cx,
-                self.writer.dispatcher,
-                &[(shown, last.starts_at)],
-                last.ends_at,
-            ));
-        } else if let Some(names) = receivers::of_alerts(self.cx.snapshot, &[shown]) {
-            let next = if notified.is_some() { "the next repeat or change of its group" } else { "the next check" };
-            texts.push(Html(format!("Once nothing suppresses it, {next} notifies {names}.")));
-        }
-        Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: Html(format!("{title} {by}.")), texts }
-    }
-
-    /// The verdict for an alert that no longer fires.
-    fn resolved(&self) -> Verdict {
-        let time = &self.request.time;
-        let notified = self.decisions.iter().find(|decision| {
-            let is_left_out =
-                decision.alerts.iter().any(|alert| alert.fingerprint == self.fingerprint && !alert.notified);
-            decision.outcome == Outcome::Notified && !is_left_out
-        });
-        let title = match &self.alert {
-            Some(alert) => format!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
-            None => "Resolved; only the decision log still has it.".to_owned(),
-        };
-        let text = match notified {
-            Some(decision) => format!(
-                "Last notification at {} to <bdi>{}</bdi>, by <bdi>{}</bdi>.",
-                time.clock(decision.at),
-                Shown(&decision.receiver),
-                Shown(&decision.node)
-            ),
-            None => "The record has no notification of it.".to_owned(),
-        };
-        Verdict { class: "", icon: Icon("ok", "good"), title: Html(title), texts: vec![Html(text)] }
-    }
-
     fn steps(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Step> {
         let mut steps = vec![self.received(), self.routed(labels, paths)];
         let Some(shown) = self.shown else { return steps };
@@ -508,6 +330,13 @@ impl Explanation<'_> {
         let Some((group, _)) = self.groups.first() else {
             return Step { class: "off", icon: "ok", title: "Not suppressed".to_owned(), texts: Vec::new() };
         };
+        if state == AlertState::Active && self.groups.iter().any(|(group, _)| group.is_muted()) {
+            let texts = self.groups.iter().filter(|(group, _)| group.is_muted()).map(|(group, _)| {
+                let by = self.writer.suppressed_by(shown, group);
+                Html(format!("For <bdi>{}</bdi>: muted {by}.", Shown(&group.info.receiver.name)))
+            });
+            return Step { class: "stop", icon: "muted", title: "Partly muted".to_owned(), texts: texts.collect() };
+        }
         if state == AlertState::Active {
             let text = format!(
                 "No silence, no inhibiting alert, no muting interval applies now, {}.",
@@ -605,10 +434,6 @@ impl Explanation<'_> {
         };
         Step { class, icon: "bell", title: if notified { "Notified" } else { "Not notified" }.to_owned(), texts }
     }
-}
-
-fn integration_name(group: &Group, integration: &IntegrationStatus) -> String {
-    format!("<bdi>{}</bdi> ({}/{})", Shown(&group.info.receiver.name), integration.kind, integration.index)
 }
 
 fn capital(word: &str) -> String {
