@@ -160,7 +160,13 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
             )
         }
         _ if all.len() > 1 + usize::from(schedule.is_some()) => match change {
-            Change::Created => format!("{} They last until {until}.", counted(change, all.len())),
+            Change::Created => {
+                // A repeated silence comes with its next window.
+                let mut distinct: Vec<_> = all.iter().map(|silence| &silence.matcher_sets).collect();
+                distinct.sort_unstable();
+                distinct.dedup();
+                format!("{} They last until {until}.", counted(change, distinct.len()))
+            }
             _ => counted(change, all.len()),
         },
         _ => format!("<b>{silence} {verb}; silences {alerts}</b> until {until}."),

@@ -61,9 +61,9 @@ impl Line {
     }
 
     /// The line's label. A long list of alternatives is shown as a count.
-    pub fn shown(&self) -> Html {
+    pub fn shown(&self, all: &Lines) -> Html {
         if self.limits_label_names() {
-            return no_further_labels();
+            return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
         }
         let alternatives = self.value.matches('|').count() + 1;
         let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
@@ -187,9 +187,12 @@ impl Lines {
     }
 }
 
-/// How the pages show the matcher [`crate::silence::LABEL_NAMES`].
-pub fn no_further_labels() -> Html {
-    Html("<span class=\"l\"><i>no further labels</i></span>".to_owned())
+/// How the pages show the value of [`crate::silence::LABEL_NAMES`] beside matchers on the labels `shown`.
+pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
+    let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
+    let rest = rest.trim_matches('|').replace('|', ", ");
+    let except = if rest.is_empty() { "" } else { " except " };
+    Html(format!("<span class=\"l\"><i>no further labels{except}{}</i></span>", Shown(&rest)))
 }
 
 /// The opposite of [`Line::field`].

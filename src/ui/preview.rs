@@ -5,7 +5,7 @@ use super::{
     distinct,
     forecast::Forecast,
     html::{Breakable, Html, Plain, Shown, count, number},
-    lines::Lines,
+    lines::{Line, Lines},
     receivers,
     request::{PageRequest, escaped},
     rows::silence_summary,
@@ -100,6 +100,8 @@ impl Preview {
             return preview;
         }
         let on: Vec<bool> = lines.0.iter().map(|line| line.on).collect();
+        // A silence for selected alerts needs all its lines, to keep later alerts out.
+        let is_exact = lines.chosen().any(Line::limits_label_names);
         let tally = Tally::of(snapshot, &on, &compiled);
         for (index, line) in lines.0.iter_mut().enumerate() {
             let n = tally.matching.len();
@@ -107,7 +109,7 @@ impl Preview {
             line.effect = match (line.on, &line.error) {
                 (_, Some(_)) => String::new(),
                 (true, _) if k == 0 => {
-                    if n > 0 && chosen > 1 {
+                    if n > 0 && chosen > 1 && !is_exact {
                         "not needed now".to_owned()
                     } else {
                         String::new()

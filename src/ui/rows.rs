@@ -21,7 +21,10 @@ use super::{
     title::{self, Title},
 };
 use crate::{
-    alert::{Fingerprint, Labels, matcher::MatchOp},
+    alert::{
+        Fingerprint, Labels,
+        matcher::{MatchOp, Matcher},
+    },
     clock::Time,
     config::Config,
     dispatch::Dispatcher,
@@ -383,6 +386,13 @@ pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Opt
 /// The matchers of a silence, formatted like labels.
 pub fn matchers(silence: &Silence) -> Vec<Html> {
     let sets = silence.matcher_sets.iter().flat_map(|set| set.iter());
-    sets.map(|m| if limits_label_names(m.name(), m.op(), m.value()) { no_further_labels() } else { matcher(m) })
-        .collect()
+    let names = sets.clone().map(Matcher::name);
+    sets.map(|m| {
+        if limits_label_names(m.name(), m.op(), m.value()) {
+            no_further_labels(m.value(), names.clone())
+        } else {
+            matcher(m)
+        }
+    })
+    .collect()
 }

@@ -100,7 +100,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     let (alone, subject) =
         if selected.len() == 1 { ("Only this alert", "This alert") } else { ("Only these alerts", "These alerts") };
     let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
-    if let Some(service) = SERVICE_LABELS.into_iter().find_map(listed) {
+    if let Some(service) = SERVICE_LABELS.into_iter().find_map(listed).filter(|_| !mixes_services(selected)) {
         choices.push((
             "service",
             format!("{subject} for all of {service}"),
@@ -129,6 +129,15 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
         }
     });
     (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
+}
+
+/// Whether one silence without the labels of replicas would also match one service's alert for another service.
+fn mixes_services(selected: &[&ShownAlert]) -> bool {
+    let mut values = values_by_name(selected);
+    values.retain(|name, _| !REPLICA_LABELS.contains(name));
+    let kinds: BTreeSet<Vec<&str>> =
+        selected.iter().map(|alert| values.keys().map(|name| value(alert, name)).collect()).collect();
+    values.values().map(BTreeSet::len).try_fold(1, usize::checked_mul) != Some(kinds.len())
 }
 
 /// The number of alerts that match all of `lines`.

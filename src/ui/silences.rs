@@ -220,6 +220,9 @@ fn effect(
         let to = alerts_address(request, silence);
         let all = ["active", "silenced", "inhibited", "muted"];
         let to = all.iter().fold(to, |to, state| to.with("state", state)).done();
+        // The list's filter cannot exclude further labels.
+        let is_exact = silence.matcher_sets.iter().flatten().any(|matcher| matcher.name() == silence::LABEL_NAMES);
+        let to = if is_exact { request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done() } else { to };
         if n == 0 || silence.matchers().is_none() { words } else { format!("<a href=\"{}\">{words}</a>", Plain(&to)) }
     };
     let critical =

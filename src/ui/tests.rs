@@ -283,7 +283,7 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
     let names = "__label_names__=~|alertname|dc|instance|zone";
     assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1", "zone=z", names]);
     assert!(one.contains("Silences 1 alert now"));
-    assert_eq!(one.matches("class=\"w\">not needed now").count(), 4, "all lines but the instance");
+    assert!(!one.contains("not needed"));
     let two = browser.page(&format!("/silences/new?pick={}&pick={}", fingerprint("i.1"), fingerprint("i.2"))).await;
     assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z", names]);
     assert!(two.contains("Silences 2 alerts now"));
@@ -291,6 +291,7 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
         .page("/silences/new?filter=%7Balertname%3D%22X%22%2C%20dc%3D~%22a.*%22%7D&comment=maintenance&for=8h")
         .await;
     assert_eq!(ticked(&filter), ["alertname=X", "dc=~a.*"]);
+    assert!(filter.contains("not needed now"));
     let of = async |filter: &str| ticked(&browser.page(&format!("/silences/new?filter={}", escaped(filter))).await);
     assert_eq!(of(r#"{team="R\u0026D"}"#).await, of(r#"{team="R&D"}"#).await);
     assert_eq!(of(r#"{dir="C:\users"}"#).await, [r"dir=C:\users"]);

@@ -85,13 +85,23 @@ async fn a_later_alert_with_further_labels_is_silenced_only_by_a_wider_scope() {
 }
 
 #[tokio::test]
+async fn an_unticked_label_is_named_as_allowed() {
+    let (browser, alert) = (Browser::new(), [("alertname", "A"), ("pod", "1")]);
+    browser.post_labels(&[&alert]).await;
+    let page = browser.page(&editor_path("from", &[&alert])).await;
+    submit(&browser, &page.replace("value=\"1\" checked", "value=\"1\"")).await;
+    assert!(is_silenced(&browser, &[("alertname", "A"), ("pod", "2")]));
+    assert!(browser.page("/silences").await.contains("no further labels except pod<"));
+}
+
+#[tokio::test]
 async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
     let browser = Browser::new();
-    let alert = |name, team| [("alertname", name), ("severity", "critical"), ("team", team)];
+    let alert = |name, team| [("alertname", name), ("severity", "critical"), ("service", team)];
     let (errors, lag) = (alert("Errors", "checkout"), alert("Lag", "data"));
     browser.post_labels(&[&errors, &lag]).await;
     let page = browser.page(&editor_path("pick", &[&errors, &lag, &lag])).await;
-    assert!(page.contains("Silences 2 alerts now"), "{page}");
+    assert!(page.contains("Silences 2 alerts now") && !page.contains("for all of"), "{page}");
     let next = resolved("/silences/new", &submit(&browser, &page).await.location.unwrap());
     assert!(browser.page(&next).await.contains("2 silences created"));
     let all = [errors, lag, alert("Errors", "data"), alert("Corruption", "data")];
