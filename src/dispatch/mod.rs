@@ -60,7 +60,7 @@ use self::{
 pub use self::{
     members::AlertState,
     plan::Plan,
-    views::{DeliveryStatus, GroupSnapshot, GroupView, HeldEnds, IntegrationStatus, Selection},
+    views::{DeliveryStatus, GroupSnapshot, GroupView, HeldEnds, IntegrationLog, IntegrationStatus, Selection},
 };
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
@@ -297,7 +297,7 @@ impl Dispatcher {
 
     /// The log entry of each integration of the group's receiver.
     #[must_use]
-    pub fn log_entries(&self, group: &GroupSnapshot) -> Vec<(LogKey, Option<Arc<LogEntry>>)> {
+    pub fn log_entries(&self, group: &GroupSnapshot) -> Vec<IntegrationLog> {
         self.0.inspector.log_entries(group)
     }
 

@@ -58,6 +58,13 @@ impl IntegrationStatus {
     }
 }
 
+/// What the notification log has for one integration of one group.
+pub struct IntegrationLog {
+    pub key: LogKey,
+    pub entry: Option<Arc<LogEntry>>,
+    pub send_resolved: bool,
+}
+
 /// A delivery in progress.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DeliveryStatus {
@@ -204,10 +211,13 @@ impl Inspector {
         integrations.iter().map(|integration| self.status(snapshot, integration, hash)).collect()
     }
 
-    pub fn log_entries(&self, snapshot: &GroupSnapshot) -> Vec<(LogKey, Option<Arc<LogEntry>>)> {
+    pub fn log_entries(&self, snapshot: &GroupSnapshot) -> Vec<IntegrationLog> {
         let integrations = snapshot.group.lock().route.integrations.clone();
-        let keys = integrations.iter().map(|integration| integration.log_key(&snapshot.key));
-        keys.map(|key| (key.clone(), self.nflog.peek(&key))).collect()
+        let log = |integration: &Arc<IntegrationInfo>| {
+            let key = integration.log_key(&snapshot.key);
+            IntegrationLog { entry: self.nflog.peek(&key), key, send_resolved: integration.send_resolved }
+        };
+        integrations.iter().map(log).collect()
     }
 
     fn status(

@@ -59,8 +59,8 @@ fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Ite
     let mut delivery = Delivery::of(writer.dispatcher, group, now, &writer.nodes);
     if let DeliveryState::Notified { unsent, .. } = &mut delivery.kind {
         let entries = writer.dispatcher.log_entries(&group.info);
-        let (sent, new): (Vec<&ShownAlert>, Vec<_>) = alerts
-            .partition(|alert| entries.iter().any(|(_, entry)| alert.notified_at(entry.as_deref(), now).is_some()));
+        let (sent, new): (Vec<&ShownAlert>, Vec<_>) =
+            alerts.partition(|alert| entries.iter().any(|log| alert.notified_at(log.entry.as_deref(), now).is_some()));
         *unsent = new.len();
         if sent.is_empty() {
             delivery.kind = DeliveryState::NotSent;

@@ -82,9 +82,9 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
         next_try: Some(deadline.max(group.info.next_flush)),
         is_running: false,
     };
-    let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|(key, entry)| {
-        let since = hashes.iter().filter_map(|hash| entry.as_ref()?.history(*hash)?.undelivered_since()).min()?;
-        Some((key, status(since)))
+    let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
+        let since = hashes.iter().filter_map(|hash| log.entry.as_ref()?.history(*hash)?.undelivered_since()).min()?;
+        Some((log.key, status(since)))
     });
     missed.collect()
 }

@@ -67,6 +67,7 @@ pub struct ShownAlert {
 
 /// A group and its alerts.
 pub struct Group {
+    /// Its `entries` are only the resolved alerts.
     pub info: GroupSnapshot,
     pub id: Fingerprint,
     /// Indices of [`Snapshot::alerts`], in no order.
@@ -210,6 +211,7 @@ impl Snapshot {
                     (if is_ahead { alert.accepted_at } else { alert.starts_at }, alert.ends_at, alert.updated_at)
                 };
                 if ends_at.is_some_and(|end| end < now) {
+                    info.entries.push(entry);
                     continue;
                 }
                 snapshot.last_update = snapshot.last_update.max(Some(updated_at));

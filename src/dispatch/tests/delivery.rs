@@ -31,7 +31,7 @@ async fn a_slow_request_is_logged_as_missed_until_it_is_answered() {
     for (at, missed) in [(0.5, 0), (1.5, 1), (3.5, 0)] {
         w.at(at).await;
         let group = &w.dispatcher.group_snapshots(w.time(at))[0];
-        let (_, entry) = w.dispatcher.log_entries(group).remove(0);
+        let entry = w.dispatcher.log_entries(group).remove(0).entry;
         let histories = entry.iter().flat_map(|entry| entry.histories());
         assert_eq!(histories.filter_map(|(_, history)| history.undelivered_since()).count(), missed, "at {at} s");
     }

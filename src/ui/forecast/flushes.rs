@@ -10,13 +10,14 @@ use crate::{
 /// Notifications that are played before skipping to the time of interest, and jumps in the search for one.
 const STEPS_MAX: usize = 200;
 
-/// A firing alert that is not inhibited.
+/// A firing alert that is not inhibited, or a resolution that is due.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
     /// The forecast is about this alert. Others only move the group's repeats.
     pub is_wanted: bool,
+    pub is_resolved: bool,
     pub silences: Vec<Window>,
-    /// `None` if the receiver does not know that it fires.
+    /// `None` if the receiver does not know its status.
     pub notified: Option<Time>,
     pub unconfirmed_until: Option<Time>,
 }
@@ -36,7 +37,7 @@ pub struct Flushes<'a> {
     pub group_interval: TimeDelta,
     pub repeat_interval: TimeDelta,
     pub repeat_at: Time,
-    /// The first moment from the given one at which the route is not muted, if there is one.
+    /// The first moment from the given one at which the route is not muted. `None` ends a search.
     pub unmuted_from: &'a dyn Fn(Time) -> Option<Time>,
 }
 
@@ -57,6 +58,7 @@ impl Flushes<'_> {
                 }
                 member.notified = Some(next.at);
             }
+            members.retain(|member| !member.is_resolved || member.notified.is_none());
             self.next = next.at.checked_add_signed(self.group_interval)?;
             self.repeat_at = next.at.checked_add_signed(self.repeat_interval)?;
         }

@@ -5,9 +5,11 @@
 mod flushes;
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, HashMap, HashSet},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     iter::successors,
+    sync::Arc,
 };
 
 use chrono::TimeDelta;
@@ -19,10 +21,12 @@ use super::{
     snapshot::{Group, ShownAlert},
 };
 use crate::{
+    alert::{Entry, Labels},
     clock::{Time, delta},
     config::{Config, Route},
     dispatch::Dispatcher,
-    notify::due,
+    nflog::AlertHash,
+    notify::due::{self, Fact, Standing},
     silence::{ACK_MAX, Schedule, Silence, SilenceId, State, Window},
 };
 
@@ -31,6 +35,10 @@ const OTHERS_MAX: usize = 256;
 /// How far ahead schedules and time intervals are searched.
 const DAYS_MAX: usize = 35;
 
+/// The work for one request, in moments that are tested. Looking up an alert or a silence counts as [`LOOKUP_WORK`].
+const WORK_MAX: usize = 2_000_000;
+const LOOKUP_WORK: usize = 10;
+
 /// For one request.
 pub struct Forecast<'a> {
     cx: &'a Context<'a>,
@@ -38,14 +46,15 @@ pub struct Forecast<'a> {
     ended: HashSet<&'a SilenceId>,
     draft: Vec<Window>,
     windows: RefCell<HashMap<SilenceId, Vec<Window>>>,
-    /// By route index and a muted moment: the end of that mute.
-    mutes: RefCell<BTreeMap<(usize, Time), Option<Time>>>,
+    /// By the hash of a route's time intervals and a muted moment: the end of that mute.
+    mutes: RefCell<BTreeMap<(u64, Time), Option<Time>>>,
+    work: Cell<usize>,
 }
 
 impl<'a> Forecast<'a> {
     pub fn new(cx: &'a Context<'a>, dispatcher: &'a Dispatcher) -> Self {
-        let (ended, draft, windows, mutes) = Default::default();
-        Forecast { cx, dispatcher, ended, draft, windows, mutes }
+        let (ended, draft, windows, mutes, work) = Default::default();
+        Forecast { cx, dispatcher, ended, draft, windows, mutes, work }
     }
 
     /// Assumes that these silences end now.
@@ -66,6 +75,10 @@ impl<'a> Forecast<'a> {
     /// The same for the groups that are `wanted`.
     pub fn text_for(&self, alerts: &[&ShownAlert], from: Time, wanted: impl Fn(&Group) -> bool) -> Html {
         let Context { request, snapshot, .. } = *self.cx;
+        let too_many = || Html("There are too many alerts for a forecast. Each alert’s Why page has one.".to_owned());
+        if !self.spend(alerts.len()) {
+            return too_many();
+        }
         let mut by_group: BTreeMap<(usize, usize), (&Group, Vec<&ShownAlert>)> = BTreeMap::new();
         for alert in alerts.iter().filter(|alert| alert.inhibited_by.is_none()) {
             for (index, group) in alert.group_indices().filter_map(|at| Some((at, snapshot.groups.get(at)?))) {
@@ -76,6 +89,9 @@ impl<'a> Forecast<'a> {
         let mut by_receiver: BTreeMap<_, (usize, Vec<Time>)> = BTreeMap::new();
         for (group, alerts) in by_group.values().filter(|(group, _)| group.has_integrations() && wanted(group)) {
             let (receiver, next) = (&*group.info.receiver.name, self.first_notification(group, alerts, from));
+            if !self.spend(LOOKUP_WORK) {
+                return too_many();
+            }
             let key = (receiver, wording(next, snapshot.failing.iter().any(|failing| *failing.name == *receiver)));
             by_receiver.entry(key).or_insert((group.info.route_index, Vec::new())).1.extend(next.map(|next| next.at));
         }
@@ -94,6 +110,12 @@ impl<'a> Forecast<'a> {
         Html(format!("If nothing else changes, {}.", listing(parts)))
     }
 
+    /// Returns whether the request is still within [`WORK_MAX`].
+    fn spend(&self, work: usize) -> bool {
+        self.work.set(self.work.get().saturating_add(work));
+        self.work.get() <= WORK_MAX
+    }
+
     /// The earliest among the group's integrations.
     fn first_notification(&self, group: &Group, alerts: &[&ShownAlert], from: Time) -> Option<Notification> {
         let (snapshot, route) = (self.cx.snapshot, &group.info.route);
@@ -104,11 +126,23 @@ impl<'a> Forecast<'a> {
         let all = alerts.iter().map(|alert| (*alert, true)).chain(others.map(|alert| (alert, false)));
         // A cached snapshot may have a flush that is just past.
         let from = if from > self.cx.request.time.now { from } else { group.info.next_flush };
-        let notifications = self.dispatcher.log_entries(&group.info).into_iter().filter_map(|(_, entry)| {
-            let entry = entry.as_deref();
+        let notifications = self.dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
+            let entry = log.entry.as_deref();
+            let is_due = |alert: &&Arc<Entry>| {
+                let fact = Fact::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
+                log.send_resolved && due::standing_in(entry, &fact) == Standing::Due
+            };
+            let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
+                is_wanted: false,
+                is_resolved: true,
+                silences: self.silences(alert.labels(), false),
+                notified: None,
+                unconfirmed_until: None,
+            });
             let members = all.clone().map(|(alert, is_wanted)| Member {
                 is_wanted,
-                silences: self.silences(alert, is_wanted),
+                is_resolved: false,
+                silences: self.silences(alert.labels(), is_wanted),
                 notified: alert.notified_at(entry, snapshot.now),
                 unconfirmed_until: alert.unconfirmed_until,
             });
@@ -118,17 +152,21 @@ impl<'a> Forecast<'a> {
                 group_interval: delta(route.group_interval),
                 repeat_interval: delta(route.repeat_interval),
                 repeat_at: repeat_at.unwrap_or(from),
-                unmuted_from: &|at| self.unmuted_from(group, at),
+                unmuted_from: &|at| self.spend(1).then(|| self.unmuted_from(route, at))?,
             };
-            flushes.first_notification(members.collect(), from)
+            flushes.first_notification(members.chain(resolved).collect(), from)
         });
         notifications.min()
     }
 
-    fn silences(&self, alert: &ShownAlert, has_draft: bool) -> Vec<Window> {
+    fn silences(&self, labels: &Labels, has_draft: bool) -> Vec<Window> {
         let mut all = if has_draft { self.draft.clone() } else { Vec::new() };
+        if !self.spend(LOOKUP_WORK) {
+            return all;
+        }
         let mut known = self.windows.borrow_mut();
-        for silence in self.cx.matching_silences(alert.labels()) {
+        for silence in self.cx.matching_silences(labels) {
+            self.spend(LOOKUP_WORK);
             all.extend_from_slice(known.entry(silence.id.clone()).or_insert_with(|| self.windows_of(&silence)));
         }
         all
@@ -142,21 +180,23 @@ impl<'a> Forecast<'a> {
         series(Window { starts_at, ends_at: latest_end(silence) }, silence.schedule().map(|(schedule, _)| schedule))
     }
 
-    fn unmuted_from(&self, group: &Group, at: Time) -> Option<Time> {
-        let (index, is_muted) = (group.info.route_index, |at| is_muted(self.cx.config, &group.info.route, at));
+    fn unmuted_from(&self, route: &Route, at: Time) -> Option<Time> {
+        let is_muted = |at| is_muted(self.cx.config, route, at);
         if !is_muted(at) {
             return Some(at);
         }
+        let key = BuildHasherDefault::<DefaultHasher>::new()
+            .hash_one((&route.mute_time_intervals, &route.active_time_intervals));
         let mut mutes = self.mutes.borrow_mut();
-        let known = mutes.range((index, Time::MIN_UTC)..=(index, at)).next_back();
+        let known = mutes.range((key, Time::MIN_UTC)..=(key, at)).next_back();
         if let Some((_, end)) = known.filter(|(_, end)| end.is_none_or(|end| at < end)) {
             return *end;
         }
         // Time intervals begin and end on whole minutes.
         let minute = Time::from_timestamp(at.timestamp() / 60 * 60, 0)?;
         let minutes = successors(Some(minute), |at| at.checked_add_signed(TimeDelta::minutes(1)));
-        let end = minutes.take(DAYS_MAX * 24 * 60).find(|at| !is_muted(*at));
-        mutes.insert((index, minute), end);
+        let end = minutes.take(DAYS_MAX * 24 * 60).take_while(|_| self.spend(1)).find(|at| !is_muted(*at));
+        mutes.insert((key, minute), end);
         end
     }
 }

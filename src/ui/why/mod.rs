@@ -31,7 +31,7 @@ use crate::{
     alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
     alert_store::Alerts,
     api::Answer,
-    clock::delta,
+    clock::{Time, delta},
     config::Route,
     decision_log::{Cursor, Decision, LIMIT_MAX, Query, Reader},
     dispatch::{Dispatcher, IntegrationStatus},
@@ -127,7 +127,7 @@ pub async fn page(
     let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: cx.node_names() };
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
-    let groups = groups.map(|group| (group, dispatcher.integration_statuses_for(&group.info, Some(&labels)))).collect();
+    let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
     let most = whole_day.as_ref().filter(|day| day.decisions.len() >= found.decisions.len()).unwrap_or(&found);
     let explanation =
         Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, decisions: &most.decisions };
@@ -164,6 +164,18 @@ pub async fn page(
         verdict,
     };
     render(StatusCode::OK, &page)
+}
+
+/// The state of each integration for the alert's current firing.
+fn statuses(dispatcher: &Dispatcher, group: &Group, alert: &ShownAlert, now: Time) -> Vec<IntegrationStatus> {
+    let mut statuses = dispatcher.integration_statuses_for(&group.info, Some(alert.labels()));
+    for (status, log) in statuses.iter_mut().zip(dispatcher.log_entries(&group.info)) {
+        // Without `send_resolved`, the last notification may be of an earlier firing.
+        if status.notified_firing().is_some() && alert.notified_at(log.entry.as_deref(), now).is_none() {
+            status.fired = None;
+        }
+    }
+    statuses
 }
 
 /// The routes from the root to where an alert of these labels ends.

@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::site::{Failure, MINUTE, PLAIN, Site, second, time};
+use super::site::{Failure, MINUTE, PLAIN, Site, labels, second, time};
 use crate::chance::Rng;
 
 on_one_node_and_three!(
     forecasts_come_true,
     an_alert_that_joins_a_group_is_not_shown_as_notified,
+    a_second_firing_is_not_shown_as_notified,
     why_names_receivers_that_are_muted_or_do_not_answer,
     an_alert_is_silenced_until_its_last_silence_ends,
 );
@@ -59,6 +60,10 @@ fn check_forecast(nodes: usize, seed: u64) {
     let end = now + 20 * rng.between(1, 9) + 5;
     let start = site.now() + 3;
     let id = (seed % 4 >= 2).then(|| silence(&mut site, "a", start, end));
+    site.until(now - 2);
+    if rng.chance(30) {
+        site.resolve("Disk/b");
+    }
     site.until(now);
     let (page, from) = match (seed % 2, id) {
         (0, None) => (why(&mut site, node), now),
@@ -91,6 +96,29 @@ fn an_alert_that_joins_a_group_is_not_shown_as_notified(nodes: usize) {
         assert_eq!(site.page(nodes - 1, "/alerts").contains("(1 not sent yet)"), is_waiting);
         assert_eq!(site.page(nodes - 1, "/alerts?view=flat").matches("not sent yet").count(), usize::from(is_waiting));
     }
+}
+
+fn a_second_firing_is_not_shown_as_notified(nodes: usize) {
+    let mut site = Site::new(nodes, &PLAIN.replace("{url:", "{send_resolved: false, url:"));
+    site.fire("Disk/a");
+    site.fire("Disk/b");
+    site.until(40);
+    site.resolve("Disk/a");
+    site.until(100);
+    site.fire("Disk/a");
+    assert_eq!(time_after(&why(&mut site, 0), "Not notified yet"), 150);
+}
+
+#[test]
+fn a_forecast_that_is_too_much_work_says_so() {
+    let mut site = Site::new(1, &PLAIN.replace("[alertname], group_wait", "[instance], group_wait"));
+    site.post_alerts(&(0..100).map(|n| json!({"labels": labels(&format!("Disk/{n}"))})).collect());
+    for _ in 0..60 {
+        site.silence("x", 600);
+    }
+    let page = site.page(0, "/silences");
+    assert!(page.contains("If nothing else changes") && page.contains("too many alerts for a forecast"));
+    assert!(!page.contains("is not notified"));
 }
 
 fn why_names_receivers_that_are_muted_or_do_not_answer(nodes: usize) {
