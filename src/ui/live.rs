@@ -12,7 +12,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::{
     actions,
     context::Context,
-    grouping::{self, GroupPage, ListGroup, Member, ROWS_MAX},
+    grouping::{self, GroupPage, ListGroup, Member},
     html::{self, Html},
     layout::{Layout, Tab},
     list_query::{ListQuery, View},
@@ -49,9 +49,10 @@ struct LiveGroup {
     mark: Html,
     meta: Html,
     actions: Html,
+    /// Those that the browser shows, in this group or in another.
     alerts: Vec<LiveAlert>,
-    /// Alerts that came since its rows were sent.
-    new: usize,
+    /// The number of all its alerts.
+    size: usize,
 }
 
 struct LiveAlert {
@@ -116,17 +117,14 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
 
 fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed: bool) -> LiveGroup {
     let on_page = group.members.iter().filter(|member| shown.alerts.contains(&member.id()));
-    let alerts: Vec<LiveAlert> = on_page.map(|member| alert(writer, *member, true)).collect();
-    // New alerts can be counted only if the browser has all rows of the group.
-    let is_open = !alerts.is_empty() && group.members.len() <= ROWS_MAX;
     LiveGroup {
         id: group.id.to_string(),
         is_listed,
         mark: group.members.first().map(|first| first.alert.severity.mark()).unwrap_or_default(),
         meta: writer.meta(group),
         actions: actions::of_group(writer, group).unwrap_or_default(),
-        new: if is_open { group.members.len() - alerts.len() } else { 0 },
-        alerts,
+        alerts: on_page.map(|member| alert(writer, *member, true)).collect(),
+        size: group.members.len(),
     }
 }
 

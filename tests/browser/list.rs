@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     DESKTOP, alert,
     driver::{Driver, Window},
+    night::{pod_alert, run_cases},
     support::{Server, dir_with, hook::Hook, wait_for},
 };
 
@@ -91,6 +92,29 @@ fn the_tools_of_the_list_work() {
     window.run("const now = Date.now; Date.now = () => now() + 11000", &[]);
     window.see_text("#lost", "The server does not answer");
     assert_eq!(window.run("return getComputedStyle(document.querySelector('.health')).filter", &[]), "grayscale(1)");
+}
+
+/// By route, a critical alert is in an open group of the pager and in a closed group of the team.
+#[test]
+fn only_alerts_that_came_are_announced() {
+    run_cases(&[|night| {
+        let warnings = (0..50).map(|n| {
+            let mut alert = pod_alert("CrashLooping", "cart", &format!("web-{n}"));
+            alert["labels"]["severity"] = "warning".into();
+            alert["labels"]["namespace"] = ["cart", "shop"][n % 2].into();
+            alert
+        });
+        night.server.post_alerts(&warnings.collect());
+        night.go("/alerts?view=routes");
+        night.window.see("details[data-fragment]");
+        // The pager's group goes, and the only row of the team's group is replaced.
+        let mut resolved = pod_alert("HighErrorRate", "payments", "gateway-1");
+        resolved["endsAt"] = "2020-01-01T00:00:00Z".into();
+        let mut new = pod_alert("HighErrorRate", "payments", "gateway-2");
+        new["labels"]["severity"] = "warning".into();
+        night.server.post_alerts(&json!([new, resolved]));
+        night.window.see_text(".pill", "1 new alert, 2 gone");
+    }]);
 }
 
 struct ListPage<'a> {

@@ -74,8 +74,10 @@ function updateInPlace(update, rows) {
   const groups = reconcile('g', $$('.g'), $$('#changes > [data-g]', update), (group, now) => {
     for (const part of ['.mark', '.meta']) putContent($(part, group), $(part, now));
     putContent($('.g-acts .actions', group), $('.actions', now));
-    reconcile('a', rows.filter(row => group.contains(row)), $$('[data-a]', now), updateRow);
-    alerts += Number(now.dataset.new);
+    const shown = rows.filter(row => group.contains(row));
+    reconcile('a', shown, $$('[data-a]', now), updateRow);
+    // New alerts can be counted only in a group that shows all its rows.
+    if (shown.length && !$('.more', group)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
   });
   const gone = $$('[data-gone]').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
   return [added(groups, 'group'), added(alerts, 'alert'), gone && `${gone} gone`].filter(Boolean).join(', ');

@@ -54,7 +54,7 @@ async fn an_update_has_the_current_state_of_each_shown_alert() {
         assert!(item(&fragment, "data-a", &silenced).unwrap().contains("“swap” (mira)"), "{fragment}");
         assert!(item(&fragment, "data-a", &silenced).unwrap().contains("End silence"), "{fragment}");
         assert!(!item(&fragment, "data-a", &stays).unwrap().contains("silenced"), "{fragment}");
-        assert!(!view.is_empty() || fragment.contains(" data-new=\"1\""), "i4 came: {fragment}");
+        assert!(!view.is_empty() || fragment.contains(" data-size=\"3\""), "i4 came: {fragment}");
     }
 }
 
