@@ -250,10 +250,13 @@ impl Report {
         if dir.metadata().is_ok_and(|data| data.permissions().readonly()) {
             self.add(Severity::Bad, "directory", "cannot be written");
         }
-        let disk = MemoryDisk::new();
+        let (disk, mut found) = (MemoryDisk::new(), Vec::new());
         for name in ["silences", "nflog"] {
             match fs::read(dir.join(name)) {
-                Ok(bytes) => disk.set_file(name, bytes),
+                Ok(bytes) => {
+                    disk.set_file(name, bytes);
+                    found.push(name);
+                }
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
                     self.add(
                         Severity::Note,
@@ -264,12 +267,12 @@ impl Report {
                 Err(error) => self.add(Severity::Bad, name, error.to_string()),
             }
         }
-        self.snapshots(disk, options);
+        self.snapshots(disk, &found, options);
         self.other_files(dir);
     }
 
-    /// Loads the data as the server does at the start, but into memory.
-    fn snapshots(&mut self, disk: MemoryDisk, options: &Options) {
+    /// Loads the data as the server does at the start, but into memory. Only the files in `found` are counted.
+    fn snapshots(&mut self, disk: MemoryDisk, found: &[&str], options: &Options) {
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &self.clock);
         let store = match Store::on(Arc::new(disk), Arc::clone(&metrics), WriterMode::Task) {
             Ok(store) => store,
@@ -293,6 +296,7 @@ impl Report {
             },
         );
         match silences {
+            Ok(_) if !found.contains(&"silences") => {}
             Ok(silences) => {
                 let counts = silences.counts(clock.now());
                 let text = format!(
@@ -309,6 +313,7 @@ impl Report {
         }
         let config = NflogConfig { retention: options.retention, writer: Writer::named("migrate") };
         match Nflog::open(config, store, Outbox::none(), clock, metrics) {
+            Ok(_) if !found.contains(&"nflog") => {}
             Ok(log) => {
                 let text = format!("{} entries: notifications that were sent are not repeated early", log.len());
                 self.add(Severity::Good, "nflog", text);
@@ -366,7 +371,7 @@ mod tests {
             "--web.ui-path=x".to_owned(),
         ];
         let (text, good) = migrate(&flags);
-        assert!(good && !text.contains("decisions"), "{text}");
+        assert!(good && !text.contains("decisions") && !text.contains("0 entries"), "{text}");
         for part in [
             "note  --web.ui-path=x: without effect",
             "ok    file: loads: 1 receivers with 0 integrations",

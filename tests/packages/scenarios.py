@@ -99,10 +99,13 @@ def takeover(system):
     assert "NO_PROXY=localhost" in process(system, "carillon", "environ")
     system.check_state()
     system.run("! carillon-takeover", "running already")
+    system.run("echo '# edited' >> /etc/prometheus/carillon.yml")
+    system.run(manual("debian.md", "reload"), "Checking '/etc/prometheus/carillon.yml'")
     system.run(manual("debian.md", "disable --now carillon"))
     system.check_service("prometheus-alertmanager")
     system.check_state()
-    system.run("carillon-takeover; dpkg-reconfigure prometheus-alertmanager")
+    system.run("carillon-takeover; dpkg-reconfigure prometheus-alertmanager", "is now /etc/prometheus/carillon.yml.~1~")
+    system.run("cat /etc/prometheus/carillon.yml.~1~", "# edited")
     system.check_service("carillon")
     system.check_state()
     system.run("apt purge prometheus-alertmanager; systemctl restart carillon")
@@ -217,6 +220,12 @@ def operation(system):
                   systemctl restart carillon""")
     system.run("curl -s localhost:9093/api/v2/status", "Unauthorized")
     system.run("curl -su alice:secret localhost:9093/api/v2/status", "versionInfo")
+
+    # TLS.
+    system.run("""cd /etc/alertmanager
+                  openssl req -x509 -noenc -subj /CN=localhost -keyout web.key -out web.crt; chown alertmanager web.key""")
+    system.run(manual("configure.md", "tls_server_config") + "\nsystemctl restart carillon")
+    system.run("curl -su alice:secret --cacert /etc/alertmanager/web.crt https://localhost:9093/api/v2/status", "versionInfo")
 
 
 @scenario
