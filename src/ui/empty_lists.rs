@@ -125,7 +125,7 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
     for (index, (text, item)) in query.filter.items.iter().enumerate() {
         let _ = match item {
             Item::Matcher(m) => write!(out, "{} ", Label { name: m.name(), op: m.op().as_str(), value: m.value() }),
-            Item::Word(_) | Item::Bad(_) => write!(out, "<span class=\"m\">{}</span> ", Shown(text)),
+            Item::Words(_) | Item::Bad(_) => write!(out, "<span class=\"m\">{}</span> ", Shown(text)),
         };
         let without: Vec<&ShownAlert> =
             snapshot.alerts.iter().filter(|alert| query.filter.matches_without(alert, Some(index))).collect();

@@ -1,5 +1,7 @@
 //! Which alerts are wanted: matchers, plain words, a receiver, states.
 
+use std::collections::BTreeSet;
+
 use super::snapshot::{AlertState, Group, ShownAlert};
 use crate::alert::{
     Labels,
@@ -11,8 +13,8 @@ use crate::alert::{
 #[derive(Debug)]
 pub enum Item {
     Matcher(Matcher),
-    /// In names, values and annotations; lower case.
-    Word(String),
+    /// Each is somewhere in the names, values or annotations; lower case.
+    Words(Vec<String>),
     /// The parse error.
     Bad(String),
 }
@@ -58,15 +60,24 @@ impl Filter {
     pub fn matchers(&self) -> impl Iterator<Item = &Matcher> {
         self.items.iter().filter_map(|(_, item)| match item {
             Item::Matcher(matcher) => Some(matcher),
-            Item::Word(_) | Item::Bad(_) => None,
+            Item::Words(_) | Item::Bad(_) => None,
         })
+    }
+
+    /// In lower case, each once.
+    pub fn words(&self) -> BTreeSet<&str> {
+        let words = self.items.iter().flat_map(|(_, item)| match item {
+            Item::Words(words) => words.as_slice(),
+            Item::Matcher(_) | Item::Bad(_) => &[],
+        });
+        words.map(String::as_str).collect()
     }
 
     /// The invalid items: text and error.
     pub fn bad(&self) -> impl Iterator<Item = (&str, &str)> {
         let items = self.items.iter().filter_map(|(text, item)| match item {
             Item::Bad(why) => Some((text.as_str(), why.as_str())),
-            Item::Matcher(_) | Item::Word(_) => None,
+            Item::Matcher(_) | Item::Words(_) => None,
         });
         let receiver =
             self.receiver.iter().filter_map(|(text, pattern)| Some((text.as_str(), pattern.as_ref().err()?.as_str())));
@@ -84,7 +95,7 @@ impl Filter {
             Some(index) == without
                 || match item {
                     Item::Matcher(matcher) => matcher.matches(alert.labels()),
-                    Item::Word(word) => has_word(alert, word),
+                    Item::Words(words) => words.iter().all(|word| has_word(alert, word)),
                     Item::Bad(_) => true,
                 }
         })
@@ -115,7 +126,7 @@ impl Item {
         match parse_matcher(mode, text) {
             Ok(matcher) => Item::Matcher(matcher),
             Err(error) if text.contains(['=', '~', '!', '{', '}']) => Item::Bad(error.to_string()),
-            Err(_) => Item::Word(text.to_lowercase()),
+            Err(_) => Item::Words(text.split_whitespace().map(str::to_lowercase).collect()),
         }
     }
 }
@@ -174,7 +185,7 @@ mod tests {
             .iter()
             .map(|(text, item)| match item {
                 Item::Matcher(matcher) => format!("matcher {matcher}"),
-                Item::Word(word) => format!("word {word}"),
+                Item::Words(words) => format!("words {}", words.join("+")),
                 Item::Bad(_) => format!("bad {text}"),
             })
             .collect()
@@ -184,7 +195,7 @@ mod tests {
     fn items_parse_as_matchers_words_or_errors() {
         assert_eq!(
             items(&["a=b", "Disk Full", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
-            ["matcher a=\"b\"", "word disk full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
+            ["matcher a=\"b\"", "words disk+full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
         );
     }
 

@@ -10,7 +10,7 @@ use super::{
     context::Context,
     decision_text::{self, Event},
     distinct,
-    filter::{Filter, Item},
+    filter::Filter,
     html::{self, Html, Shown, count, cut},
     layout::{Layout, Tab},
     receivers::Receivers,
@@ -123,10 +123,9 @@ fn cursor(request: &PageRequest) -> Option<Cursor> {
 }
 
 fn log_query(filter: &Filter, outcome: Option<Outcome>) -> Query {
-    let word = |(_, item): &(String, Item)| if let Item::Word(word) = item { Some(word.clone()) } else { None };
     Query {
         matchers: filter.matchers().cloned().collect(),
-        words: filter.items.iter().filter_map(word).collect(),
+        words: filter.words().into_iter().map(str::to_owned).collect(),
         receiver: filter.receiver.as_ref().and_then(|(text, _)| Pattern::new(text).ok()),
         // An alert can be suppressed in a decision of any outcome.
         outcomes: outcome.filter(|outcome| *outcome != Outcome::Muted).into_iter().collect(),
