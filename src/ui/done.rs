@@ -187,13 +187,9 @@ fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> S
     let begun = || all.iter().filter(|silence| silence.starts_at < silence.ends_at);
     let alerts: Vec<_> =
         cx.snapshot.alerts.iter().filter(|alert| begun().any(|old| old.matches(alert.labels()))).collect();
-    let forecast = Forecast::new(cx, dispatcher).text(&alerts, cx.request.time.now);
-    let mut text = format!("{}{headline} {forecast}", subject(cx, &alerts));
-    let held = alerts.iter().filter(|alert| alert.state() != AlertState::Active).count();
-    if held > 0 {
-        text += &format!(" {} suppressed by something else.", count(held, "alert stays", "alerts stay"));
-    }
-    text
+    let (active, suppressed): (Vec<_>, Vec<_>) = alerts.iter().partition(|alert| alert.state() == AlertState::Active);
+    let forecast = Forecast::new(cx, dispatcher).text_after_end(&active, &suppressed);
+    format!("{}{headline} {forecast}", subject(cx, &alerts))
 }
 
 /// A line that names the alerts of a change, because their rows may have moved.

@@ -138,14 +138,13 @@ pub async fn submit(
 /// Which alerts become active, and their receivers.
 fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) -> Html {
     let ids: HashSet<_> = chosen.iter().map(|(silence, _)| &silence.id).collect();
-    let silenced: Vec<&ShownAlert> =
-        cx.snapshot.alerts.iter().filter(|alert| alert.silenced_by.iter().any(|id| ids.contains(id))).collect();
-    let forecast = Forecast::new(cx, dispatcher).ending(ids.iter().copied()).text(&silenced, cx.request.time.now);
+    let silenced = cx.snapshot.alerts.iter().filter(|alert| alert.silenced_by.iter().any(|id| ids.contains(id)));
     // Another silence, an inhibition or a time interval may still suppress the alert.
     let becomes_active = |alert: &&ShownAlert| {
         alert.silenced_by.iter().all(|id| ids.contains(id)) && alert.inhibited_by.is_none() && alert.is_unmuted
     };
-    let active: Vec<_> = silenced.into_iter().filter(becomes_active).collect();
+    let (active, suppressed): (Vec<_>, Vec<_>) = silenced.partition(becomes_active);
+    let forecast = Forecast::new(cx, dispatcher).ending(ids.iter().copied()).text_after_end(&active, &suppressed);
     if active.is_empty() {
         return Html(format!("No alert becomes active now. {forecast}"));
     }

@@ -113,10 +113,10 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
     see(&server, &format!("/why/{alert}"), "pager (webhook/0), mail (webhook/0).");
-    let page = see(&server, &format!("/why/{alert}"), "pager was already notified");
+    let page = see(&server, &format!("/why/{alert}"), "pager (already notified)");
     assert_in_four_hours(&page, "gets a repeat at ");
     // Only a silence of at least `group_interval` causes a notification at its end.
-    let repeat = "pager was already notified and gets a repeat at";
+    let repeat = "pager (already notified) gets a repeat at";
     see(&server, &format!("/silences/new?from={alert}&for=30m"), repeat);
     see(&server, &format!("/silences/new?from={alert}&for=2h"), "pager is notified at");
 

@@ -17,7 +17,7 @@ use flushes::{Flushes, Member, Notification};
 
 use super::{
     context::Context,
-    html::{Html, Shown, listing},
+    html::{Html, Shown, count, listing},
     snapshot::{Group, ShownAlert},
 };
 use crate::{
@@ -72,7 +72,19 @@ impl<'a> Forecast<'a> {
         self.text_for(alerts, from, |_| true)
     }
 
-    /// The same for the groups that are `wanted`.
+    /// The same after silences have ended. Alerts that stay `suppressed` are only counted, unless none is `active`:
+    /// their later times would hide when the others are notified.
+    pub fn text_after_end(&self, active: &[&ShownAlert], suppressed: &[&ShownAlert]) -> Html {
+        let now = self.cx.request.time.now;
+        let held = format!("{} suppressed by something else.", count(suppressed.len(), "alert stays", "alerts stay"));
+        match (active, suppressed) {
+            (_, []) => self.text(active, now),
+            ([], _) => Html(format!("{held} {}", self.text(suppressed, now))),
+            _ => Html(format!("{} {held}", self.text(active, now))),
+        }
+    }
+
+    /// [`Self::text`] for the groups that are `wanted`.
     pub fn text_for(&self, alerts: &[&ShownAlert], from: Time, wanted: impl Fn(&Group) -> bool) -> Html {
         let Context { request, snapshot, .. } = *self.cx;
         let too_many = || Html("There are too many alerts for a forecast. Each alert’s Why page has one.".to_owned());
@@ -206,8 +218,8 @@ fn wording(next: Option<Notification>, receiver_fails: bool) -> (&'static str, &
     let Some(next) = next else { return ("is not notified", " while its route is muted or silences last") };
     let after = if next.follows_mute { " when its route is no longer muted" } else { "" };
     match next.is_repeat {
-        _ if receiver_fails => ("is tried", " but currently fails"),
-        true => ("was already notified and gets a repeat", after),
+        _ if receiver_fails => ("is due for a notification", " but currently fails"),
+        true => ("(already notified) gets a repeat", after),
         false => ("is notified", after),
     }
 }

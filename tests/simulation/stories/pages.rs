@@ -11,6 +11,7 @@ on_one_node_and_three!(
     a_second_firing_is_not_shown_as_notified,
     why_names_receivers_that_are_muted_or_do_not_answer,
     an_alert_is_silenced_until_its_last_silence_ends,
+    the_forecast_for_an_end_leaves_out_alerts_that_stay_silenced,
 );
 
 /// [`PLAIN`] with short repeats, and a route that is muted between these minutes.
@@ -144,4 +145,16 @@ fn an_alert_is_silenced_until_its_last_silence_ends(nodes: usize) {
         site.silence("x", end);
         assert_eq!(time_after(&why(&mut site, 0), ", until"), end);
     }
+}
+
+fn the_forecast_for_an_end_leaves_out_alerts_that_stay_silenced(nodes: usize) {
+    let mut site = Site::new(nodes, &PLAIN.replace("[alertname], group_wait", "[instance], group_wait"));
+    let id = silence(&mut site, "a|b", 0, 3600);
+    silence(&mut site, "b", 0, 7200);
+    site.fire("Disk/a");
+    site.fire("Disk/b");
+    site.until(40);
+    let page = site.page(0, &format!("/silences/{}/expire", id.as_str().unwrap()));
+    assert!(page.contains("1 alert stays suppressed") && !page.contains("is notified between"), "{page}");
+    assert_eq!(time_after(&page, "is notified at"), 90);
 }
