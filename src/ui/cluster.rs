@@ -236,7 +236,7 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
     Verdict {
         class: " w",
         icon: Icon("half", "warn"),
-        title: format!("{alive} of {total} nodes are alive. Notifications work."),
+        title: format!("{alive} of {total} nodes are alive, and go on notifying."),
         texts,
     }
 }

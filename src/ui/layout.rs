@@ -1,6 +1,6 @@
 //! The frame of every page: tabs, cluster health, login and time.
 
-use crate::api::ClusterStatus;
+use crate::{api::ClusterStatus, cluster::Absent};
 
 /// The tabs; [`Tab::None`] is a page beside them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,20 +70,14 @@ impl Health {
         }
         let total = cluster.members.len() + cluster.absent.len();
         let down = cluster.members.iter().filter(|member| member.state == "down").map(|member| member.name.clone());
-        let gone: Vec<String> = down.chain(cluster.absent.iter().map(|peer| peer.address.to_string())).collect();
+        let name =
+            |peer: &Absent| peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone());
+        let gone: Vec<String> = down.chain(cluster.absent.iter().map(name)).collect();
         match &*gone {
             [] if total <= 1 => good("1 node", "no peers"),
             [] => good(&format!("{total} nodes"), "all alive"),
-            [name] => bad(
-                "half",
-                format!("{} of {total} nodes", total - 1),
-                format!("{name} is unreachable; notifications work"),
-            ),
-            _ => bad(
-                "half",
-                format!("{} of {total} nodes", total - gone.len()),
-                "the others are unreachable; notifications work".into(),
-            ),
+            [name] => bad("half", format!("{} of {total} nodes", total - 1), format!("{name} is unreachable")),
+            _ => bad("half", format!("{} of {total} nodes", total - gone.len()), "the others are unreachable".into()),
         }
     }
 }
@@ -128,5 +122,9 @@ mod tests {
         let one_gone = of(true, vec![member("a", "alive"), member("b", "down"), member("c", "alive")]);
         assert_eq!((one_gone.short.as_str(), one_gone.is_bad), ("2 of 3 nodes", true));
         assert!(one_gone.long.starts_with("b is unreachable"));
+        let left = Absent { address: ([10, 0, 0, 3], 9094).into(), left: Some(("c".into(), Default::default())) };
+        let name = Some("a".to_owned());
+        let status = ClusterStatus { name, settled: true, absent: vec![left], ..ClusterStatus::default() };
+        assert_eq!(Health::of(&status, false).long, "c is unreachable");
     }
 }

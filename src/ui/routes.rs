@@ -115,7 +115,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         labels: text,
         error,
         tree: Html(out),
-        ends: matched.map(|route| end(route, labels.as_ref(), config)).collect(),
+        ends: matched.map(|route| end(route, labels.as_ref(), cx)).collect(),
         rules: rules.collect(),
         weeks: config.time_intervals.iter().map(|(name, interval)| week(name, interval, &all, &request.time)).collect(),
         zone: request.time.zone_text(),
@@ -281,8 +281,8 @@ fn grouped_by(route: &Route) -> String {
     }
 }
 
-fn end(route: &Route, labels: Option<&Labels>, config: &Config) -> End {
-    let integrations = config.receiver(&route.receiver).map(|receiver| {
+fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
+    let integrations = cx.config.receiver(&route.receiver).map(|receiver| {
         let names =
             receiver.integrations.iter().map(|integration| format!("{}/{}", integration.kind, integration.index));
         names.collect::<Vec<_>>().join(", ")
@@ -303,6 +303,10 @@ fn end(route: &Route, labels: Option<&Labels>, config: &Config) -> End {
             )),
         ),
     ];
+    if let Some(failing) = cx.snapshot.failing.iter().find(|failing| *failing.name == *route.receiver) {
+        let since = cx.request.time.short(failing.since);
+        facts.insert(1, ("now", Html(format!("<b class=\"crit\">not delivered since {since}</b>"))));
+    }
     let intervals: Vec<String> = route
         .mute_time_intervals
         .iter()

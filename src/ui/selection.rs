@@ -103,13 +103,13 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     if let Some(service) = SERVICE_LABELS.into_iter().find_map(listed).filter(|_| !mixes_services(selected)) {
         choices.push((
             "service",
-            format!("{subject} for all of {service}"),
+            format!("{subject} on any replica of {service}"),
             only(|name| !REPLICA_LABELS.contains(&name)),
         ));
     }
     if let Some(name) = listed("alertname") {
-        let within = listed("namespace").or_else(|| listed("cluster")).map(|values| format!(" in {values}"));
-        let text = format!("Everything named {name}{}", within.unwrap_or_default());
+        let place = |word, label| listed(label).map(|values| format!(" {word} {values}")).unwrap_or_default();
+        let text = format!("Everything named {name}{}{}", place("in", "namespace"), place("on", "cluster"));
         choices.push(("name", text, only(|name| NAME_LABELS.contains(&name))));
     }
     choices.dedup_by(|a, b| a.2 == b.2);

@@ -76,7 +76,7 @@ fn silence_a_deployment(night: &Night<'_>) {
 
     night.go("/");
     night.click_in_row("cart-1", "Silence");
-    night.click(".scopes a", "all of cart");
+    night.click(".scopes a", "any replica of cart");
     night.create_silence();
     assert_eq!(night.clicks(), 3, "from a row");
     night.server.post_alerts(&json!(["cart-2", "redis-1"].map(|pod| pod_alert("CrashLooping", "cart", pod))));
@@ -116,7 +116,7 @@ fn find_why_nobody_was_paged(night: &Night<'_>) {
     night.go("/why");
     w.see_text("#totals", "5 alerts notified, 1 alert suppressed, 1 alert not delivered");
     w.click_on("#q");
-    w.type_into("#q", &format!("Redis{ENTER}"));
+    w.type_into("#q", &format!("Redis crash{ENTER}"));
     w.see_text("#totals", "0 alerts notified, 1 alert suppressed");
     night.click(".finding summary", "silenced");
     w.see_text(".ev", "silenced by “migration” (jonas)");
@@ -138,6 +138,7 @@ fn find_the_receivers_of_an_alert(night: &Night<'_>) {
     night.window.type_into("#labels", &format!("team=data severity=critical{ENTER}"));
     night.window.see_text("h2", "Notifies pager");
     night.window.see_text("h2", "Notifies legacy");
+    night.window.see_text("dd", "not delivered since");
     assert_only_read(night, 1);
 }
 

@@ -359,11 +359,12 @@ impl Window<'_> {
         file + ".png"
     }
 
-    /// How far the page is wider than the window.
+    /// How far the page can be scrolled sideways, or on a phone any part of it.
     pub fn overflow(&self) -> i64 {
-        self.run("return document.documentElement.scrollWidth - document.documentElement.clientWidth", &[])
-            .as_i64()
-            .unwrap()
+        let script = "const scrolls = el => innerWidth < 720 && /auto|scroll/.test(getComputedStyle(el).overflowX);
+            const parts = [document.documentElement, ...[...document.querySelectorAll('main *')].filter(scrolls)];
+            return Math.max(...parts.map(el => el.scrollWidth - el.clientWidth))";
+        self.run(script, &[]).as_i64().unwrap()
     }
 
     /// What the accessibility checker finds, in lines.

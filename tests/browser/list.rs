@@ -165,7 +165,7 @@ impl ListPage<'_> {
         self.go("/");
         w.see_text(".chip", "Few");
         w.see(".a");
-        w.click(&w.see_text("#save-view", "Forget my view"));
+        w.click(&w.see_text("#save-view", "Forget start page"));
         self.go("/");
         w.see_text("h1", "54 firing");
         w.click_on("#q");
@@ -184,6 +184,7 @@ impl ListPage<'_> {
         fire(self.server, "FilteredOut", "critical", 1);
         fire(self.server, "FewReplicas", "critical", 1);
         w.see_text(".g:first-child h2", "FewReplicas");
+        w.see_text(".pill.critical", "1 new critical: FewReplicas");
         w.see_text("#failing", "Not delivered to 1 receiver");
         w.see_text(".top", "1 receiver fails");
         assert_eq!(self.eval("spied"), json!({"tones": 6, "notifications": ["1 new critical: FewReplicas"]}));

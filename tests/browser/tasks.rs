@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::{
-    driver::Window,
+    driver::{Window, checker},
     support::{Server, wait_for},
 };
 
@@ -520,12 +520,17 @@ impl User<'_> {
     pub fn sees_one_missing(&self) {
         let w = self.window;
         self.go("/cluster");
-        w.see_text("h1", "2 of 3 nodes are alive. Notifications work.");
+        w.see_text("h1", "2 of 3 nodes are alive, and go on notifying.");
         w.see_text(".node.bad", "unreachable");
         // Two rows with a report, and one without.
         assert_eq!(self.number(".matrix tbody tr"), 3);
         w.see_text(".matrix .mute", "no answer: it is unreachable");
         w.screenshot("cluster-one-missing");
+        assert_eq!(checker().map_or(Vec::new(), |checker| w.violations(checker)), Vec::<String>::new());
+        if self.is_phone() {
+            w.set_width(320);
+        }
+        assert_eq!(w.overflow(), 0);
         self.go("/alerts");
         w.see_text(".health.bad", "2 of 3 nodes");
     }

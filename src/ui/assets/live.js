@@ -3,6 +3,9 @@
 // On a wall screen the whole list is replaced instead. ----
 const alertList = $('#alert-list'), newsButton = $('[data-news]');
 const isWall = !!alertList?.hasAttribute('data-wall');
+/** How long a wall screen names a new critical alert. */
+const WALL_NEWS_MS = 300000;
+let wallNewsTimer;
 
 /** The ids of <details> that the user has opened (true) or closed (false). */
 const toggledByUser = new Map();
@@ -107,8 +110,8 @@ function newCriticalText(before, now) {
   return `${added.length}${atLeast} new critical: ${names.slice(0, 2).join(', ')}${more}`;
 }
 
-function showNews(critical, changes) {
-  const text = critical || changes, label = text && text + '. Show';
+function showNews(critical = '', changes = '') {
+  const text = critical || changes, label = text && text + (isWall ? '' : '. Show');
   newsButton.hidden = !text;
   newsButton.classList.toggle('critical', !!critical);
   if ($('span', newsButton).textContent === label) return;
@@ -122,7 +125,12 @@ async function applyUpdate(update, rows) {
   const critical = newCriticalText($('#critical'), $('#critical', update));
   if (!isWall) return showNews(critical, updateInPlace(update, rows));
   $('#critical').replaceWith($('#critical', update));
-  if (critical) { say(critical); soundAlarm(critical); }
+  if (critical) {
+    showNews(critical);
+    soundAlarm(critical);
+    clearTimeout(wallNewsTimer);
+    wallNewsTimer = setTimeout(showNews, WALL_NEWS_MS);
+  }
   await replaceList();
 }
 

@@ -35,7 +35,7 @@ function setUpMyView(view) {
     link.hidden = !saved() || saved() === view.search;
     link.href = at('alerts' + (saved() || ''));
     button.hidden = !view.search;
-    button.textContent = saved() === view.search ? 'Forget my view' : 'Save as my view';
+    button.textContent = saved() === view.search ? 'Forget start page' : 'Save as start page';
   };
   button.addEventListener('click', () => {
     store.set('carillonView', saved() === view.search ? '' : view.search);

@@ -149,7 +149,7 @@ async fn the_cluster_page_shows_alertmanagers_and_a_configured_node_that_has_lef
         "2 of 3 nodes are alive",
         "&lt;n2&gt;</bdi></b> left at",
         "and 127.0.0.1:9413 does not answer",
-        "127.0.0.1:9413 is unreachable",
+        "&#60;n2&#62; is unreachable",
         "1 node runs Alertmanager",
         "<dt>program</dt><dd>Alertmanager</dd>",
     ] {

@@ -53,6 +53,8 @@ impl Explanation<'_> {
     /// A line for each group whose delivery fails.
     fn failures(&self) -> Vec<Html> {
         let time = &self.request.time;
+        // Other nodes try too, and count for themselves.
+        let here = if self.cx.cluster().members.len() > 1 { " on this node" } else { "" };
         let mut texts = Vec::new();
         for (group, _) in &self.groups {
             let Some(delivery) = &group.failure else { continue };
@@ -65,7 +67,7 @@ impl Explanation<'_> {
                 .filter(|at| *at > time.now)
                 .map(|at| format!(" The next try is at {}.", time.clock(at)));
             texts.push(Html(format!(
-                "<bdi>{}</bdi>: {tries} since {}. {cause}: <b>{}</b>.{}",
+                "<bdi>{}</bdi>: {tries}{here} since {}. {cause}: <b>{}</b>.{}",
                 Shown(&group.info.receiver.name),
                 time.short(delivery.since),
                 Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
