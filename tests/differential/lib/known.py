@@ -1,5 +1,5 @@
 """Findings that are understood: which class each belongs to. What no rule fits is left for a person to look at."""
-from .truth import DISPUTED, Truth
+from .truth import DISPUTED, Truth, fits
 
 # What the judged program does. A * at the end: docs/differences.md says so.
 CLASSES = {
@@ -15,6 +15,7 @@ CLASSES = {
     "back-off": "attempts go on with a growing back-off, which does not begin anew with each flush *",
     "slow receiver": "one request at a time for a group, however long it takes *",
     "silence over": "what still fires when a mute ends is not notified again before the repeat interval is over",
+    "snooze": "what still fires when its silence ends is notified again *",
     "late end": "what ran out while it was down counts as firing for a while *",
     "new firing": "another start is notified again *",
     "one of two": "an alert that one of two senders ended is still there *",
@@ -54,6 +55,15 @@ def has_twins(config):
     return len(set(found)) < len(found)
 
 
+def follows_a_silence(record, finding):
+    """Whether the alert was silenced for a group_interval or more, until the last flush or later (within 0.5 s)."""
+    truth, alert, at = Truth(record), finding["alert"], finding["at"]
+    routes = truth.routes(alert, at, finding["where"].split("/")[0])
+    silenced = [(start, until) for _, start, until, matchers in truth.spans if fits(matchers, truth.alerts[alert])]
+    return any(until - start > route["interval"] - 0.5 and 0 <= at - until < route["interval"] + 0.5
+               for start, until in silenced for route in routes)
+
+
 def explain(record, finding, words):
     """The class of a finding with these circumstances, or nothing."""
     kind, words = finding["kind"], set(words)
@@ -79,6 +89,8 @@ def explain(record, finding, words):
     if kind == "repeat missing or late":
         return "silence over" if "muted" in words else receiver
     if kind == "notified again without news":
+        if follows_a_silence(record, finding):
+            return "snooze"
         return "new firing" if "disputed" in words else receiver
     if "notified" in kind and kind.split()[0] in ("firing", "end"):
         if any(has_twins(config) for _, config in record["configs"]):
