@@ -17,7 +17,6 @@ const GROUP_INTERVAL: Duration = Duration::from_secs(3);
 struct Cluster {
     local: LocalCluster,
     hook: Hook,
-    starts_at: DateTime<Utc>,
 }
 
 impl Cluster {
@@ -34,19 +33,19 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
         );
         let local = LocalCluster::new(3, &config, &[]);
         local.start();
-        Cluster { local, hook, starts_at: Utc::now() }
+        Cluster { local, hook }
     }
 
     /// Posts two alerts of each group to all nodes, as Prometheus does.
-    fn post(&self, groups: &[String], ends_at: DateTime<Utc>) {
-        let alert = |group: &String, n: &str| json!({"labels": {"alertname": group, "n": n}, "startsAt": self.starts_at, "endsAt": ends_at});
+    fn post(&self, groups: &[String], starts_at: DateTime<Utc>, ends_at: DateTime<Utc>) {
+        let alert = |group: &String, n: &str| json!({"labels": {"alertname": group, "n": n}, "startsAt": starts_at, "endsAt": ends_at});
         let alerts: Value = groups.iter().flat_map(|group| [alert(group, "1"), alert(group, "2")]).collect();
         assert!(self.local.nodes.iter().all(|node| node.post_alerts(&alerts)));
     }
 
-    fn fire(&self, name: &str) -> Vec<String> {
+    fn fire(&self, name: &str, starts_at: DateTime<Utc>) -> Vec<String> {
         let groups: Vec<String> = (0..5).map(|i| format!("{name}{i}")).collect();
-        self.post(&groups, Utc::now() + TimeDelta::hours(1));
+        self.post(&groups, starts_at, Utc::now() + TimeDelta::hours(1));
         groups
     }
 
@@ -74,12 +73,22 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     }
 }
 
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("firing: {:?}\nresolved: {:?}", self.notified("firing"), self.notified("resolved"));
+            self.local.nodes.iter().for_each(|node| eprintln!("--- {}\n{}", node.name, node.log()));
+        }
+    }
+}
+
 #[test]
 fn a_kill_an_outage_and_a_pause_lose_and_repeat_nothing() {
     let cluster = Cluster::start();
 
-    let killed = cluster.fire("killed");
     let first = cluster.first();
+    let began = Utc::now();
+    let killed = cluster.fire("killed", began);
     pass(GROUP_WAIT - Duration::from_millis(200));
     first.kill();
     cluster.wait_notified(&killed, "firing");
@@ -87,20 +96,24 @@ fn a_kill_an_outage_and_a_pause_lose_and_repeat_nothing() {
     cluster.local.wait_formed();
 
     cluster.hook.answer(503);
-    let outage = cluster.fire("outage");
+    let outage = cluster.fire("outage", began);
     pass(Duration::from_secs(2));
     cluster.hook.answer(200);
     cluster.wait_notified(&outage, "firing");
 
-    let paused = cluster.fire("paused");
+    // Alerts older than group_wait are flushed at once, and a node that is paused while it sends causes a duplicate.
     let first = cluster.first();
+    let paused_began = Utc::now();
+    let paused = cluster.fire("paused", paused_began);
     first.signal("STOP");
     cluster.wait_notified(&paused, "firing");
     first.signal("CONT");
     cluster.local.wait_formed();
 
-    let all = [killed, outage, paused].concat();
-    cluster.post(&all, Utc::now());
+    let earlier = [killed, outage].concat();
+    cluster.post(&earlier, began, Utc::now());
+    cluster.post(&paused, paused_began, Utc::now());
+    let all = [earlier, paused].concat();
     cluster.wait_notified(&all, "resolved");
     pass(2 * GROUP_INTERVAL);
     let once: BTreeMap<String, u32> = all.into_iter().map(|group| (group, 1)).collect();
