@@ -79,6 +79,24 @@ impl Element {
     }
 }
 
+/// The driver's process and port. `None` if the port was taken: the driver chooses one for IPv6, and needs it for IPv4 too.
+fn start_driver(program: &Path) -> Option<(Child, u16)> {
+    let mut child = Command::new(program).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+    let mut last = String::new();
+    while let Some(line) = lines.next() {
+        if let Some((_, port)) = line.split_once("successfully on port ") {
+            // Drain the pipe, so that the driver does not block.
+            std::thread::spawn(move || lines.for_each(drop));
+            return Some((child, port.trim_end_matches('.').parse().unwrap()));
+        }
+        last = line;
+    }
+    child.wait().unwrap();
+    assert!(last.contains("port not available"), "chromedriver ended: {last}");
+    None
+}
+
 impl Driver {
     /// `None`, and a message, where Chromium or its driver is not installed.
     pub fn start() -> Option<Driver> {
@@ -90,15 +108,7 @@ impl Driver {
             eprintln!("skipped: chromium and chromedriver are not installed (Debian: chromium, chromium-driver)");
             return None;
         };
-        let mut child =
-            Command::new(driver).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
-        let announced = lines.find_map(|line| line.split("successfully on port ").nth(1).map(str::to_owned));
-        let port = announced
-            .and_then(|rest| rest.trim_end_matches('.').parse::<u16>().ok())
-            .expect("the driver says its port");
-        // Drain the pipe, so that the driver does not block.
-        std::thread::spawn(move || lines.for_each(drop));
+        let (child, port) = wait_for("the driver finds a free port", LIMIT, || start_driver(&driver));
         // Debian's launcher script stays the browser's parent, and the driver would end only the script.
         let shell = found("../lib/chromium/chromium-headless-shell");
         Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium, shell })
