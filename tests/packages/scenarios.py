@@ -290,3 +290,33 @@ def image(system):
                     " ".join(config["Entrypoint"] + config["Cmd"]))
     system.run("chroot /srv/root sh -c 'wget -qO- http://127.0.0.1:9093/-/healthy'", "OK")
     system.run("chroot /srv/root amtool --alertmanager.url=http://localhost:9093 alert", "Alert0")
+
+
+@scenario
+def container(system):
+    """Podman runs the image with its defaults, and replaces the container while keeping the volume."""
+    system.write("/srv/alertmanager.yml", CONFIG)
+    system.run("apt install podman crun")
+    # The system's root is an overlay already, and has no cgroups or network to hand out.
+    system.write("/etc/containers/storage.conf",
+                 '[storage]\ndriver = "vfs"\ngraphroot = "/srv/containers"\nrunroot = "/run/containers"\n')
+    system.write("/etc/containers/containers.conf", '[containers]\nnetns = "host"\ncgroups = "disabled"\nkeyring = false\n')
+    image = re.search("Loaded image: (.*)", system.run("podman load -i ./*.tar"))[1]
+
+    def start(options=""):
+        system.run(f"podman run -d --pull=never --replace --name=server {options} -v state:/alertmanager "
+                   f"-v /srv/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro {image}")
+        system.check_state()
+
+    start()
+    system.run("podman exec server wget -qO- http://127.0.0.1:9093/-/healthy", "OK")
+    system.run("podman exec server amtool --alertmanager.url=http://localhost:9093 alert", "Alert0")
+    system.run("podman stop server; podman inspect -f 'exit {{.State.ExitCode}}' server", "exit 0")
+    start("--read-only --cap-drop=all --security-opt=no-new-privileges")
+    system.run("podman kill server")
+    start()
+
+    # Some platforms choose the user at random, in group 0.
+    system.run("podman rm -f server; podman volume rm state")
+    system.forget_state()
+    start("--user=1000620000:0")

@@ -11,7 +11,7 @@ ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "
                "DEBIAN_FRONTEND": "noninteractive"}
 INSTALLED = "systemd,systemd-sysv,dbus,ca-certificates,curl"
 # Scenarios install these without a network.
-DOWNLOADED = "prometheus-alertmanager procps apache2-utils bash-completion zsh fish man-db rpm".split()
+DOWNLOADED = "prometheus-alertmanager procps apache2-utils bash-completion zsh fish man-db rpm podman crun".split()
 # Two flushes at the scenarios' group_interval.
 DUPLICATE_WINDOW_SECONDS = 2.5
 PEER_TIMEOUT_SECONDS = 2
@@ -30,14 +30,17 @@ def wait_for(what, condition):
 
 
 def create_root(root):
-    if (root / "complete").exists():
+    # Lists the downloads, so that a kept root gets those that were added since.
+    complete = root / "complete"
+    if not complete.exists():
+        subprocess.run(["debootstrap", "--variant=minbase", f"--include={INSTALLED}", "trixie", root], check=True)
+    elif complete.read_text().split() == DOWNLOADED:
         return
-    subprocess.run(["debootstrap", "--variant=minbase", f"--include={INSTALLED}", "trixie", root], check=True)
     settings = subprocess.check_output(["apt-config", "dump", "--no-empty", "Acquire"], text=True)
     (root / "etc/apt/apt.conf.d/90tests").write_text(settings + 'APT::Get::Assume-Yes "1";\nAPT::Install-Recommends "0";\n')
     for arguments in ["update"], ["install", "--download-only", *DOWNLOADED]:
         subprocess.run(["chroot", root, "apt-get", *arguments], check=True)
-    (root / "complete").touch()
+    complete.write_text(" ".join(DOWNLOADED))
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -88,6 +91,11 @@ class System:
         for unit in "carillon", "prometheus-alertmanager":
             for state in "is-active", "is-enabled":
                 assert (self.attempt(f"systemctl {state} {unit}").returncode == 0) == (unit == expected), (unit, state)
+
+    def forget_state(self):
+        """Expects a server that starts with an empty directory."""
+        for state in self.alerts, self.silences, self.notified:
+            state.clear()
 
     def check_state(self):
         """Earlier silences exist and earlier alerts are not notified again. Adds a silence, and an alert that is notified."""
