@@ -82,19 +82,20 @@ class Judge:
         self.record, self.truth, self.findings = record, Truth(record), []
         self.lag = record["lag"]
 
-    def compare(self, kind, at, where, alert, figures, limit=0):
+    def compare(self, kind, at, where, alert, figures, limit=0, **details):
         """The larger figure is worse, if by more than the limit."""
         first, second = figures
         if abs(first - second) > limit if NEVER not in figures else first != second:
             shown = [None if figure == NEVER else round(figure, 2) for figure in figures]
-            self.findings.append({"kind": kind, "worse": int(second > first), "at": round(at, 2), "where": where, "alert": alert, "figures": shown})
+            self.findings.append({"kind": kind, "worse": int(second > first), "at": round(at, 2), "where": where, "alert": alert, "figures": shown, **details})
 
     def compare_lists(self, where, sides):
         """Each side has (kind, when, alert): whose list of a kind is longer is worse."""
         for kind in sorted({kind for side in sides for kind, _, _ in side}):
             found = [[item for item in side if item[0] == kind] for side in sides]
-            _, at, alert = max(found, key=len)[0]
-            self.compare(kind, at, where, alert, [len(side) for side in found])
+            cases = [(at, alert) for _, at, alert in max(found, key=len)]
+            at, alert = cases[0]
+            self.compare(kind, at, where, alert, [len(side) for side in found], cases=cases)
 
     def judge(self):
         for (receiver, index), wants_ends in integrations(self.record).items():
@@ -263,5 +264,6 @@ def receiver_of(where):
 
 
 def judge(record):
-    """Findings: kind, worse (0 or 1: which program; `None`: they differ), at, where, alert, and the figures of both."""
+    """Findings: kind, worse (0 or 1: which program; `None`: they differ), at, where, alert, and the figures of both.
+    A finding that counts messages also has `cases`: (at, alert) of each message of the worse program."""
     return Judge(record).judge()

@@ -55,13 +55,20 @@ def has_twins(config):
     return len(set(found)) < len(found)
 
 
-def follows_a_silence(record, finding):
-    """Whether the alert was silenced for a group_interval or more, until the last flush or later (within 0.5 s)."""
-    truth, alert, at = Truth(record), finding["alert"], finding["at"]
-    routes = truth.routes(alert, at, finding["where"].split("/")[0])
-    silenced = [(start, until) for _, start, until, matchers in truth.spans if fits(matchers, truth.alerts[alert])]
-    return any(until - start > route["interval"] - 0.5 and 0 <= at - until < route["interval"] + 0.5
-               for start, until in silenced for route in routes)
+def snoozes(record, finding):
+    """How many of the finding's messages come at the first flush after a silence of a group_interval or more (within 0.5 s).
+    A silence's end explains one message for each alert and route."""
+    truth, used = Truth(record), set()
+    for at, alert in finding["cases"]:
+        routes = truth.routes(alert, at, finding["where"].split("/")[0])
+        silenced = [(start, until) for _, start, until, matchers in truth.spans if fits(matchers, truth.alerts[alert])]
+        for place, route in enumerate(routes):
+            slack = route["interval"] + 0.5
+            ends = [until for start, until in silenced if until - start > route["interval"] - 0.5 and 0 <= at - until < slack]
+            if ends and (alert, place, max(ends)) not in used:
+                used.add((alert, place, max(ends)))
+                break
+    return len(used)
 
 
 def explain(record, finding, words):
@@ -89,7 +96,7 @@ def explain(record, finding, words):
     if kind == "repeat missing or late":
         return "silence over" if "muted" in words else receiver
     if kind == "notified again without news":
-        if follows_a_silence(record, finding):
+        if snoozes(record, finding) >= max(finding["figures"]) - min(finding["figures"]):
             return "snooze"
         return "new firing" if "disputed" in words else receiver
     if "notified" in kind and kind.split()[0] in ("firing", "end"):
