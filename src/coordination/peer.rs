@@ -106,6 +106,9 @@ impl Neighbours for ClusterPeer {
             self.records.release_notified_claims(key);
         }
         if let Some(claim) = claim {
+            // Peers relay the orphan to this node too. The attempt that ends here needs no waking.
+            let roster = self.membership.roster();
+            self.claims.lock().note_withdrawal(&roster.me, &claim, Duration::ZERO, now);
             self.claims.announce(claim);
         }
     }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 pub use super::claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster};
 use super::{
     Failing, Others,
-    claim::{millis, span},
+    claim::{SAME_ATTEMPT, millis, span},
     key_state::{ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, Failed, KeyState, OVERDUE, OwnClaim, PeerClaim, Rank, turn_of},
     orphaned_requests::Orphans,
 };
@@ -18,8 +18,6 @@ use crate::nflog::LogKey;
 
 /// The wait before asking again after a "no" that no valid claim backs.
 const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
-/// Claims whose start times differ by less belong to the same attempt.
-const SAME_ATTEMPT: Duration = Duration::from_secs(1);
 /// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
 const REFUSALS_MAX: u32 = 3;
 /// The most keys that are tracked, about 60 MB. Beyond it, peers' claims for new keys are ignored.
@@ -55,7 +53,7 @@ impl Claims {
         let (claim_until, base) = (state.valid_until(log_count, roster, now), state.base(log_count, base, roster));
         let rank = |name| state.rank_of(name, log_count, roster);
         let turn = base + turn_of(roster, rank);
-        if claim_until.is_some() || turn > now {
+        if claim_until.is_some() || turn > now || state.orphans.until(now).is_some() {
             state.waiting = Some(key.clone());
         }
         Others { claim_until, turn }
@@ -123,7 +121,9 @@ impl Claims {
             state.waiting = None;
         }
         let own = self.take_own(key)?;
-        let released = OwnClaim { phase: Phase::None, failing: None, ..own };
+        // Only the end of a question names its start, which says that no request followed it.
+        let started = if own.phase == Phase::Asking { own.started } else { now };
+        let released = OwnClaim { phase: Phase::None, failing: None, started, ..own };
         (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &released, now))
     }
 
@@ -288,6 +288,23 @@ impl Claims {
 
     /// Stores a claim that `holder` made `age` ago. Returns the key of a waiting delivery that it unblocks.
     pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
+        // A withdrawal counts even if the holder's next question has overtaken it.
+        let released = self.note_withdrawal(holder, claim, age, now);
+        self.store(holder, claim, age, now).or(released)
+    }
+
+    /// Drops the orphan of a question that `holder`, which may be this node, ends with `claim` after a pause. Returns the
+    /// key of a waiting delivery that this unblocks.
+    pub fn note_withdrawal(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
+        if !Orphans::is_withdrawal(claim) || self.is_full_for(claim.key) {
+            return None;
+        }
+        let started = now.checked_sub(span(claim.age) + age)?;
+        let state = self.keys.entry(claim.key).or_default();
+        state.orphans.withdraw(holder, started, now).then(|| state.waiting.take()).flatten()
+    }
+
+    fn store(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
         }
@@ -311,7 +328,7 @@ impl Claims {
             concurrent_count: 0,
         };
         if remote.phase == Phase::Failing && remote.started < remote.at {
-            state.orphans.adopt(holder, remote.started, remote.limit, now);
+            state.orphans.adopt(holder, remote.phase, remote.started, remote.limit, now);
         }
         match state.others.iter_mut().find(|other| other.holder == *holder) {
             Some(before) if before.seq > remote.seq => return None,
@@ -346,7 +363,7 @@ impl Claims {
         for state in self.keys.values_mut() {
             let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
             if let Some(remote) = open.filter(|remote| !remote.is_stale_question(now)) {
-                state.orphans.adopt(holder, remote.started, remote.limit, now);
+                state.orphans.adopt(holder, remote.phase, remote.started, remote.limit, now);
             }
         }
     }
@@ -358,7 +375,7 @@ impl Claims {
                 return;
             }
             let started = now.checked_sub(span(claim.age)).unwrap_or(now);
-            self.keys.entry(claim.key).or_default().orphans.adopt(holder, started, span(claim.limit), now);
+            self.keys.entry(claim.key).or_default().orphans.adopt(holder, claim.phase, started, span(claim.limit), now);
         } else if holder != me {
             self.receive(holder, claim, age, now);
         }

@@ -1,4 +1,4 @@
-//! The rules of docs/on-call.md and the forecasts of the pages as scripted tests, each on one node and on three.
+//! Rules of the manual and the forecasts of the pages as scripted tests, most on one node and on three.
 
 /// Makes two tests of each function, which takes the number of nodes.
 macro_rules! on_one_node_and_three {
@@ -16,6 +16,7 @@ mod acknowledgements;
 mod escalation;
 mod expected_alerts;
 mod karma;
+mod orphaned_requests;
 mod pages;
 mod recurring;
 mod silence_ends;

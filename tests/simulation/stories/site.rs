@@ -6,6 +6,7 @@ use std::{
     io,
     path::Path,
     sync::{Arc, mpsc},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -206,7 +207,8 @@ impl Site {
 
     fn step(&mut self) {
         self.now += STEP;
-        self.nodes.iter().filter_map(|node| node.life.as_ref()).for_each(|life| life.run_until(self.now));
+        let lives = self.nodes.iter().filter_map(|node| node.life.as_ref());
+        lives.filter(|life| !life.stopped).for_each(|life| life.run_until(self.now));
     }
 
     pub fn until(&mut self, second: u64) {
@@ -250,6 +252,25 @@ impl Site {
     pub fn kill(&mut self, node: usize) {
         self.around.net.kill(self.nodes[node].ip);
         self.nodes[node].kill(&mut Rng::new(1, 1));
+    }
+
+    /// Stops a node, as SIGSTOP does. Prometheus does not reach it.
+    pub fn pause(&mut self, node: usize) {
+        self.nodes[node].life.as_mut().unwrap().stopped = true;
+        self.targets.retain(|target| *target != node);
+    }
+
+    pub fn resume(&mut self, node: usize) {
+        self.nodes[node].life.as_mut().unwrap().go_on(self.now);
+        self.targets.push(node);
+    }
+
+    /// Slows the network, and runs until the answers to the question of the flush at `second` are on their way.
+    pub fn until_asking_after(&mut self, second: u64) {
+        let latency = Duration::from_millis(3 * STEP);
+        self.around.net.set_latency(latency, latency);
+        self.until(second);
+        (0..4).for_each(|_| self.step());
     }
 
     pub fn kill_all(&mut self) {
