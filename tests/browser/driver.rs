@@ -292,8 +292,22 @@ impl Window<'_> {
             self.call("POST", &format!("/element/{}/value", element.0), &json!({"text": key}));
             return;
         }
-        self.run("arguments[0].scrollIntoView({block: 'center'})", &[element.argument()]);
-        self.call("POST", &format!("/element/{}/click", element.0), &json!({}));
+        self.try_click(element).unwrap_or_else(|error| panic!("click: {}", error["message"]));
+    }
+
+    fn try_click(&self, element: &Element) -> Result<Value, Value> {
+        let scroll = json!({"script": "arguments[0].scrollIntoView({block: 'center'})", "args": [element.argument()]});
+        self.try_call("POST", "/execute/sync", &scroll)?;
+        self.try_call("POST", &format!("/element/{}/click", element.0), &json!({}))
+    }
+
+    /// Like [`Window::click_on`], for an element that a live update may replace between finding and clicking.
+    pub fn click_on_live(&self, css: &str) {
+        wait_for(css, LIMIT, || match self.try_click(&self.see(css)) {
+            Ok(_) => Some(()),
+            Err(error) if error["error"] == "stale element reference" => None,
+            Err(error) => panic!("click on {css}: {}", error["message"]),
+        });
     }
 
     pub fn click_on(&self, css: &str) {
