@@ -186,6 +186,9 @@ class Play:
     def now(self):
         return time.time() - self.begin
 
+    def make_server(self, *arguments):
+        return Server(*arguments)
+
     async def run(self):
         life = self.life
         self.end = life["busy"] + life["calm"]
@@ -203,7 +206,7 @@ class Play:
         self.servers = []
         tasks = []
         try:
-            self.servers += [Server(binary, f"{self.directory}/{side}", life["flags"], rendered(self.config, f"{url}/{side}", self.boundary))
+            self.servers += [self.make_server(binary, f"{self.directory}/{side}", life["flags"], rendered(self.config, f"{url}/{side}", self.boundary))
                              for side, binary in enumerate(self.binaries)]
             await asyncio.gather(*(server.start() for server in self.servers))
             self.begin = time.time()
@@ -342,7 +345,7 @@ class Play:
             return
         answers = await asyncio.gather(*(server.http.call("GET", "/api/v2/silence/" + name) for server, name in zip(self.servers, silence["ids"])))
         bodies = [json.loads(text) for status, text in answers if status == 200]
-        if len(bodies) < 2:
+        if len(bodies) < len(self.servers):
             if len(bodies) == 1:
                 self.odd.append((self.now(), "read silence", answers))
             return
@@ -427,9 +430,9 @@ class Play:
                 "said": self.said, "notified": self.notified, "downs": self.downs, "odd": self.odd, "views": self.views, "lag": self.lag}
 
 
-async def play(name, life, binaries, receiver, root, keep=False):
+async def play(name, life, binaries, receiver, root, keep=False, player=Play):
     """The record of the life; its servers are gone by then."""
-    run = Play(name, life, binaries, receiver, root)
+    run = player(name, life, binaries, receiver, root)
     try:
         await run.run()
     finally:
