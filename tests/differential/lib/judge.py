@@ -4,6 +4,7 @@ each piece both are asked how soon the receiver was right, and whether it stayed
 import bisect
 import collections
 
+from .losses import Losses
 from .truth import DISPUTED, FIRES, OVER, Truth
 
 # Timers, the machine and the way there may cost so many seconds.
@@ -113,6 +114,7 @@ class Judge:
                     right = self.judge_delay(received, where, alert, begin, end, want == FIRES, limit)
                     if max(right) != NEVER:
                         self.judge_rest(received, where, alert, (begin, max(right), end), want == FIRES, interval + repeat, limit)
+                self.judge_losses(received, receiver, index, alert)
             for check in (self.notified_though_muted, self.needless, self.notified_after_a_restart, self.old_annotations):
                 self.compare_lists(where, [list(check(side, receiver)) for side in received])
         for at, what, answers in self.record["odd"]:
@@ -156,6 +158,11 @@ class Judge:
         elif fires:
             longest = [max(0, side.longest_without(alert, self.truth.fires_since(alert, late), late, end) - due) for side in received]
             self.compare("repeat missing or late", late, where, alert, longest, limit)
+
+    def judge_losses(self, received, receiver, index, alert):
+        """Pieces do not see a firing that is delivered after its end, nor a second one at a receiver that gets no ends."""
+        for fires, since, delivered in Losses(self.truth, receiver, index, alert, received).find():
+            self.compare(f"{'firing' if fires else 'end'} never notified", since, f"{receiver}/{index}", alert, [at - since for at in delivered])
 
     # Messages: each check yields (kind, when, alert)
 

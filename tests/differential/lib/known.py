@@ -1,9 +1,12 @@
-"""Findings that are understood: which class each belongs to. What no rule fits is left for a person to look at."""
+"""Findings that are understood: which class each belongs to. What no rule fits is left for a person to look at.
+No class explains a loss: what the judged program never notified, or what its API lacks."""
+import collections
+
 from .truth import DISPUTED, Truth, fits
 
 # What the judged program does. A * at the end: docs/differences.md says so.
 CLASSES = {
-    "twin routes": "two routes with the same matchers and receiver: what only one of them has is not notified while the other is busy",
+    "twin routes": "two routes with the same matchers and receiver: what only one of them has is notified late while the other is busy",
     "restart page": "after a start it notifies as firing what ended while it was down",
     "group held up": "a muted end keeps its group: a new alert waits for group_interval instead of group_wait",
     "reload waits": "what a reload mends or adds is notified at the next flush, not at once",
@@ -28,7 +31,8 @@ def circumstances(record, finding):
     """What went on before and while it happened."""
     truth, at, downs = Truth(record), finding["at"], record["downs"]
     if finding["where"] == "api":
-        is_disputed = any(state == DISPUTED for course in truth.courses for _, state in course)
+        courses = truth.courses if finding["kind"] == "API: alert is muted" or finding["alert"] is None else [truth.courses[finding["alert"]]]
+        is_disputed = any(state == DISPUTED for course in courses for _, state in course)
         return ["disputed"] * is_disputed + ["restart"] * bool(downs)
     late = at + min(15, max(figure or 0 for figure in finding["figures"]))
     events = [event for event in record["notified"][finding["worse"]] if f"{event['receiver']}/{event['index']}" == finding["where"] and at - 15 < event["at"] <= late]
@@ -71,11 +75,34 @@ def snoozes(record, finding):
     return len(used)
 
 
+def has_more(record, part, key):
+    """Whether the judged program's API lists all that the other's does in this part of the views, and more."""
+    first, second = (collections.Counter(filter(None, map(key, view[part] or []))) for view in record["views"])
+    return first < second
+
+
+def explain_view(record, finding, words):
+    """The class of a difference of the APIs in which the judged program has more."""
+    kind, (first, second) = finding["kind"], finding["figures"]
+    more_alerts = has_more(record, 0, lambda alert: str(sorted(alert["labels"].items())))
+    more_silences = has_more(record, 2, lambda silence: silence["status"]["state"] != "expired" and silence["comment"])
+    if kind == "API: alert is muted" and second:
+        return "memory" if "restart" in words and (more_alerts or more_silences) else "one of two" if "disputed" in words and more_alerts else None
+    if kind == "API: silences":
+        return "memory" if "restart" in words and more_silences else None
+    # An earlier start is more of the same firing.
+    if kind == "API: alert is listed" and second or kind == "API: start" and second < first:
+        return "memory" if "restart" in words else "one of two" if "disputed" in words else None
+    return "one of two" if kind in ("API: start", "API: annotations") and "disputed" in words else None
+
+
 def explain(record, finding, words):
     """The class of a finding with these circumstances, or nothing."""
     kind, words = finding["kind"], set(words)
     if finding["where"] == "api":
-        return "memory" if "restart" in words else "one of two" if "disputed" in words else None
+        return explain_view(record, finding, words)
+    if kind in ("firing never notified", "end never notified"):
+        return None
     receiver = "back-off" if "failing receiver" in words else "slow receiver" if "slow receiver" in words else None
     always = {
         "notified after a restart though it had ended": "restart page",
@@ -99,7 +126,7 @@ def explain(record, finding, words):
         if snoozes(record, finding) >= max(finding["figures"]) - min(finding["figures"]):
             return "snooze"
         return "new firing" if "disputed" in words else receiver
-    if "notified" in kind and kind.split()[0] in ("firing", "end"):
+    if kind in ("firing notified late", "end notified late"):
         if any(has_twins(config) for _, config in record["configs"]):
             return "twin routes"
         return receiver or ("late end" if "restart" in words and "end" in kind else None)
