@@ -67,10 +67,11 @@ impl std::fmt::Debug for Correction {
 #[derive(Clone, Debug)]
 enum Source {
     System,
-    /// Wall time is `start` plus the (virtual) time that has passed on tokio's clock since `origin`.
+    /// Wall time is `start` plus the (virtual) time that has passed on tokio's clock since `origin`, plus `error`.
     Virtual {
         origin: Instant,
         start: Time,
+        error: Correction,
     },
 }
 
@@ -118,9 +119,15 @@ impl Clock {
 
     /// A wall clock that shows `start` now and advances with tokio's timers.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
     pub fn simulated(start: Time) -> Self {
-        Clock { source: Source::Virtual { origin: Instant::now(), start }, correction: None }
+        Clock::simulated_with_error(start, Correction::default())
+    }
+
+    /// The same, wrong by `error`, which can be changed while it runs.
+    #[must_use]
+    #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
+    pub fn simulated_with_error(start: Time, error: Correction) -> Self {
+        Clock { source: Source::Virtual { origin: Instant::now(), start, error }, correction: None }
     }
 
     /// The wall time, corrected if there is a correction.
@@ -129,7 +136,9 @@ impl Clock {
     pub fn now(&self) -> Time {
         let own = match &self.source {
             Source::System => Utc::now(),
-            Source::Virtual { origin, start } => *start + delta(Instant::now().saturating_duration_since(*origin)),
+            Source::Virtual { origin, start, error } => {
+                *start + delta(Instant::now().saturating_duration_since(*origin)) + error.get()
+            }
         };
         match &self.correction {
             Some(correction) => own.checked_add_signed(correction.get()).unwrap_or(own),

@@ -6,19 +6,13 @@ use std::{fs, path::Path, sync::Arc};
 
 use carillon::{
     alert::Labels,
-    app::BUILD,
+    app::{self, Machine},
     clock::{Clock, Time},
-    metrics::{Metrics, MetricsOptions},
-    nflog::{AlertHash, History, LastStatus, Nflog, NflogConfig, Writer},
-    outbox::Outbox,
-    random::Random,
-    replication::AlertKeeper,
-    silence::{Dependencies, Silences, SilencesConfig},
-    storage::Store,
+    nflog::{AlertHash, History, LastStatus, Nflog},
+    server_flags::Options,
+    silence::Silences,
 };
 use tempfile::TempDir;
-
-const RETENTION: std::time::Duration = std::time::Duration::from_secs(432_000);
 
 /// The recorded directory, opened at a moment shortly after it was left.
 struct Opened {
@@ -35,30 +29,10 @@ fn open(recorded: &str) -> Opened {
         fs::copy(file.path(), home.path().join(file.file_name())).unwrap();
     }
     let clock = Clock::simulated(Time::from_timestamp(1_797_790_000, 0).unwrap());
-    let metrics = Metrics::new(MetricsOptions::default(), BUILD, &clock);
-    let store = Store::open(home.path(), Arc::clone(&metrics)).unwrap();
-    let config = SilencesConfig {
-        retention: RETENTION,
-        count_max: 0,
-        size_bytes_max: 0,
-        log_changes: false,
-        mode: Default::default(),
-    };
-    let (outbox, random) = (Outbox::none(), Random::seeded(1));
-    let around = Dependencies {
-        store: store.clone(),
-        outbox: outbox.clone(),
-        clock: clock.clone(),
-        random,
-        metrics: Arc::clone(&metrics),
-    };
-    let silences = Silences::open(config, around).unwrap();
-    let config = NflogConfig { retention: RETENTION, writer: Writer::named("n") };
-    let nflog = Nflog::open(config, store.clone(), outbox.clone(), clock.clone(), metrics).unwrap();
-    let config = carillon::alert_store::AlertsConfig { per_alertname_limit: 0, retention: RETENTION };
-    let keeper = AlertKeeper::new(store, outbox, &Arc::new(carillon::alert_store::Alerts::new(config)));
-    let restored = keeper.load(&nflog, clock.now()).unwrap();
-    let mut alerts: Vec<String> = restored.iter().map(|alert| alert.name().to_owned()).collect();
+    let options = Options { storage_path: home.path().into(), ..Options::of_line("").unwrap() };
+    let app::State { silences, nflog, alerts, .. } =
+        app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap().state;
+    let mut alerts: Vec<String> = alerts.snapshot().iter().map(|entry| entry.alert().name().to_owned()).collect();
     alerts.sort_unstable();
     Opened { _home: home, silences, nflog, alerts }
 }

@@ -73,6 +73,7 @@ use crate::{
 };
 
 /// The modules that handlers use.
+#[derive(Clone)]
 pub struct Handles {
     pub clock: Clock,
     pub started_at: Time,

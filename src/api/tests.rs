@@ -284,7 +284,7 @@ async fn status_and_receivers_show_the_configuration() {
     let api = api(CONFIG);
     let status = get(&api, "status").await;
     assert_eq!(status["cluster"], json!({"peers": [], "status": "disabled"}));
-    assert_eq!(status["versionInfo"]["version"], "0.34.0");
+    assert_eq!(status["versionInfo"]["version"], crate::app::BUILD.version);
     assert_eq!(status["config"]["original"], *api.config.load().original);
     assert_eq!(
         get(&api, "receivers?receiver_matchers=owner%3Dxavier").await,

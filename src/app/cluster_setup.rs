@@ -2,7 +2,6 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use super::State;
 use crate::{
     api::{
         ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus, ReachabilityReport, ReachabilitySource,
@@ -11,7 +10,6 @@ use crate::{
     cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, View, tls::TlsFileError},
     coordination::Coordinator,
     random::Random,
-    replication::Replica,
     server_flags::ClusterOptions,
     storage::SmallFiles,
 };
@@ -119,16 +117,6 @@ pub(super) fn config(
         reconnect_timeout: options.reconnect_timeout,
         ..ClusterConfig::new(identity.name.clone(), options.listen_address.clone())
     })
-}
-
-/// The replicated part of the state.
-pub(super) fn replica(state: &State) -> Replica {
-    Replica {
-        silences: Arc::clone(&state.silences),
-        nflog: Arc::clone(&state.nflog),
-        alerts: Arc::clone(&state.alerts),
-        keeper: state.keeper.clone(),
-    }
 }
 
 /// The cluster's section of `/api/v2/status`.

@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use tokio::{sync::Mutex, task::JoinSet, time::MissedTickBehavior};
 
-use super::{Node, State};
+use super::Opened;
 use crate::{
     alert::Fingerprint,
     alert_store::Alerts,
@@ -12,15 +12,16 @@ use crate::{
     clock::Clock,
     dispatch::Dispatcher,
     nflog::{AlertHash, Nflog},
+    notify::Peer,
     on_call::{Sweeper, SweeperParts},
     replication::AlertKeeper,
-    server_flags::Options,
     silence::Silences,
+    storage::WriterMode,
 };
 
 /// The tasks that run at the intervals of the flags. Dropped with the server.
 pub(super) struct Maintenance {
-    tasks: JoinSet<()>,
+    tasks: parking_lot::Mutex<JoinSet<()>>,
     janitor: Arc<Janitor>,
 }
 
@@ -32,18 +33,19 @@ struct Janitor {
     keeper: AlertKeeper,
     dispatcher: Dispatcher,
     sweeper: Arc<Sweeper>,
+    writer: WriterMode,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
 }
 
 impl Maintenance {
-    pub fn start(options: &Options, node: &Node, api: &Arc<Api>) -> Self {
-        let state = &node.state;
+    pub fn new(opened: &Opened, api: &Arc<Api>, peer: Peer) -> Self {
+        let state = &opened.state;
         let sweeper = Sweeper::new(SweeperParts {
             api: Arc::clone(api),
-            peer: node.peer(),
-            pauses: node.pauses.clone(),
-            retention: options.retention,
+            peer,
+            pauses: opened.pauses.clone(),
+            retention: opened.env.options.retention,
         });
         let janitor = Arc::new(Janitor {
             clock: api.clock.clone(),
@@ -52,36 +54,44 @@ impl Maintenance {
             nflog: Arc::clone(&state.nflog),
             keeper: state.keeper.clone(),
             dispatcher: api.dispatcher.clone(),
-            sweeper: Arc::clone(&sweeper),
+            sweeper,
+            writer: opened.env.machine.writer,
             snapshots: Mutex::default(),
         });
-        let mut tasks = JoinSet::new();
-        tasks.spawn(sweeper.run());
-        let worker = Arc::clone(&janitor);
+        Maintenance { tasks: parking_lot::Mutex::default(), janitor }
+    }
+
+    pub fn start(&self, opened: &Opened) {
+        let (options, janitor, mut tasks) = (&opened.env.options, &self.janitor, self.tasks.lock());
+        if opened.coordinator.is_none() {
+            tasks.spawn(opened.pauses.clone().keep_beating());
+        }
+        tasks.spawn(Arc::clone(&janitor.sweeper).run());
+        let worker = Arc::clone(janitor);
         tasks.spawn(every(options.alerts_gc_interval, move || {
             worker.collect_alerts();
             std::future::ready(())
         }));
-        let worker = Arc::clone(&janitor);
+        let worker = Arc::clone(janitor);
         tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&worker).snapshot()));
-        let worker = Arc::clone(&janitor);
+        let worker = Arc::clone(janitor);
         tasks.spawn(every(options.dispatch_maintenance_interval, move || {
             worker.dispatcher.maintain();
             std::future::ready(())
         }));
-        Maintenance { tasks, janitor }
     }
 
     /// Writes alerts as they are, and both snapshot files.
-    pub async fn save(&self, state: &State) {
-        state.keeper.persist_all(&state.alerts.snapshot());
+    pub async fn save(&self) {
+        self.janitor.keeper.persist_all(&self.janitor.alerts.snapshot());
         Arc::clone(&self.janitor).snapshot().await;
     }
 
     /// Stops the tasks and saves the state.
-    pub async fn finish(mut self, state: &State) {
-        self.tasks.shutdown().await;
-        self.save(state).await;
+    pub async fn finish(&self) {
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        tasks.shutdown().await;
+        self.save().await;
     }
 }
 
@@ -109,13 +119,17 @@ impl Janitor {
     async fn snapshot(self: Arc<Self>) {
         let _one_at_a_time = self.snapshots.lock().await;
         let worker = Arc::clone(&self);
-        let written = tokio::task::spawn_blocking(move || {
+        let write = move || {
             let now = worker.clock.now();
             let alive: HashSet<AlertHash> =
                 worker.alerts.snapshot().iter().map(|e| AlertHash::of(e.labels())).collect();
             (worker.silences.maintain(now), worker.nflog.maintain(now, &|hash| alive.contains(&hash)))
-        });
-        let Ok((silences, nflog)) = written.await else { return };
+        };
+        let written = match self.writer {
+            WriterMode::Thread => tokio::task::spawn_blocking(write).await,
+            WriterMode::Task => Ok(write()),
+        };
+        let Ok((silences, nflog)) = written else { return };
         for (what, outcome) in [("silences", silences), ("nflog", nflog)] {
             if let Err(error) = outcome {
                 tracing::error!(component = what, err = %error, "the snapshot could not be written; the old one stays");

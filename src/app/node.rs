@@ -1,110 +1,180 @@
-//! This node's data directory, the state in it, and its membership in the cluster.
+//! One node: all of the server but its HTTP sockets and signals. The program, the simulation and the tests build it here.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
-use super::{Env, StartError, State, cluster_setup, hostname};
+use super::{
+    BUILD, Env, Machine, Opened, StartError, State, Telemetry, cluster_setup,
+    maintenance::Maintenance,
+    receiver_test::Tester,
+    reload::{Planner, ReloadError, Reloader},
+};
 use crate::{
-    cluster::{ClusterMetrics, ClusterParts, network},
-    coordination::{Coordinator, CoordinatorParts, recall_correction},
-    decision_log::{Decisions, Reader},
-    dispatch::Dispatcher,
+    api::{Api, Handles, ReceiverTests},
+    clock::Clock,
+    coordination::Coordinator,
+    decision_log::Reader,
+    dispatch::{Dispatcher, DispatcherParts},
+    logging,
+    metrics::Metrics,
     notify::Peer,
-    outbox::Outbox,
-    replication::Pauses,
-    storage::{Background, Disk, Store, WriterMode},
+    server_flags::Options,
 };
 
-/// Changes queued for the peers. Any beyond this reach them with the next state exchange.
-const OUTBOX_MAX: usize = 200_000;
-/// How long shutdown waits for pending writes of the cluster's files.
-const FILES_GRACE: Duration = Duration::from_secs(2);
+/// How long a single node waits for notifications in flight at shutdown. Short, because no node accepts alerts
+/// meanwhile.
+const DRAIN_ALONE: Duration = Duration::from_secs(5);
+/// The same with peers, which accept alerts and would repeat an interrupted notification. Kubernetes kills after 30 s.
+const DRAIN_AMONG_PEERS: Duration = Duration::from_secs(20);
 
-/// The parts that do not depend on the configuration file.
-pub(super) struct Node {
-    /// The name in the cluster, or else the host name.
-    pub name: String,
-    pub state: State,
-    pub decisions: Decisions,
-    pub pauses: Pauses,
-    /// `None` when clustering is off.
-    pub coordinator: Option<Coordinator>,
-    member: Option<Member>,
-    store: Store,
-}
-
-/// What a member of a cluster keeps on disk.
-struct Member {
-    files: Arc<Background>,
-    identity: cluster_setup::Identity,
-}
-
-impl Member {
-    fn open(env: &Env, store: &Store) -> Result<Option<Self>, StartError> {
-        let Some(cluster) = &env.options.cluster else { return Ok(None) };
-        let files = Arc::new(Background::start(Arc::<dyn Disk>::clone(store.disk())).map_err(StartError::Thread)?);
-        recall_correction(&env.correction, Arc::<Background>::clone(&files));
-        let identity = cluster_setup::Identity::of(cluster, &*files, &env.random)?;
-        Ok(Some(Member { files, identity }))
-    }
+pub struct Node {
+    pub opened: Opened,
+    pub api: Arc<Api>,
+    telemetry: Telemetry,
+    reloader: Reloader,
+    maintenance: Maintenance,
 }
 
 impl Node {
-    /// Opens and reads the data directory. Does not contact the peers yet.
-    pub fn open(env: &Env) -> Result<Self, StartError> {
-        let Env { options, clock, metrics, .. } = env;
-        let store = Store::open(&options.storage_path, Arc::clone(metrics))?;
-        let member = Member::open(env, &store)?;
-        let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
-        let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
-        let (state, grace_periods) = State::open(env, &name, &outbox, &store)?;
-        let decisions = Decisions::open(options.decisions, &name, store.disk(), clock, metrics, WriterMode::Thread);
-        let pauses = Pauses::new(clock, &state.alerts, &state.nflog, &state.keeper);
-        let coordinator = options.cluster.as_ref().map(|cluster| {
-            Coordinator::new(CoordinatorParts {
-                clock: clock.clone(),
-                correction: env.correction.clone(),
-                metrics: Arc::clone(metrics),
-                replica: cluster_setup::replica(&state),
-                outbox,
-                grace_periods,
-                pauses: pauses.clone(),
-                decisions: Reader::new(decisions.clone(), &name, None),
-                peer_timeout: cluster.peer_timeout,
-            })
-        });
-        Ok(Node { name, state, decisions, pauses, coordinator, member, store })
+    /// [`Opened::new`], then [`Node::new`].
+    ///
+    /// # Errors
+    /// Those of both.
+    pub fn open(options: Options, machine: Machine, external_url: &str) -> Result<Self, StartError> {
+        Node::new(Opened::new(options, machine)?, external_url)
     }
 
-    pub fn peer(&self) -> Peer {
-        self.coordinator.as_ref().map_or_else(Peer::alone, Coordinator::peer)
+    /// Loads the configuration and connects the parts. The API answers, but nothing is notified before [`Node::start`].
+    ///
+    /// # Errors
+    /// The configuration is refused.
+    pub fn new(opened: Opened, external_url: &str) -> Result<Self, StartError> {
+        let (env, state) = (&opened.env, &opened.state);
+        let telemetry = Telemetry::start(&opened);
+        tracing::info!(file = %env.options.config_file.display(), "Loading configuration file");
+        let planner = Planner::new(env, &telemetry);
+        let loaded = planner.load()?;
+        let plan = planner.plan(&loaded)?;
+        let peer = (env.machine.peer)(opened.coordinator.as_ref());
+        let dispatcher = Dispatcher::new(dispatcher_parts(&opened, &telemetry, peer.clone(), external_url), &plan);
+        let reloader = Reloader::new(planner, loaded, &state.alerts, &dispatcher);
+        refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
+        let api = build_api(&opened, &telemetry, &reloader, dispatcher, external_url);
+        let maintenance = Maintenance::new(&opened, &api, peer);
+        Ok(Node { opened, api, telemetry, reloader, maintenance })
     }
 
-    /// Does nothing when clustering is off.
-    pub async fn join_cluster(&self, env: &Env, dispatcher: &Dispatcher) -> Result<(), StartError> {
-        let (Some(coordinator), Some(member), Some(cluster)) = (&self.coordinator, &self.member, &env.options.cluster)
-        else {
-            return Ok(());
-        };
-        let config = cluster_setup::config(cluster, &member.identity, Arc::<Background>::clone(&member.files))?;
-        let metrics = ClusterMetrics::new(env.metrics.registry());
-        if config.tls.is_some() {
-            metrics.show_tls(env.metrics.registry());
-        }
-        coordinator.remember_peers(Arc::<Background>::clone(&member.files));
-        let network = Arc::new(network::System);
-        let parts = ClusterParts { network, clock: env.system_clock.clone(), random: env.random.clone(), metrics };
-        coordinator.join(config, parts, dispatcher).await?;
+    /// Joins the cluster and starts to notify.
+    ///
+    /// # Errors
+    /// The cluster's addresses or files cannot be used.
+    pub async fn start(&self) -> Result<(), StartError> {
+        let (opened, dispatcher) = (&self.opened, &self.api.dispatcher);
+        self.reloader.begin_events().await;
+        self.telemetry.record_startup();
+        opened.join_cluster(dispatcher).await?;
+        dispatcher.start(&|| opened.state.alerts.snapshot());
+        self.maintenance.start(opened);
         Ok(())
     }
 
-    /// Finishes pending writes and closes the data directory.
-    pub async fn close(self) {
-        if let Some(Member { files, .. }) = self.member {
-            // The store is closed even if this fails.
-            let _ = tokio::task::spawn_blocking(move || files.finish(FILES_GRACE)).await;
-        }
-        if let Err(error) = self.store.close().await {
-            tracing::error!(err = %error, "the store could not be closed cleanly; what was acknowledged is on disk");
-        }
+    /// Reads the configuration again, and applies it if it is valid.
+    ///
+    /// # Errors
+    /// Why the old one stays.
+    pub async fn reload(&self) -> Result<(), ReloadError> {
+        self.reloader.reload().await
     }
+
+    /// Waits for notifications in flight, leaves the cluster, saves the state and closes the data directory.
+    pub async fn stop(&self) {
+        let coordinator = self.opened.coordinator.as_ref();
+        let has_peers =
+            coordinator.and_then(Coordinator::view).is_some_and(|view| view.live().any(|member| !member.is_self));
+        let mut drained = pin!(self.api.dispatcher.shutdown(if has_peers { DRAIN_AMONG_PEERS } else { DRAIN_ALONE }));
+        if tokio::time::timeout(DRAIN_ALONE, &mut drained).await.is_err() {
+            // Save now, because some service managers kill the process before the drain ends.
+            self.maintenance.save().await;
+            drained.await;
+        }
+        if let Some(coordinator) = coordinator {
+            coordinator.leave().await;
+        }
+        self.maintenance.finish().await;
+        self.opened.decisions.close().await;
+        self.telemetry.close().await;
+        self.opened.close().await;
+    }
+}
+
+fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external_url: &str) -> DispatcherParts {
+    let env = &opened.env;
+    DispatcherParts {
+        clock: env.clock.clone(),
+        random: env.machine.random.clone(),
+        metrics: Arc::clone(&env.metrics),
+        nflog: Arc::clone(&opened.state.nflog),
+        silences: Arc::clone(&opened.state.silences),
+        peer,
+        pauses: opened.pauses.clone(),
+        decisions: opened.decisions.clone(),
+        events: telemetry.events.clone(),
+        tracer: env.machine.tracer.clone(),
+        external_url: external_url.into(),
+        start_at: env.started + env.options.dispatch_start_delay,
+    }
+}
+
+fn build_api(
+    opened: &Opened,
+    telemetry: &Telemetry,
+    reloader: &Reloader,
+    dispatcher: Dispatcher,
+    external_url: &str,
+) -> Arc<Api> {
+    let Env { options, machine, clock, pacers, metrics, started_at, .. } = &opened.env;
+    let coordinator = opened.coordinator.as_ref();
+    let api = Api::new(Handles {
+        clock: clock.clone(),
+        started_at: *started_at,
+        build: BUILD,
+        mode: options.features.parse_mode(),
+        metrics: Arc::clone(metrics),
+        config: reloader.current(),
+        alerts: Arc::clone(&opened.state.alerts),
+        silences: Arc::clone(&opened.state.silences),
+        dispatcher,
+        records: opened.state.keeper.clone(),
+        decisions: Reader::new(opened.decisions.clone(), &opened.name, coordinator.map(Coordinator::ask_peers)),
+        events: telemetry.events.clone(),
+        tracer: machine.tracer.clone(),
+        cluster: cluster_setup::status(coordinator, options.cluster.as_ref()),
+    });
+    let tester = Tester {
+        pacers: pacers.clone(),
+        current: reloader.current(),
+        clock: clock.clone(),
+        random: machine.random.clone(),
+        external_url: external_url.into(),
+    };
+    if let Some(coordinator) = coordinator {
+        api.set_reachability_source(cluster_setup::reachability_source(coordinator));
+    }
+    api.enable_receiver_tests(ReceiverTests { open: options.web.enable_receiver_test, run: tester.into_handle() });
+    api
+}
+
+fn refresh_before_scrapes(metrics: &Arc<Metrics>, state: &State, dispatcher: &Dispatcher, clock: &Clock) {
+    let (silences, dispatcher, clock) = (Arc::clone(&state.silences), dispatcher.clone(), clock.clone());
+    let runtime = tokio::runtime::Handle::current().metrics();
+    metrics.before_scrape(move |metrics| {
+        let counts = silences.counts(clock.now());
+        for (name, count) in [("active", counts.active), ("pending", counts.pending), ("expired", counts.expired)] {
+            metrics.silences.with_label_values(&[name]).set(i64::try_from(count).unwrap_or(i64::MAX));
+        }
+        dispatcher.count_alerts();
+        let dropped = metrics.limit_reached_total.with_label_values(&["log"]);
+        dropped.inc_by(logging::dropped_lines().saturating_sub(dropped.get()));
+        let tasks = runtime.num_alive_tasks();
+        metrics.runtime_tasks.set(i64::try_from(tasks).unwrap_or(i64::MAX));
+    });
 }

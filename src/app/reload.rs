@@ -5,7 +5,7 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc, time::Duration};
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
 
-use super::{BUILD, Env, Telemetry};
+use super::{BUILD, Env, Machine, Notifiers, Telemetry};
 use crate::{
     alert::text::format_go_duration,
     alert_store::Alerts,
@@ -20,7 +20,6 @@ use crate::{
     notify::Integration,
     on_call::RouteFault,
     otlp::{self, TraceExport},
-    random::Random,
     template::{TemplateError, Templates},
 };
 
@@ -47,34 +46,35 @@ pub enum ReloadError {
 /// Builds the dispatcher's [`Plan`] from a configuration.
 pub(super) struct Planner {
     path: PathBuf,
+    options: LoadOptions,
     retention: Duration,
     events: Events,
     traces: Arc<TraceExport>,
     clock: Clock,
-    random: Random,
+    machine: Machine,
     pacers: Pacers,
     metrics: Arc<Metrics>,
 }
 
 impl Planner {
     pub fn new(env: &Env, telemetry: &Telemetry) -> Self {
-        let Env { options, clock, random, metrics, .. } = env;
+        let Env { options, clock, machine, metrics, .. } = env;
         let Telemetry { events, traces, .. } = telemetry;
         Planner {
             path: options.config_file.clone(),
+            options: LoadOptions { mode: options.features.parse_mode() },
             retention: options.retention,
             events: events.clone(),
             traces: Arc::clone(traces),
             clock: clock.clone(),
-            random: random.clone(),
+            machine: machine.clone(),
             pacers: env.pacers.clone(),
             metrics: Arc::clone(metrics),
         }
     }
 
-    /// Opens the event recorder's outputs at the start.
-    pub async fn begin_events(&self, loaded: &Loaded) {
-        self.events.begin(loaded.config.event_recorder.as_ref(), &self.client_options()).await;
+    pub fn load(&self) -> Result<Loaded, ConfigError> {
+        (self.machine.config)(&self.path, &self.options)
     }
 
     /// Replaces the event recorder's outputs. An error is logged and does not fail the reload.
@@ -86,7 +86,7 @@ impl Planner {
     }
 
     fn client_options(&self) -> ClientOptions {
-        integrations::client_options(BUILD.version, &self.clock, &self.random, &self.metrics)
+        integrations::client_options(BUILD.version, &self.clock, &self.machine.random, &self.metrics)
     }
 
     /// Builds templates, used receivers and inhibition rules, and logs warnings. Applies `tracing` as the last step
@@ -98,14 +98,14 @@ impl Planner {
             Arc::clone(&templates),
             BUILD.version,
             self.clock.clone(),
-            self.random.clone(),
+            self.machine.random.clone(),
             &self.metrics,
         );
         let context = BuildContext { pacers: self.pacers.clone(), ..context };
         let mut integrations = HashMap::new();
         for receiver in &config.receivers {
             if is_used(&config.route, &receiver.name) {
-                integrations.insert(Arc::clone(&receiver.name), build(receiver, &context)?);
+                integrations.insert(Arc::clone(&receiver.name), build(receiver, &context, &self.machine.notifiers)?);
             } else {
                 tracing::info!(component = "configuration", receiver = %receiver.name, "skipping creation of receiver not referenced by any route");
             }
@@ -134,7 +134,7 @@ impl Planner {
 }
 
 /// Logs the likely mistakes in a route and its children. `retention` is `--data.retention`.
-pub fn warn_of_routes(route: &Route, retention: Duration) {
+fn warn_of_routes(route: &Route, retention: Duration) {
     let repeat = route.repeat_interval;
     let text = |time| format_go_duration(delta(time));
     if repeat > retention {
@@ -157,20 +157,15 @@ fn is_used(route: &Route, receiver: &str) -> bool {
     &*route.receiver == receiver || route.routes.iter().any(|child| is_used(child, receiver))
 }
 
-fn build(receiver: &Receiver, context: &BuildContext) -> Result<Vec<Integration>, ApplyError> {
+fn build(receiver: &Receiver, context: &BuildContext, notifiers: &Notifiers) -> Result<Vec<Integration>, ApplyError> {
     let one = |config: &integrations::IntegrationConfig| {
-        let notifier = integrations::build(config, context).map_err(|source| ApplyError::Receiver {
+        let notifier = notifiers(&receiver.name, config, context).map_err(|source| ApplyError::Receiver {
             receiver: receiver.name.to_string(),
             integration: config.kind,
             index: config.index,
             source,
         })?;
-        Ok(Integration {
-            kind: config.kind,
-            index: config.index,
-            send_resolved: config.send_resolved,
-            notifier: Arc::from(notifier),
-        })
+        Ok(Integration { kind: config.kind, index: config.index, send_resolved: config.send_resolved, notifier })
     };
     receiver.integrations.iter().map(one).collect()
 }
@@ -178,7 +173,6 @@ fn build(receiver: &Receiver, context: &BuildContext) -> Result<Vec<Integration>
 /// Replaces the running configuration.
 pub(super) struct Reloader {
     planner: Planner,
-    options: LoadOptions,
     current: Arc<ArcSwap<Loaded>>,
     alerts: Arc<Alerts>,
     dispatcher: Dispatcher,
@@ -187,21 +181,20 @@ pub(super) struct Reloader {
 }
 
 impl Reloader {
-    pub fn new(
-        planner: Planner,
-        loaded: Loaded,
-        options: LoadOptions,
-        alerts: &Arc<Alerts>,
-        dispatcher: &Dispatcher,
-    ) -> Self {
+    pub fn new(planner: Planner, loaded: Loaded, alerts: &Arc<Alerts>, dispatcher: &Dispatcher) -> Self {
         Reloader {
             planner,
-            options,
             current: Arc::new(ArcSwap::from_pointee(loaded)),
             alerts: Arc::clone(alerts),
             dispatcher: dispatcher.clone(),
             reloading: Mutex::default(),
         }
+    }
+
+    /// Opens the event recorder's outputs at the start.
+    pub async fn begin_events(&self) {
+        let (planner, loaded) = (&self.planner, self.current.load_full());
+        planner.events.begin(loaded.config.event_recorder.as_ref(), &planner.client_options()).await;
     }
 
     pub fn current(&self) -> Arc<ArcSwap<Loaded>> {
@@ -228,7 +221,7 @@ impl Reloader {
     }
 
     fn replace(&self) -> Result<(), ReloadError> {
-        let loaded = config::load(&self.planner.path, &self.options)?;
+        let loaded = self.planner.load()?;
         let plan = self.planner.plan(&loaded)?;
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());

@@ -8,12 +8,12 @@ use crate::{
     coordination::GracePeriods,
     nflog::{Nflog, NflogConfig, Writer},
     outbox::Outbox,
-    replication::AlertKeeper,
+    replication::{AlertKeeper, Replica},
     silence::{Dependencies, Silences, SilencesConfig},
     storage::Store,
 };
 
-pub(super) struct State {
+pub struct State {
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
@@ -22,8 +22,13 @@ pub(super) struct State {
 
 impl State {
     /// Reads everything from `store`. Also returns the grace periods of the restored alerts.
-    pub fn open(env: &Env, node: &str, outbox: &Outbox, store: &Store) -> Result<(Self, GracePeriods), StartError> {
-        let Env { options, clock, random, metrics, .. } = env;
+    pub(super) fn open(
+        env: &Env,
+        node: &str,
+        outbox: &Outbox,
+        store: &Store,
+    ) -> Result<(Self, GracePeriods), StartError> {
+        let Env { options, clock, machine, metrics, .. } = env;
         let silences = Silences::open(
             SilencesConfig {
                 retention: options.retention,
@@ -36,7 +41,7 @@ impl State {
                 store: store.clone(),
                 outbox: outbox.clone(),
                 clock: clock.clone(),
-                random: random.clone(),
+                random: machine.random.clone(),
                 metrics: Arc::clone(metrics),
             },
         )?;
@@ -57,5 +62,16 @@ impl State {
         let grace_periods = GracePeriods::of(&restored, now);
         alerts.restore(restored, now);
         Ok((State { alerts, silences, nflog, keeper }, grace_periods))
+    }
+
+    /// The same, as peers see it.
+    #[must_use]
+    pub fn replica(&self) -> Replica {
+        Replica {
+            silences: Arc::clone(&self.silences),
+            nflog: Arc::clone(&self.nflog),
+            alerts: Arc::clone(&self.alerts),
+            keeper: self.keeper.clone(),
+        }
     }
 }

@@ -263,7 +263,7 @@ impl Network for Host {
     }
 
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
-        let from = self.at(SocketAddr::new(self.ip, 0));
+        let (from, to) = (self.at(SocketAddr::new(self.ip, 0)), seen_from(self.ip, to));
         Box::pin(async move {
             let trip = {
                 let world = self.net.world();
@@ -312,6 +312,11 @@ impl Network for Host {
     fn own_addresses(&self) -> Vec<IpAddr> {
         vec![self.ip]
     }
+}
+
+/// Loopback and `0.0.0.0` lead to the host itself.
+fn seen_from(host: IpAddr, to: SocketAddr) -> SocketAddr {
+    if to.ip().is_loopback() || to.ip().is_unspecified() { SocketAddr::new(host, to.port()) } else { to }
 }
 
 /// Carries bytes both ways between the two ends of a stream.
@@ -405,6 +410,7 @@ impl Datagrams for SimUdp {
         }
         world.datagrams += 1;
         world.datagram_bytes += bytes.len() as u64;
+        let to = seen_from(self.at.ip(), to);
         let (from, ips) = (self.at, (self.at.ip(), to.ip()));
         if world.lost() || world.udp_blocked || world.udp_cut.contains(&ips) || !world.passes(ips.0, ips.1) {
             return Ok(());

@@ -27,7 +27,7 @@ type Listener = Box<dyn Fn(&[Alert], Time) + Send + Sync>;
 
 /// The pause detector. Clones share their state.
 #[derive(Clone)]
-pub struct Pauses(Option<Arc<Inner>>);
+pub struct Pauses(Arc<Inner>);
 
 struct Inner {
     clock: Clock,
@@ -42,43 +42,33 @@ struct Inner {
 impl Pauses {
     #[must_use]
     pub fn new(clock: &Clock, alerts: &Arc<Alerts>, nflog: &Arc<Nflog>, keeper: &AlertKeeper) -> Self {
-        Pauses(Some(Arc::new(Inner {
+        Pauses(Arc::new(Inner {
             clock: clock.clone(),
             alerts: Arc::clone(alerts),
             nflog: Arc::clone(nflog),
             keeper: keeper.clone(),
             beat: Mutex::default(),
             listener: OnceLock::new(),
-        })))
-    }
-
-    /// A detector that never finds a pause.
-    #[must_use]
-    pub fn ignored() -> Self {
-        Pauses(None)
+        }))
     }
 
     /// Sets the listener for grace periods. Later calls are ignored.
     pub fn on_grace(&self, listener: impl Fn(&[Alert], Time) + Send + Sync + 'static) {
-        if let Some(inner) = &self.0 {
-            let _ = inner.listener.set(Box::new(listener));
-        }
+        let _ = self.0.listener.set(Box::new(listener));
     }
 
     /// The earliest time at which a post that was handled at `handled` can have been sent.
     #[must_use]
     pub fn earliest_sent(&self, handled: Time, now: (Time, Instant)) -> Time {
         let instant = now.1.checked_sub((now.0 - handled).to_std().unwrap_or_default());
-        let Some((inner, instant)) = self.0.as_ref().zip(instant) else { return handled };
-        handled - delta(instant.saturating_duration_since(inner.alerts.earliest_sent(instant)))
+        let Some(instant) = instant else { return handled };
+        handled - delta(instant.saturating_duration_since(self.0.alerts.earliest_sent(instant)))
     }
 
     /// Records a heartbeat. Must be called several times within [`PAUSE`].
     pub fn beat(&self) {
-        if let Some(inner) = &self.0 {
-            inner.alerts.beat(&inner.clock);
-            inner.check(true);
-        }
+        self.0.alerts.beat(&self.0.clock);
+        self.0.check(true);
     }
 
     /// Beats for as long as it is polled.
@@ -91,9 +81,7 @@ impl Pauses {
 
     /// Grants the grace periods if the process was paused. Call it before deciding whether alerts have expired.
     pub fn notice(&self) {
-        if let Some(inner) = &self.0 {
-            inner.check(false);
-        }
+        self.0.check(false);
     }
 }
 

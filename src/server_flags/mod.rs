@@ -190,6 +190,19 @@ pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Co
     Ok(Command::Run(Box::new(Options::from_matches(&Values(&matches))?)))
 }
 
+impl Options {
+    /// The options of a command line that runs the server, with arguments separated by white space.
+    ///
+    /// # Errors
+    /// Those of [`parse`], or the line asks for something else.
+    pub fn of_line(line: &str) -> Result<Self, CliError> {
+        match parse(line.split_whitespace().map(str::to_owned), "")? {
+            Command::Run(options) => Ok(*options),
+            Command::Print(_) => Err(CliError(format!("{line} does not run the server"))),
+        }
+    }
+}
+
 /// Replaces each argument `@path` by the lines of that file.
 pub(crate) fn expand_files(args: impl IntoIterator<Item = String>) -> Result<Vec<String>, CliError> {
     let mut expanded = Vec::new();

@@ -18,7 +18,7 @@ const SECTOR: usize = 512;
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDisk(Arc<Mutex<Image>>);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Image {
     /// The database in use, and the one that is to replace it.
     databases: [FileImage; 2],
@@ -33,7 +33,7 @@ struct Image {
     grace: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct FileImage {
     /// What can be read now.
     bytes: Option<Vec<u8>>,
@@ -48,7 +48,7 @@ enum Which {
     Journal,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Change {
     Write(usize, Vec<u8>),
     Length(usize),
@@ -62,6 +62,12 @@ impl MemoryDisk {
 
     fn image(&self) -> MutexGuard<'_, Image> {
         self.0.lock()
+    }
+
+    /// Another disk with the same content, as a snapshot of a volume is.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        MemoryDisk(Arc::new(Mutex::new(self.image().clone())))
     }
 
     /// After `grace` more writes every write fails with this error; `None` repairs the disk.

@@ -4,10 +4,10 @@
 use std::{fmt::Write as _, sync::OnceLock};
 
 use carillon::{
-    alert::{Fingerprint, Labels, text::parse_time},
-    clock::Time,
-    outbox::{Kind, Outbox},
-    replication::AlertKeeper,
+    alert::{Fingerprint, Labels},
+    app::State,
+    clock::{Clock, Time},
+    outbox::Kind,
     silence::Query,
     storage::{Disk as _, MemoryDisk, Table},
 };
@@ -85,7 +85,8 @@ impl Starter {
     fn new() -> Self {
         Starter {
             runtime: runtime(),
-            ground: Ground::new(),
+            // So early that few records have expired.
+            ground: Ground::with(Clock::simulated(Time::UNIX_EPOCH)),
             labels: Labels::from_pairs([("alertname", "a"), ("a", "team-a")]),
         }
     }
@@ -101,16 +102,8 @@ impl Starter {
 
     /// How many silences, log entries and alerts there are.
     async fn open(&self, disk: &MemoryDisk) -> Option<(usize, usize, usize)> {
-        let store = self.ground.store(disk.clone()).ok()?;
-        let opened = (self.ground.silences(&store), self.ground.nflog(&store));
-        let (Ok(silences), Ok(nflog)) = opened else {
-            let _ = store.close().await;
-            return None;
-        };
-        let now = parse_time("1970-01-01T00:00:00Z").expect("a time");
-        let alerts = Ground::alerts();
-        let loaded = AlertKeeper::new(store.clone(), Outbox::none(), &alerts).load(&nflog, now);
-        alerts.restore(loaded.ok()?, now);
+        let opened = self.ground.open(disk.clone()).ok()?;
+        let (State { silences, nflog, alerts, .. }, now) = (&opened.state, Time::UNIX_EPOCH);
         for (silence, _) in silences.query(&Query::default()) {
             let _ = (silence.matches(&self.labels), silences.get(silence.id.as_str()));
         }
@@ -118,7 +111,7 @@ impl Starter {
         // So long ago that only what ends at the edge of the calendar is forgotten.
         silences.maintain(Time::MIN_UTC).expect("memory does not fail");
         nflog.maintain(Time::MIN_UTC, &|_| true).expect("memory does not fail");
-        store.close().await.expect("memory does not fail");
+        opened.store.close().await.expect("memory does not fail");
         Some((silences.query(&Query::default()).len(), nflog.len(), alerts.len()))
     }
 }
@@ -173,7 +166,7 @@ fn whole_database() -> &'static [u8] {
             let disk = MemoryDisk::new();
             runtime().block_on(async {
                 let ground = Ground::new();
-                let (store, judge) = (ground.store(disk.clone()).expect("memory does not fail"), ground.replica());
+                let (store, judge) = (ground.open(disk.clone()).expect("memory does not fail").store, ground.replica());
                 let mut rng = Rng::of_case(1, 1);
                 for number in 0..200_u64 {
                     let (table, kind, record) = match number % 3 {

@@ -7,8 +7,8 @@
 use std::ops::Range;
 
 use crate::{
-    node::{AHEAD_MAX, wall},
     paths::{MARGIN, Process},
+    process::{AHEAD_MAX, wall},
     receiver::{End, Request, Status},
     scenario::{Ms, Scenario},
     senders::{Accepted, Facts, Silenced},

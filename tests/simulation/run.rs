@@ -14,13 +14,16 @@ use carillon::{
 };
 
 use crate::{
+    alertmanager::Post,
     chance::Rng,
     faults::{self, Act},
     judge::{self, Verdict},
-    node::{AHEAD_MAX, Node, Surrounding, wall},
+    node::{Node, Surrounding},
     on_call::{self, WATCHDOG},
     paths::{MARGIN, Network, Nodes},
+    process::{AHEAD_MAX, wall},
     receiver::{Condition, Receiver},
+    routing::Matcher,
     scenario::{Fault, Ms, SECOND, Scenario, Together},
     senders::{self, Accepted, Facts, PostedAlert, Silenced, Truth},
 };
@@ -213,8 +216,8 @@ impl Run {
                 self.network_changed();
             }
             Act::Reload(node) => {
-                if let Some((life, program)) = self.nodes[node].life.as_ref().zip(self.nodes[node].program()) {
-                    life.inside(|| program.reload(&self.around));
+                if let Some((life, _)) = self.nodes[node].life.as_ref().zip(self.nodes[node].program()) {
+                    life.reload_carillon();
                 }
             }
             Act::Silence { alert, node, lasts, comment } => self.silence(alert, node, lasts, comment),
@@ -406,10 +409,14 @@ impl Run {
         let Some(life) = &self.nodes[node].life else { return };
         let posts: Vec<Posted<'static>> = posted.iter().map(|posted| to_post(posted, &self.truth.facts())).collect();
         if let Some(program) = self.nodes[node].program() {
-            life.inside(|| program.api.ingest(&posts, program.clock.now()));
+            life.inside(|| program.api.ingest(&posts, program.api.clock.now()));
         } else if let Some(alertmanager) = self.nodes[node].alertmanager() {
             for (posted, post) in posted.iter().zip(&posts) {
-                life.inside(|| alertmanager.ingest(self.truth.facts().alerts[posted.alert].group, *posted, post));
+                let labels = post.labels.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+                let (starts_at, ends_at) = (Some(posted.starts_at.cast_signed()), Some(posted.ends_at.cast_signed()));
+                life.inside(|| {
+                    alertmanager.post(&Post { labels: Arc::new(labels), note: posted.period, starts_at, ends_at })
+                });
             }
         } else {
             return;
@@ -442,7 +449,7 @@ impl Run {
         let post = [to_post(&PostedAlert { alert: WATCHDOG, period: 0, starts_at, ends_at, is_end: false }, &facts)];
         for node in &self.nodes {
             if let Some((life, program)) = node.life.as_ref().zip(node.program()) {
-                life.inside(|| program.api.ingest(&post, program.clock.now()));
+                life.inside(|| program.api.ingest(&post, program.api.clock.now()));
                 facts.on_call.posts.push((self.now, (node.index, node.lives)));
             }
         }
@@ -463,7 +470,9 @@ impl Run {
             truth.facts().silences.push(silence);
         };
         if let Some(alertmanager) = node.alertmanager() {
-            created(life.inside(|| alertmanager.silence(alert, until)));
+            let (matchers, span) =
+                ([Matcher::equal("number", &alert.to_string())], (now.cast_signed(), until.cast_signed()));
+            created(life.inside(|| alertmanager.silence(None, &matchers, span)));
         } else if let Some(program) = node.program() {
             let draft = Draft {
                 id: None,
@@ -475,7 +484,7 @@ impl Run {
                 annotations: BTreeMap::new(),
             };
             life.spawn(async move {
-                if let Ok(id) = program.silences.set(draft).await {
+                if let Ok(id) = program.api.silences.set(draft).await {
                     created(id.to_string());
                 }
             });
@@ -496,7 +505,7 @@ impl Run {
         drop(facts);
         life.spawn(async move {
             // It may not be known there.
-            if program.silences.expire(&id).await.is_ok() {
+            if program.api.silences.expire(&id).await.is_ok() {
                 truth.facts().on_call.expiries.push((id, now, true));
             }
         });
@@ -507,7 +516,7 @@ impl Run {
         let mut faults = Vec::new();
         for silence in &facts.silences {
             let lacks = |node: &&Node| {
-                node.program().is_some_and(|program| program.silences.find(&silence.id).is_none())
+                node.program().is_some_and(|program| program.api.silences.find(&silence.id).is_none())
                     || node.alertmanager().is_some_and(|alertmanager| !alertmanager.has_silence(&silence.id))
             };
             let lacking: Vec<&Node> = self.nodes.iter().filter(lacks).collect();
@@ -519,7 +528,7 @@ impl Run {
         }
         if self.scenario().class.on_call {
             let held: Vec<_> =
-                self.nodes.iter().filter_map(Node::program).map(|program| program.silences.all()).collect();
+                self.nodes.iter().filter_map(Node::program).map(|program| program.api.silences.all()).collect();
             faults.extend(on_call::check_silences(self.scenario(), facts, &held));
         }
         faults

@@ -1,6 +1,10 @@
 //! What a run is made of: classes of faults, and the settings that a seed draws within one.
 
-use crate::{chance::Rng, without::Without};
+use crate::{
+    chance::Rng,
+    routing::{Config, Route, Webhook},
+    without::Without,
+};
 
 /// Milliseconds since the start of a run, by the true clock.
 pub type Ms = u64;
@@ -306,6 +310,25 @@ impl Scenario {
     /// Time without faults in which everything due must be notified.
     pub fn patience(&self) -> Ms {
         2 * self.group_interval + self.group_wait + 100 * SECOND
+    }
+
+    /// [`Scenario::configuration`], for the model of Alertmanager.
+    pub fn routing(&self) -> Config {
+        let route = Route {
+            receiver: "team".into(),
+            matchers: Vec::new(),
+            continues: false,
+            group_by: vec!["group".into()],
+            group_wait: self.group_wait,
+            group_interval: self.group_interval,
+            repeat_interval: self.repeat_interval,
+            mute: Vec::new(),
+            active: None,
+            routes: Vec::new(),
+        };
+        let webhooks = vec![Webhook { send_resolved: true, ..Webhook::default() }; self.integrations];
+        let receivers = [("team".into(), webhooks)].into();
+        Config { resolve_timeout: 300 * SECOND, route, receivers, inhibit: Vec::new(), site: 0 }
     }
 
     pub fn configuration(&self) -> String {

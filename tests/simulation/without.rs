@@ -110,6 +110,22 @@ impl Neighbours for Lacking {
         self.whole.limit(key)
     }
 
+    fn extend(&self, key: &LogKey, limit: Duration) {
+        self.whole.extend(key, limit);
+    }
+
+    fn delay_to_go_last(&self) -> Duration {
+        self.whole.delay_to_go_last()
+    }
+
+    fn follows_alertmanagers(&self, key: &LogKey) -> bool {
+        self.whole.follows_alertmanagers(key)
+    }
+
+    fn ends_wait_until(&self, key: &LogKey) -> Option<Instant> {
+        self.whole.ends_wait_until(key).filter(|_| self.without != Without::Questions)
+    }
+
     fn end(&self, key: &LogKey, end: End) {
         let is_silent = matches!(self.without, Without::Questions | Without::Failures);
         match end {

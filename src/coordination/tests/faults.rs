@@ -15,7 +15,7 @@ async fn three_nodes_that_got_the_same_alert_notify_firing_and_resolved_once() {
     assert_eq!(world.messages(), ["a/", "/a"]);
     assert!(world.received().iter().all(|line| line.contains(" n0:")), "{:?}", world.received());
     for node in world.alive() {
-        assert_eq!(node.nflog.all()[0].1.log_count, 2);
+        assert_eq!(node.whole.opened.state.nflog.all()[0].1.log_count, 2);
     }
 }
 

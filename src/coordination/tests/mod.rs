@@ -15,33 +15,24 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::{Coordinator, CoordinatorParts, GracePeriods};
+use super::Coordinator;
 use crate::{
-    alert::{
-        Posted, fingerprint_of,
-        matcher::{Matchers, ParseMode},
-        sort_pairs,
-    },
-    alert_store::{Alerts, AlertsConfig},
-    app::BUILD,
-    clock::{Clock, Correction, Time, delta},
-    cluster::{ClusterConfig, ClusterMetrics, ClusterParts, sim::SimNet},
-    config::model::{Receiver, Route},
-    decision_log::{Decisions, DecisionsConfig, Reader},
-    dispatch::{Dispatcher, DispatcherParts, Plan},
-    inhibit::Inhibitor,
-    metrics::{Metrics, MetricsOptions},
-    nflog::{Nflog, NflogConfig, Writer},
-    notify::{FailureReason, Integration, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
-    outbox::Outbox,
-    random::Random,
-    replication::{AlertKeeper, Pauses, Replica},
-    silence::{Dependencies, Draft, MatcherText, Silences, SilencesConfig},
-    storage::{MemoryDisk, Store, WriterMode},
-    template::Templates,
+    alert::{Posted, fingerprint_of, sort_pairs},
+    alert_store::Alerts,
+    app::{self, Machine},
+    clock::{Clock, Time, delta},
+    cluster::sim::SimNet,
+    decision_log::Reader,
+    notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
+    server_flags::Options,
+    silence::{Draft, MatcherText, Silences},
+    storage::MemoryDisk,
 };
 
-const RETENTION: Duration = Duration::from_secs(432_000);
+const CONFIG: &str = "
+route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 30s, repeat_interval: 4h}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
 /// Unix seconds.
 const START: i64 = 1_800_000_000;
 const PORT: u16 = 9094;
@@ -107,13 +98,9 @@ struct Node {
     clock: Clock,
     alerts: Arc<Alerts>,
     silences: Arc<Silences>,
-    nflog: Arc<Nflog>,
-    keeper: AlertKeeper,
-    dispatcher: Dispatcher,
     coordinator: Coordinator,
-    store: Store,
-    saved: Arc<Mutex<u64>>,
     reader: Reader,
+    whole: app::Node,
 }
 
 struct World {
@@ -121,10 +108,8 @@ struct World {
     clock: Clock,
     began: Instant,
     pager: Arc<Pager>,
-    route: Arc<Route>,
     nodes: Vec<Option<Node>>,
     disks: Vec<MemoryDisk>,
-    generations: Vec<Arc<Mutex<u64>>>,
     skews: Vec<i64>,
 }
 
@@ -149,10 +134,8 @@ impl World {
             clock,
             began,
             pager,
-            route: Arc::new(route()),
             nodes: Vec::new(),
             disks: (0..3).map(|_| MemoryDisk::new()).collect(),
-            generations: (0..3).map(|_| Arc::default()).collect(),
             skews: skews.to_vec(),
         };
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
@@ -164,106 +147,27 @@ impl World {
     }
 
     async fn boot(&self, index: usize) -> Option<Node> {
-        let own_clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[index]));
-        let (correction, outbox) = (Correction::default(), Outbox::bounded(1000));
-        let clock = own_clock.clone().corrected(correction.clone());
-        let random = Random::seeded(index as u64 + 1);
-        let metrics = Metrics::new(MetricsOptions::default(), BUILD, &clock);
-        let store = Store::on(Arc::new(self.disks[index].clone()), metrics.clone(), WriterMode::Task).unwrap();
-        let name = format!("n{index}");
-        let silences = Silences::open(
-            SilencesConfig {
-                retention: RETENTION,
-                count_max: 0,
-                size_bytes_max: 0,
-                log_changes: false,
-                mode: ParseMode::default(),
-            },
-            Dependencies {
-                store: store.clone(),
-                outbox: outbox.clone(),
-                clock: clock.clone(),
-                random: random.clone(),
-                metrics: metrics.clone(),
-            },
-        )
-        .unwrap();
-        let config = NflogConfig { retention: RETENTION, writer: Writer::named(&name) };
-        let nflog = Nflog::open(config, store.clone(), outbox.clone(), clock.clone(), metrics.clone()).unwrap();
-        let alerts = Arc::new(Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: RETENTION }));
-        let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
-        let restored = keeper.load(&nflog, clock.now()).unwrap();
-        let grace_periods = GracePeriods::of(&restored, clock.now());
-        alerts.restore(restored, clock.now());
-        let pauses = Pauses::new(&clock, &alerts, &nflog, &keeper);
-        let replica = Replica {
-            silences: silences.clone(),
-            nflog: nflog.clone(),
-            alerts: alerts.clone(),
-            keeper: keeper.clone(),
+        let clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[index]));
+        let pager = self.pager.clone();
+        let machine = Machine {
+            network: self.net.host(ip(index)),
+            notifiers: Arc::new(move |_, _, _| Ok(Arc::new(PagerClient { node: index, pager: pager.clone() }))),
+            ..Machine::in_memory(clock, index as u64 + 1, self.disks[index].clone(), || CONFIG.to_owned())
         };
-        let config = DecisionsConfig { bytes_max: 1 << 20, age_max: RETENTION };
-        let disk = store.disk();
-        let decisions = Decisions::open(config, &name, disk, &clock, &metrics, WriterMode::Task);
-        let coordinator = Coordinator::new(CoordinatorParts {
-            clock: clock.clone(),
-            correction,
-            metrics: metrics.clone(),
-            replica,
-            outbox,
-            grace_periods,
-            pauses: pauses.clone(),
-            decisions: Reader::new(decisions.clone(), &name, None),
-            peer_timeout: secs(15.0),
-        });
-        let plan = self.plan(index);
-        let parts = DispatcherParts {
-            clock: clock.clone(),
-            random: random.clone(),
-            metrics: metrics.clone(),
-            nflog: nflog.clone(),
-            silences: silences.clone(),
-            peer: coordinator.peer(),
-            pauses: pauses.clone(),
-            decisions: decisions.clone(),
-            events: crate::event_recorder::Events::off(),
-            tracer: crate::trace::Tracer::off(),
-            external_url: "http://am".into(),
-            start_at: clock.monotonic(),
-        };
-        let dispatcher = Dispatcher::new(parts, &plan);
-        let saved = self.generations[index].clone();
-        let keep = saved.clone();
-        let generation = *saved.lock().unwrap();
-        let config = ClusterConfig {
-            peers: (0..3).filter(|other| *other != index).map(|other| format!("{}:{PORT}", ip(other))).collect(),
-            advertise: Some(SocketAddr::new(ip(index), PORT)),
-            generation,
-            save_generation: Arc::new(move |generation| *keep.lock().unwrap() = generation),
-            ..ClusterConfig::new(name, format!("{}:{PORT}", ip(index)).parse().unwrap())
-        };
-        let cluster_metrics = ClusterMetrics::new(metrics.registry());
-        let parts =
-            ClusterParts { network: self.net.host(ip(index)), clock: own_clock, random, metrics: cluster_metrics };
-        coordinator.join(config, parts, &dispatcher).await.unwrap();
-        let all = alerts.clone();
-        dispatcher.start(&move || all.snapshot());
-        let reader = Reader::new(decisions, &format!("n{index}"), Some(coordinator.ask_peers()));
-        Some(Node { clock, alerts, silences, nflog, keeper, dispatcher, coordinator, store, saved, reader })
-    }
-
-    fn plan(&self, index: usize) -> Plan {
-        let line = Arc::new(PagerClient { node: index, pager: self.pager.clone() });
-        let integration = Integration { kind: "webhook", index: 0, send_resolved: true, notifier: line };
-        let labels = [("name", "team")].into_iter().collect();
-        Plan {
-            route: self.route.clone(),
-            receivers: vec![Arc::new(Receiver { name: "team".into(), labels, integrations: vec![] })],
-            time_intervals: BTreeMap::new(),
-            inhibitor: Arc::new(Inhibitor::new(&[])),
-            templates: Arc::new(Templates::load(&[]).unwrap()),
-            integrations: [("team".into(), vec![integration])].into(),
-        }
+        let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
+        let peers: String = peers.collect();
+        let flags = format!("--cluster.peer-name=n{index} --cluster.listen-address={}:{PORT}{peers}", ip(index));
+        let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
+        whole.start().await.unwrap();
+        let api = &whole.api;
+        Some(Node {
+            clock: api.clock.clone(),
+            alerts: api.alerts.clone(),
+            silences: api.silences.clone(),
+            coordinator: whole.opened.coordinator.clone().unwrap(),
+            reader: api.decisions.clone(),
+            whole,
+        })
     }
 
     fn alive(&self) -> impl Iterator<Item = &Node> {
@@ -279,10 +183,8 @@ impl World {
         let node = self.nodes[index].take().unwrap();
         node.coordinator.stop();
         self.net.kill(ip(index));
-        node.dispatcher.shutdown(Duration::ZERO).await;
-        node.store.flush().await.unwrap();
-        node.store.close().await.unwrap();
-        assert!(*node.saved.lock().unwrap() > 0);
+        node.whole.api.dispatcher.shutdown(Duration::ZERO).await;
+        node.whole.opened.close().await;
     }
 
     async fn restart(&mut self, index: usize) {
@@ -292,9 +194,8 @@ impl World {
     /// SIGTERM.
     async fn end(&mut self, index: usize, grace: Duration) {
         let node = self.nodes[index].take().unwrap();
-        node.dispatcher.shutdown(grace).await;
-        node.coordinator.leave().await;
-        node.store.close().await.unwrap();
+        node.whole.api.dispatcher.shutdown(grace).await;
+        node.whole.stop().await;
         self.net.kill(ip(index));
     }
 
@@ -346,9 +247,7 @@ impl World {
         };
         for index in indexes {
             let Some(node) = &self.nodes[*index] else { continue };
-            let outcome = node.alerts.put(std::slice::from_ref(&posted), node.clock.now());
-            node.keeper.persist_changes(&outcome.changes);
-            node.dispatcher.observe(&outcome.changes);
+            node.whole.api.ingest(std::slice::from_ref(&posted), node.clock.now());
         }
     }
 
@@ -370,24 +269,5 @@ impl World {
 
     fn elapsed(&self) -> f64 {
         self.clock.monotonic().duration_since(self.began).as_secs_f64()
-    }
-}
-
-fn route() -> Route {
-    Route {
-        receiver: "team".into(),
-        group_by: vec!["alertname".to_owned()],
-        group_by_all: false,
-        matchers: Matchers::default(),
-        continue_: false,
-        group_wait: secs(10.0),
-        group_interval: secs(30.0),
-        repeat_interval: secs(14_400.0),
-        mute_time_intervals: vec![],
-        active_time_intervals: vec![],
-        labels: BTreeMap::new(),
-        routes: vec![],
-        key: "{}".into(),
-        id: "{}".into(),
     }
 }

@@ -250,11 +250,11 @@ async fn an_end_that_a_receiver_never_takes_is_given_up_after_five_days() {
     let w = World::new(Setup::new(0.0, HOUR, 1e9));
     w.hook(0).script(std::iter::repeat_n(Answer::Status(404), 1000));
     w.fire(&["a"]);
-    w.at(1.5 * HOUR).await;
+    w.at(10.0).await;
     w.resolve(&["a"]);
-    w.at(119.0 * HOUR).await;
+    w.hop(119).await;
     assert_eq!(w.groups(), 1);
-    w.at(130.0 * HOUR).await;
+    w.hop(11).await;
     assert_eq!(w.groups(), 0);
     assert_eq!(w.metric("limit_reached_total{limit=\"untold_resolution_age\"}"), 1);
 }

@@ -1,55 +1,16 @@
-//! Fixtures for the modules that the dispatcher depends on.
+//! Silences for tests of the dispatcher.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::collections::BTreeMap;
 
 use crate::{
     alert::matcher::{Matcher, Matchers, ParseMode, parse_matchers},
-    clock::{Clock, Time},
-    metrics::Metrics,
-    nflog::{Nflog, NflogConfig, Writer},
-    outbox::Outbox,
-    random::Random,
-    silence::{Dependencies, Draft, MatcherText, Query, Silences, SilencesConfig},
-    storage::Store,
-    template::Templates,
+    clock::Time,
+    silence::{Draft, MatcherText, Query, Silences},
 };
-
-pub const RETENTION: Duration = Duration::from_secs(432_000);
-
-pub fn matchers(text: &str) -> Matchers {
-    Matchers::new(parse_matchers(ParseMode::Utf8, text).unwrap())
-}
-
-pub fn nflog(store: &Store, metrics: &Arc<Metrics>, clock: &Clock) -> Arc<Nflog> {
-    let config = NflogConfig { retention: RETENTION, writer: Writer::named("node") };
-    Nflog::open(config, store.clone(), Outbox::none(), clock.clone(), metrics.clone()).unwrap()
-}
-
-pub fn silences(store: &Store, metrics: &Arc<Metrics>, clock: &Clock) -> Arc<Silences> {
-    let config = SilencesConfig {
-        retention: RETENTION,
-        count_max: 0,
-        size_bytes_max: 0,
-        log_changes: false,
-        mode: ParseMode::Utf8,
-    };
-    let around = Dependencies {
-        store: store.clone(),
-        outbox: Outbox::none(),
-        clock: clock.clone(),
-        random: Random::seeded(2),
-        metrics: metrics.clone(),
-    };
-    Silences::open(config, around).unwrap()
-}
-
-pub fn templates() -> Arc<Templates> {
-    Arc::new(Templates::load(&[]).unwrap())
-}
 
 /// Silences what `matcher` fits from now on.
 pub async fn silence(silences: &Silences, matcher: &str, until: Time) {
-    let matchers = matchers(matcher);
+    let matchers = Matchers::new(parse_matchers(ParseMode::Utf8, matcher).unwrap());
     let text = |m: &Matcher| MatcherText { op: m.op(), name: m.name().to_owned(), value: m.value().to_owned() };
     let draft = Draft {
         id: None,

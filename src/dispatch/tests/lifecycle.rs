@@ -454,7 +454,6 @@ async fn the_same_holds_where_the_group_goes_on_without_the_alert() {
 #[tokio::test(start_paused = true)]
 async fn what_seemed_to_expire_during_a_pause_fires_until_its_sender_can_have_repeated_it() {
     let w = World::new(Setup { resolve_timeout: 20.0, ..Setup::new(1.0, 10.0, 3600.0) });
-    tokio::spawn(w.pauses.clone().keep_beating());
     w.fire(&["a", "b"]);
     w.at(5.0).await;
     w.fire(&["a", "b"]);

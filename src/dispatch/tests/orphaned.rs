@@ -43,6 +43,24 @@ impl Neighbours for Dead {
         None
     }
 
+    fn extend(&self, _: &LogKey, _: Duration) {}
+
+    fn failures(&self, _: &LogKey, _: u64) -> u32 {
+        0
+    }
+
+    fn unreachable_peers(&self) -> Vec<claims::Name> {
+        Vec::new()
+    }
+
+    fn delay_to_go_last(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn follows_alertmanagers(&self, _: &LogKey) -> bool {
+        false
+    }
+
     fn end(&self, _: &LogKey, _: End) {}
 
     fn holder(&self, _: &LogKey, _: u64) -> Option<(claims::Name, claims::Phase)> {

@@ -4,10 +4,6 @@ use super::{
     fixtures,
     world::{Answer, Setup, World},
 };
-use crate::{
-    config::model::InhibitRule,
-    timeinterval::{Spec, TimeInterval, TimeRange},
-};
 
 const MS: f64 = 0.001;
 
@@ -104,13 +100,8 @@ async fn without_send_resolved_an_end_is_only_logged_and_counted() {
     assert_eq!(w.hook(0).accepted()[1], "3.0 first notification: a");
 }
 
-fn rule(source: &str, target: &str) -> InhibitRule {
-    InhibitRule {
-        name: String::new(),
-        source: fixtures::matchers(source),
-        target: fixtures::matchers(target),
-        equal: vec!["job".to_owned(), "zone".to_owned()],
-    }
+fn rule(source: &str, target: &str) -> serde_json::Value {
+    serde_json::json!({"source_matchers": [source], "target_matchers": [target], "equal": ["job", "zone"]})
 }
 
 #[tokio::test(start_paused = true)]
@@ -294,8 +285,7 @@ async fn an_alert_that_fired_and_ended_between_two_flushes_is_not_notified() {
 
 #[tokio::test(start_paused = true)]
 async fn what_fired_and_ended_inside_a_mute_interval_is_never_notified() {
-    let always = TimeInterval { specs: vec![Spec::default()] };
-    let setup = Setup { mute: Some(always), ..Setup::new(1.0, 1.0, 3600.0) };
+    let setup = Setup { has_interval: true, mute: Some(("00:00", "24:00")), ..Setup::new(1.0, 1.0, 3600.0) };
     let mut w = World::new(setup.clone());
     w.fire(&["a", "b"]);
     w.at(10.0).await;
@@ -473,9 +463,8 @@ async fn the_end_of_a_flapping_alert_that_was_silenced_is_notified_when_the_sile
 #[tokio::test(start_paused = true)]
 async fn muted_by_follows_the_clock_between_flushes() {
     // The test starts at 08:00 UTC. The only flush is at 08:01:30, inside the interval.
-    let times = Some(vec![TimeRange { start: 8 * 60 + 1, end: 8 * 60 + 2 }]);
-    let mute = Some(TimeInterval { specs: vec![Spec { times, ..Spec::default() }] });
-    let w = World::new(Setup { mute, ..Setup::new(90.0, 3600.0, 36000.0) });
+    let w =
+        World::new(Setup { has_interval: true, mute: Some(("08:01", "08:02")), ..Setup::new(90.0, 3600.0, 36000.0) });
     w.fire(&["a"]);
     for (second, expected) in [(59.0, ""), (60.0, "mute"), (119.0, "mute"), (120.0, "")] {
         w.at(second).await;

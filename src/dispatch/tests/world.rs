@@ -1,33 +1,29 @@
-//! A node's dispatch in virtual time: real store, log, silences and inhibitor; receivers that record their
-//! requests and answer from a script.
+//! A node's dispatch in virtual time: a whole node, with receivers that record their requests
+//! and answer from a script.
 
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, HashMap, VecDeque},
+    collections::{HashMap, VecDeque},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, future::BoxFuture};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::fixtures;
 use crate::{
-    alert::{Alert, Labels, Posted, fingerprint_of, matcher::Matchers, sort_pairs},
-    alert_store::{Alerts, AlertsConfig},
+    alert::{Alert, Labels, Posted, fingerprint_of, sort_pairs},
+    alert_store::Alerts,
+    app::{Machine, Node},
     clock::{Clock, Time, delta},
-    config::model::{InhibitRule, Receiver, Route},
-    dispatch::{Dispatcher, DispatcherParts, GroupView, Plan, Selection},
-    inhibit::Inhibitor,
-    metrics::{BuildInfo, Metrics, MetricsOptions},
+    dispatch::{Dispatcher, GroupView, Selection},
+    metrics::Metrics,
     nflog::Nflog,
-    notify::{FailureReason, Integration, Notification, Notifier, NotifyError, NotifyFuture, Peer, Progress, Receipt},
-    outbox::Outbox,
-    random::Random,
-    replication::{AlertKeeper, Pauses},
+    notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Peer, Progress, Receipt},
+    server_flags::Options,
     silence::Silences,
-    storage::Store,
-    timeinterval::TimeInterval,
+    storage::{MemoryDisk, SmallFiles as _},
     trace::Tracer,
 };
 
@@ -205,8 +201,10 @@ pub struct Setup {
     pub start_delay: f64,
     /// Receiver `team` has one webhook for each: its `send_resolved`.
     pub hooks: Vec<bool>,
-    pub inhibit: Vec<InhibitRule>,
-    pub mute: Option<TimeInterval>,
+    pub inhibit: Vec<Value>,
+    /// Whether all alerts take a route below the root, which `mute` mutes at these times of the day.
+    pub has_interval: bool,
+    pub mute: Option<(&'static str, &'static str)>,
     /// Further receivers, each below the root with `continue` and the matcher `to=~".*NAME.*"`.
     pub others: Vec<&'static str>,
     pub tracer: Tracer,
@@ -224,6 +222,7 @@ impl Setup {
             start_delay: 0.0,
             hooks: vec![true],
             inhibit: vec![],
+            has_interval: false,
             mute: None,
             others: vec![],
             tracer: Tracer::off(),
@@ -231,39 +230,32 @@ impl Setup {
         }
     }
 
-    fn route(&self) -> Arc<Route> {
-        let seconds = Duration::from_secs_f64;
-        let mut root = Route {
-            receiver: "team".into(),
-            group_by: self.group_by.iter().map(|s| (*s).to_owned()).collect(),
-            group_by_all: false,
-            matchers: Matchers::default(),
-            continue_: false,
-            group_wait: seconds(self.wait),
-            group_interval: seconds(self.interval),
-            repeat_interval: seconds(self.repeat),
-            mute_time_intervals: if self.mute.is_some() { vec!["mute".to_owned()] } else { vec![] },
-            active_time_intervals: vec![],
-            labels: BTreeMap::new(),
-            routes: vec![],
-            key: "{}".into(),
-            id: "{}".into(),
+    /// The configuration file.
+    fn text(&self) -> String {
+        let ms = |seconds: f64| format!("{:.0}ms", seconds * 1000.0);
+        let receiver = |name: &str, hooks: &[bool]| {
+            let hook = |send_resolved| json!({"url": "http://127.0.0.1/", "send_resolved": send_resolved});
+            json!({"name": name, "webhook_configs": hooks.iter().map(hook).collect::<Vec<_>>()})
         };
-        let child = |(index, name): (usize, &&'static str)| {
-            let matchers = fixtures::matchers(&format!("to=~\".*{name}.*\""));
-            let key = format!("{{}}/{matchers}");
-            Arc::new(Route {
-                receiver: (*name).into(),
-                matchers,
-                continue_: true,
-                routes: vec![],
-                id: format!("{key}/{index}").into(),
-                key: key.into(),
-                ..root.clone()
-            })
-        };
-        root.routes = self.others.iter().enumerate().map(child).collect();
-        Arc::new(root)
+        let others = self.others.iter().filter(|name| **name != "team").map(|name| receiver(name, &[true]));
+        let child =
+            |name: &&str| json!({"receiver": name, "matchers": [format!("to=~\".*{name}.*\"")], "continue": true});
+        let mut routes: Vec<Value> = self.others.iter().map(child).collect();
+        // The root cannot be muted.
+        routes.extend(
+            self.has_interval.then(|| json!({"mute_time_intervals": self.mute.map_or(vec![], |_| vec!["mute"])})),
+        );
+        let (start, end) = self.mute.unwrap_or(("00:00", "24:00"));
+        let file = json!({
+            "route": {
+                "receiver": "team", "group_by": self.group_by, "routes": routes,
+                "group_wait": ms(self.wait), "group_interval": ms(self.interval), "repeat_interval": ms(self.repeat),
+            },
+            "receivers": others.chain([receiver("team", &self.hooks)]).collect::<Vec<_>>(),
+            "inhibit_rules": self.inhibit,
+            "time_intervals": [{"name": "mute", "time_intervals": [{"times": [{"start_time": start, "end_time": end}]}]}],
+        });
+        file.to_string()
     }
 }
 
@@ -276,109 +268,115 @@ pub struct World {
     pub alerts: Arc<Alerts>,
     pub nflog: Arc<Nflog>,
     pub silences: Arc<Silences>,
-    pub inhibitor: Arc<Inhibitor>,
     pub dispatcher: Dispatcher,
-    pub pauses: Pauses,
-    hooks: Arc<Mutex<HashMap<String, Arc<Hook>>>>,
+    node: Node,
+    outside: Outside,
 }
 
 /// The part of a [`World`] that a restart keeps.
-struct Surviving {
+#[derive(Clone)]
+struct Outside {
     clock: Clock,
     began: Instant,
     start: Time,
-    metrics: Arc<Metrics>,
-    nflog: Arc<Nflog>,
-    silences: Arc<Silences>,
+    disk: MemoryDisk,
+    file: Arc<Mutex<String>>,
     hooks: Arc<Mutex<HashMap<String, Arc<Hook>>>>,
+}
+
+impl Outside {
+    fn hook(&self, receiver: &str, index: usize) -> Arc<Hook> {
+        let hook = || {
+            Arc::new(Hook {
+                began: self.began,
+                clock: self.clock.clone(),
+                script: Mutex::default(),
+                refuses: Mutex::default(),
+                admits_from: Mutex::default(),
+                requests: Mutex::default(),
+                in_flight: Mutex::default(),
+            })
+        };
+        self.hooks.lock().unwrap().entry(format!("{receiver}/{index}")).or_insert_with(hook).clone()
+    }
+}
+
+/// Without a cluster and an event recorder, neither a start nor a reload waits for anything.
+fn at_once<T>(work: impl Future<Output = T>) -> T {
+    tokio::task::unconstrained(work).now_or_never().unwrap()
 }
 
 impl World {
     pub fn new(setup: Setup) -> Self {
         let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
-        let build = BuildInfo {
-            version: "",
-            revision: "",
-            branch: "",
-            build_user: "",
-            build_date: "",
-            go_version: "",
-            goos: "",
-            goarch: "",
-            tags: "",
-        };
-        let metrics = Metrics::new(MetricsOptions::default(), build, &clock);
-        let (began, start) = (clock.monotonic(), clock.now());
-        let alerts = Arc::new(Alerts::new(config()));
-        let store = Store::in_memory(metrics.clone()).unwrap();
-        let nflog = fixtures::nflog(&store, &metrics, &clock);
-        let silences = fixtures::silences(&store, &metrics, &clock);
-        Self::assemble(
-            setup,
-            alerts,
-            Surviving { clock, began, start, metrics, nflog, silences, hooks: Arc::default() },
-        )
+        let (began, start, disk) = (clock.monotonic(), clock.now(), MemoryDisk::new());
+        Self::boot(setup, Outside { clock, began, start, disk, file: Arc::default(), hooks: Arc::default() }, &[])
     }
 
-    fn assemble(setup: Setup, alerts: Arc<Alerts>, surviving: Surviving) -> Self {
-        let Surviving { clock, began, start, metrics, nflog, silences, hooks } = surviving;
-        let inhibitor = Arc::new(Inhibitor::new(&setup.inhibit));
-        let plan = plan(&setup, &inhibitor, &hooks, &clock, began);
-        let keeper = AlertKeeper::new(Store::in_memory(metrics.clone()).unwrap(), Outbox::none(), &alerts);
-        let pauses = Pauses::new(&clock, &alerts, &nflog, &keeper);
-        let parts = DispatcherParts {
-            clock: clock.clone(),
-            random: Random::seeded(1),
-            metrics: metrics.clone(),
-            nflog: nflog.clone(),
-            silences: silences.clone(),
-            peer: setup.peer.clone(),
-            pauses: pauses.clone(),
-            decisions: crate::decision_log::Decisions::off(),
-            events: crate::event_recorder::Events::off(),
+    fn boot(setup: Setup, outside: Outside, posts: &[Posted<'_>]) -> Self {
+        *outside.file.lock().unwrap() = setup.text();
+        let (Outside { clock, began, start, disk, file, .. }, hooks, peer) =
+            (outside.clone(), outside.clone(), setup.peer.clone());
+        let machine = Machine {
             tracer: setup.tracer.clone(),
-            external_url: "http://am".into(),
-            start_at: clock.monotonic() + Duration::from_secs_f64(setup.start_delay),
+            notifiers: Arc::new(move |receiver, config, _| Ok(hooks.hook(receiver, config.index))),
+            peer: Arc::new(move |_| peer.clone()),
+            ..Machine::in_memory(clock.clone(), 1, disk, move || file.lock().unwrap().clone())
         };
-        let dispatcher = Dispatcher::new(parts, &plan);
-        dispatcher.start(&|| alerts.snapshot());
-        World { clock, began, start, setup, metrics, alerts, nflog, silences, inhibitor, dispatcher, pauses, hooks }
+        let flags =
+            format!("--cluster.listen-address= --data.retention=240h --dispatch.start-delay={}s", setup.start_delay);
+        let node = Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
+        node.api.alerts.put(posts, clock.now());
+        at_once(node.start()).unwrap();
+        let (api, nflog) = (&node.api, node.opened.state.nflog.clone());
+        let (metrics, alerts, silences) = (api.metrics.clone(), api.alerts.clone(), api.silences.clone());
+        let dispatcher = api.dispatcher.clone();
+        World { clock, began, start, setup, metrics, alerts, nflog, silences, dispatcher, node, outside }
     }
 
-    /// A new process over the same disk: alerts, log and silences are kept, everything else is not.
+    /// A new process over the same disk.
     pub async fn restarted(self) -> Self {
         self.restarted_and_posted(&[]).await
     }
 
     /// The same; these posts come before groups are made.
     pub async fn restarted_and_posted(self, posts: &[Posted<'static>]) -> Self {
-        let alerts = Arc::new(Alerts::new(config()));
-        alerts.restore(self.alerts.snapshot().iter().map(|entry| entry.alert()), self.clock.now());
-        alerts.put(posts, self.clock.now());
-        self.restarted_with(alerts).await
+        self.stop().await;
+        Self::boot(self.setup, self.outside, posts)
     }
 
     /// A new process over a disk that Alertmanager wrote: it keeps no alerts.
     pub async fn restarted_without_alerts(self) -> Self {
-        self.restarted_with(Arc::new(Alerts::new(config()))).await
+        self.stop().await;
+        let disk = MemoryDisk::new();
+        for file in ["nflog", "silences"] {
+            disk.set_file(file, self.outside.disk.read(file).unwrap().unwrap());
+        }
+        Self::boot(self.setup, Outside { disk, ..self.outside }, &[])
     }
 
-    async fn restarted_with(self, alerts: Arc<Alerts>) -> Self {
+    async fn stop(&self) {
         self.dispatcher.shutdown(Duration::ZERO).await;
-        let World { setup, clock, began, start, metrics, nflog, silences, hooks, .. } = self;
-        Self::assemble(setup, alerts, Surviving { clock, began, start, metrics, nflog, silences, hooks })
+        self.node.stop().await;
     }
 
     pub fn reload(&mut self, setup: Setup) {
+        *self.outside.file.lock().unwrap() = setup.text();
         self.setup = setup;
-        self.inhibitor = Arc::new(Inhibitor::new(&self.setup.inhibit));
-        let plan = plan(&self.setup, &self.inhibitor, &self.hooks, &self.clock, self.began);
-        self.dispatcher.reload(&plan, &|| self.alerts.snapshot());
+        at_once(self.node.reload()).unwrap();
     }
 
     /// Lets time pass until this second of the world.
     pub async fn at(&self, seconds: f64) {
         tokio::time::sleep_until(self.began + Duration::from_secs_f64(seconds)).await;
+    }
+
+    /// Lets hours pass, of which the node runs a second each.
+    pub async fn hop(&self, hours: usize) {
+        for _ in 0..hours {
+            tokio::time::advance(Duration::from_secs(3599)).await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
     }
 
     pub fn time(&self, seconds: f64) -> Time {
@@ -391,7 +389,7 @@ impl World {
     }
 
     pub fn hook_of(&self, receiver: &str, place: usize) -> Arc<Hook> {
-        self.hooks.lock().unwrap()[&format!("{receiver}/{place}")].clone()
+        self.outside.hook(receiver, place)
     }
 
     /// Posts alerts that fire from now on without a known end.
@@ -428,8 +426,7 @@ impl World {
     }
 
     pub fn put(&self, posts: &[Posted<'_>]) {
-        let outcome = self.alerts.put(posts, self.clock.now());
-        self.dispatcher.observe(&outcome.changes);
+        self.node.api.ingest(posts, self.clock.now());
     }
 
     pub fn metric(&self, line_start: &str) -> u64 {
@@ -456,49 +453,4 @@ impl World {
     pub fn groups(&self) -> u64 {
         self.metric("dispatcher_aggregation_groups")
     }
-}
-
-fn plan(
-    setup: &Setup,
-    inhibitor: &Arc<Inhibitor>,
-    hooks: &Mutex<HashMap<String, Arc<Hook>>>,
-    clock: &Clock,
-    began: Instant,
-) -> Plan {
-    let mut integrations = HashMap::new();
-    let mut receivers = Vec::new();
-    let team = std::iter::once(("team", setup.hooks.as_slice()));
-    for (name, webhooks) in team.chain(setup.others.iter().map(|name| (*name, &[true][..]))) {
-        let made = webhooks.iter().enumerate().map(|(index, send_resolved)| {
-            let hook = || {
-                Arc::new(Hook {
-                    began,
-                    clock: clock.clone(),
-                    script: Mutex::default(),
-                    refuses: Mutex::default(),
-                    admits_from: Mutex::default(),
-                    requests: Mutex::default(),
-                    in_flight: Mutex::default(),
-                })
-            };
-            let hook = hooks.lock().unwrap().entry(format!("{name}/{index}")).or_insert_with(hook).clone();
-            Integration { kind: "webhook", index, send_resolved: *send_resolved, notifier: hook }
-        });
-        integrations.insert(Arc::from(name), made.collect());
-        let labels = [("name", name)].into_iter().collect();
-        receivers.push(Arc::new(Receiver { name: name.into(), labels, integrations: vec![] }));
-    }
-    let time_intervals = setup.mute.iter().map(|interval| ("mute".to_owned(), Arc::new(interval.clone()))).collect();
-    Plan {
-        route: setup.route(),
-        receivers,
-        time_intervals,
-        inhibitor: inhibitor.clone(),
-        templates: fixtures::templates(),
-        integrations,
-    }
-}
-
-fn config() -> AlertsConfig {
-    AlertsConfig { per_alertname_limit: 0, retention: fixtures::RETENTION }
 }

@@ -37,30 +37,16 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
     fn begin(&self, key: &LogKey, log_count: u64) -> bool;
     fn limit(&self, key: &LogKey) -> Option<Duration>;
-    fn extend(&self, _key: &LogKey, _limit: Duration) {}
-    fn failures(&self, _key: &LogKey, _log_count: u64) -> u32 {
-        0
-    }
+    fn extend(&self, key: &LogKey, limit: Duration);
+    fn failures(&self, key: &LogKey, log_count: u64) -> u32;
     fn end(&self, key: &LogKey, end: End);
     fn holder(&self, key: &LogKey, log_count: u64) -> Option<(claims::Name, claims::Phase)>;
     fn order(&self, key: &LogKey, log_count: u64) -> Vec<claims::Name>;
     fn name_of(&self, writer: Writer) -> Option<claims::Name>;
-
-    fn unreachable_peers(&self) -> Vec<claims::Name> {
-        Vec::new()
-    }
-
-    fn delay_to_go_last(&self) -> Duration {
-        Duration::ZERO
-    }
-
-    fn follows_alertmanagers(&self, _key: &LogKey) -> bool {
-        false
-    }
-
-    fn ends_wait_until(&self, _key: &LogKey) -> Option<Instant> {
-        None
-    }
+    fn unreachable_peers(&self) -> Vec<claims::Name>;
+    fn delay_to_go_last(&self) -> Duration;
+    fn follows_alertmanagers(&self, key: &LogKey) -> bool;
+    fn ends_wait_until(&self, key: &LogKey) -> Option<Instant>;
 }
 
 /// What the peers' claims and this node's position allow for one key.

@@ -11,13 +11,17 @@ use carillon::cluster::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    time::{MissedTickBehavior, interval, sleep, timeout},
+    time::{sleep, sleep_until, timeout},
 };
 
-use super::{Alertmanager, State};
-use crate::{node::address_of, scenario::Ms};
+use super::{Alertmanager, Cluster, State};
+use crate::{process::Wall, scenario::Ms};
 
 pub const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
+/// The tick while there is nothing to gossip. It only saves the simulation time.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+const SETTLE_POLL: Duration = Duration::from_secs(2);
+const SETTLE_POLLS_MAX: usize = 30;
 const GOSSIP_BYTES_MAX: usize = 700;
 /// How often a record is sent in all, not to each member.
 const TRANSMISSIONS: usize = 3;
@@ -32,7 +36,7 @@ pub struct Broadcast {
 
 impl State {
     /// Merges records, and gossips them if they are new and small.
-    pub fn merge(&mut self, part: &Part, now: Ms) {
+    pub fn merge(&mut self, part: &Part, now: Wall) {
         if self.records.merge(part, now) && part.data.len() <= GOSSIP_BYTES_MAX {
             self.gossip.push(Broadcast { part: part.clone(), transmissions: 0 });
         }
@@ -41,26 +45,27 @@ impl State {
 
 impl Alertmanager {
     pub(super) async fn run_member(self: Arc<Self>) {
-        let address = address_of(self.process.0);
-        let socket = self.network.bind(address).await.expect("a free port");
-        let mut listener = self.network.listen(address).await.expect("a free port");
+        let Cluster { address, network, .. } = self.cluster();
+        let socket = network.bind(*address).await.expect("a free port");
+        let mut listener = network.listen(*address).await.expect("a free port");
         tokio::spawn(Arc::clone(&self).exchange_regularly());
-        let mut ticks = interval(GOSSIP_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        tokio::spawn(Arc::clone(&self).settle());
+        let mut planned = self.setup.clock.monotonic();
         let mut buffer = vec![0; 64 << 10];
         loop {
             tokio::select! {
                 biased;
-                planned = ticks.tick() => {
-                    let now = self.clock.monotonic();
+                () = sleep_until(planned) => {
+                    let now = self.setup.clock.monotonic();
                     // memberlist counts failed probes, so a pause costs it no members.
                     self.state.lock().members.postpone(now - planned);
                     self.state.lock().members.advance(now);
                     self.gossip(&*socket);
+                    planned = now + IDLE_INTERVAL;
                 }
                 Ok((length, from)) = socket.receive(&mut buffer) => {
                     for message in Message::decode(&buffer[..length], "").unwrap_or_default() {
-                        self.state.lock().members.on_message(message, from, self.clock.monotonic());
+                        self.state.lock().members.on_message(message, from, self.setup.clock.monotonic());
                     }
                 }
                 Ok((stream, _)) = listener.accept() => {
@@ -79,22 +84,49 @@ impl Alertmanager {
                     Output::LimitReached => panic!("too many members"),
                 }
             }
+            let state = self.state.lock();
+            if state.is_leaving || !state.gossip.is_empty() {
+                planned = planned.min(self.setup.clock.monotonic() + GOSSIP_INTERVAL);
+            }
         }
     }
 
-    /// The number of live members whose names sort before this one's.
-    pub(super) fn position(&self) -> u64 {
+    fn cluster(&self) -> &Cluster {
+        self.setup.cluster.as_ref().expect("only members get here")
+    }
+
+    /// Ready when the number of members has been the same at four polls.
+    async fn settle(self: Arc<Self>) {
+        let (mut members, mut same) = (0, 0);
+        for _ in 0..SETTLE_POLLS_MAX {
+            sleep(SETTLE_POLL).await;
+            if same >= 3 {
+                break;
+            }
+            let now = self.live().len() + 1;
+            (members, same) = (now, if now == members { same + 1 } else { 0 });
+        }
+        self.is_settled.send_replace(true);
+    }
+
+    /// The peer timeout for each live member whose name sorts before this one's.
+    pub(super) fn wait(&self) -> Ms {
         let members = &self.state.lock().members;
-        members.live(self.clock.monotonic()).filter(|member| member.node.name < members.own().name).count() as u64
+        let before = members.live(self.setup.clock.monotonic()).filter(|member| member.node.name < members.own().name);
+        self.setup.cluster.as_ref().map_or(0, |cluster| before.count() as u64 * cluster.peer_timeout)
     }
 
     fn live(&self) -> Vec<SocketAddr> {
-        self.state.lock().members.live(self.clock.monotonic()).map(|member| member.node.address).collect()
+        self.state.lock().members.live(self.setup.clock.monotonic()).map(|member| member.node.address).collect()
     }
 
     fn gossip(&self, socket: &dyn Datagrams) {
         let mut live = self.live();
         let state = &mut *self.state.lock();
+        if live.is_empty() {
+            // Whoever joins later gets the whole state.
+            state.gossip.clear();
+        }
         while !live.is_empty() {
             let to = live.swap_remove(state.rng.below(live.len()));
             state.gossip.retain_mut(|broadcast| {
@@ -113,7 +145,7 @@ impl Alertmanager {
     async fn exchange_regularly(self: Arc<Self>) {
         for round in 1_u64.. {
             let live = self.live();
-            let peers = (0..self.around.scenario.nodes).filter(|node| *node != self.process.0).map(address_of);
+            let peers = self.cluster().peers.iter().copied();
             peers.filter(|peer| !live.contains(peer)).for_each(|peer| self.call(peer, self.push_pull()));
             if round % RECONNECTS_PER_EXCHANGE == 0 && !live.is_empty() {
                 let peer = self.state.lock().rng.pick(&live);
@@ -125,14 +157,14 @@ impl Alertmanager {
 
     fn push_pull(&self) -> StreamMessage {
         let state = self.state.lock();
-        let nodes = if state.is_leaving { Vec::new() } else { state.members.nodes(self.clock.monotonic()) };
+        let nodes = if state.is_leaving { Vec::new() } else { state.members.nodes(self.setup.clock.monotonic()) };
         StreamMessage::PushPull { join: false, nodes, state: state.records.all() }
     }
 
     fn call(self: &Arc<Self>, to: SocketAddr, message: StreamMessage) {
         let this = Arc::clone(self);
         tokio::spawn(timeout(STREAM_TIMEOUT, async move {
-            let mut stream = this.network.connect(to).await.ok()?;
+            let mut stream = this.cluster().network.connect(to).await.ok()?;
             stream.write_all(&message.encode("")).await.ok()?;
             this.apply(read(&mut stream).await?);
             Some(())
@@ -144,7 +176,7 @@ impl Alertmanager {
         let answer = match &message {
             StreamMessage::PushPull { .. } => Some(self.push_pull()),
             StreamMessage::Ping(ping) => {
-                self.state.lock().members.on_ping(ping, self.clock.monotonic()).map(StreamMessage::Ack)
+                self.state.lock().members.on_ping(ping, self.setup.clock.monotonic()).map(StreamMessage::Ack)
             }
             _ => None,
         };
@@ -156,11 +188,11 @@ impl Alertmanager {
         let mut state = self.state.lock();
         match message {
             StreamMessage::PushPull { nodes, state: records, .. } => {
-                state.members.on_nodes(nodes, self.clock.monotonic());
+                state.members.on_nodes(nodes, self.setup.clock.monotonic());
                 records.parts.iter().for_each(|part| state.merge(part, self.now()));
             }
             StreamMessage::User(part) => state.merge(&part, self.now()),
-            StreamMessage::Ack(ack) => state.members.on_stream_ack(ack, self.clock.monotonic()),
+            StreamMessage::Ack(ack) => state.members.on_stream_ack(ack, self.setup.clock.monotonic()),
             StreamMessage::Ping(_) | StreamMessage::Error(_) => {}
         }
         self.wake.notify_one();

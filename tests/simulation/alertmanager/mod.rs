@@ -1,8 +1,10 @@
-//! A model of Alertmanager (docs/alertmanager), for clusters that are replaced node by node. It shares only the
-//! memberlist codec and the member table with the product. tests/mixed runs the real program.
+//! A model of Alertmanager (docs/alertmanager): the twin's other program, and the old nodes of a migration. It takes only
+//! the memberlist codec and the table of live members from the product. `recorded` holds it against the real program.
 
+mod alerts;
 mod member;
 mod pipeline;
+mod recorded;
 mod records;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
@@ -12,84 +14,189 @@ use carillon::{
     cluster::{Network, memberlist::Guest},
     storage::MemoryDisk,
 };
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::{sync::Notify, time::Instant};
+use tokio::{
+    sync::{Notify, watch},
+    time::sleep,
+};
 
+pub use self::alerts::{Alert, Post};
 use crate::{
     chance::Rng,
-    node::{Surrounding, address_of},
-    paths::Process,
-    scenario::Ms,
+    process::{Wall, address_of, wall_of},
+    receiver::duration,
+    routing::{Config, Labels, Matcher},
+    scenario::{Ms, SECOND},
 };
+
+/// What a process starts with.
+pub struct Setup {
+    pub config: Arc<Config>,
+    pub cluster: Option<Cluster>,
+    pub timers: Timers,
+    pub luck: Luck,
+    pub rng: Rng,
+    pub clock: Clock,
+    pub disk: MemoryDisk,
+    /// Makes one request. Dropping the future cancels it.
+    pub send: Arc<dyn Fn(Message) -> BoxFuture<'static, Result<(), Refusal>> + Send + Sync>,
+}
+
+pub struct Cluster {
+    pub name: String,
+    pub address: SocketAddr,
+    pub advertised: SocketAddr,
+    pub peers: Vec<SocketAddr>,
+    pub peer_timeout: Ms,
+    pub network: Arc<dyn Network>,
+}
+
+/// `--alerts.gc-interval`, `--data.retention` and `--data.maintenance-interval`.
+#[derive(Clone, Copy, serde::Deserialize)]
+pub struct Timers {
+    pub gc_interval: Ms,
+    pub retention: Ms,
+    pub maintenance_interval: Ms,
+}
+
+impl Default for Timers {
+    fn default() -> Self {
+        Timers { gc_interval: 1800 * SECOND, retention: 120 * 3600 * SECOND, maintenance_interval: 900 * SECOND }
+    }
+}
+
+/// When groups are flushed. The twin varies it to tell a fault from the phase of a flush.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Luck {
+    Usual,
+    /// A group's first flush is later by `lag`, and its second one by this share of `group_interval`.
+    Shifted {
+        lag: Ms,
+        percent: u64,
+    },
+    /// A flush every second: whatever some phase would have said is said.
+    EveryPhase,
+    /// Each flush is late by up to so many milliseconds, as on a real machine.
+    Drifting(Ms),
+}
+
+/// One request to a webhook.
+pub struct Message {
+    pub config: Arc<Config>,
+    pub receiver: String,
+    pub index: usize,
+    pub group_key: Arc<str>,
+    pub reason: &'static str,
+    /// With whether each fires.
+    pub alerts: Vec<(Alert, bool)>,
+    pub flushed_at: Wall,
+}
+
+pub struct Refusal {
+    pub retry: bool,
+}
 
 /// One process.
 pub struct Alertmanager {
-    around: Arc<Surrounding>,
-    process: Process,
-    clock: Clock,
-    /// The start, by the monotonic and by the true clock.
-    started: (Instant, Ms),
-    disk: MemoryDisk,
-    network: Arc<dyn Network>,
+    setup: Setup,
     /// Wakes the task that sends packets.
     wake: Notify,
+    is_settled: watch::Sender<bool>,
     state: Mutex<State>,
 }
 
 struct State {
+    config: Arc<Config>,
+    alerts: alerts::Alerts,
+    groups: BTreeMap<pipeline::GroupId, pipeline::Group>,
     members: Guest,
     records: records::Records,
     gossip: Vec<member::Broadcast>,
-    groups: BTreeMap<usize, pipeline::Group>,
     is_leaving: bool,
     rng: Rng,
 }
 
 impl Alertmanager {
     /// Reads the snapshot files, and starts on the current runtime.
-    pub fn start(
-        around: &Arc<Surrounding>,
-        name: &str,
-        process: Process,
-        disk: MemoryDisk,
-        clock: Clock,
-        now: Ms,
-    ) -> Arc<Self> {
-        let address: SocketAddr = address_of(process.0);
+    pub fn start(setup: Setup) -> Arc<Self> {
+        let (name, address) = setup.cluster.as_ref().map_or(("", address_of(0)), |own| (&own.name, own.advertised));
         let state = State {
-            members: Guest::new(name, address, 1, b"", clock.monotonic()),
-            records: records::Records::load(&disk),
-            gossip: Vec::new(),
+            config: Arc::clone(&setup.config),
+            alerts: alerts::Alerts::default(),
             groups: BTreeMap::new(),
+            members: Guest::new(name, address, 1, b"", setup.clock.monotonic()),
+            records: records::Records::load(&setup.disk),
+            gossip: Vec::new(),
             is_leaving: false,
-            rng: Rng::new(around.scenario.seed, 100 + 8 * process.1 + process.0 as u64),
+            rng: setup.rng.clone(),
         };
-        let this = Arc::new(Alertmanager {
-            around: Arc::clone(around),
-            process,
-            started: (clock.monotonic(), now),
-            clock,
-            disk,
-            network: around.net.host(address.ip()),
-            wake: Notify::new(),
-            state: Mutex::new(state),
-        });
-        tokio::spawn(Arc::clone(&this).run_member());
+        let is_settled = watch::channel(setup.cluster.is_none()).0;
+        let this = Arc::new(Alertmanager { setup, wake: Notify::new(), is_settled, state: Mutex::new(state) });
+        if this.setup.cluster.is_some() {
+            tokio::spawn(Arc::clone(&this).run_member());
+        }
+        let timers = this.setup.timers;
+        this.every(timers.gc_interval, |this| this.state.lock().alerts.collect(this.now()));
+        this.every(timers.maintenance_interval, Self::write_snapshots);
         this
     }
 
-    /// A clean stop. Only this writes the snapshot files, since a run is shorter than the maintenance interval.
-    pub async fn finish(self: Arc<Self>) {
-        self.state.lock().is_leaving = true;
-        tokio::time::sleep(3 * member::GOSSIP_INTERVAL).await;
-        self.state.lock().records.save(&self.disk);
+    fn every(self: &Arc<Self>, interval: Ms, work: fn(&Self)) {
+        let this = Arc::clone(self);
+        tokio::spawn(async move {
+            loop {
+                sleep(duration(interval)).await;
+                work(&this);
+            }
+        });
     }
 
-    /// Creates a silence for one alert, and returns its id.
-    pub fn silence(&self, alert: usize, until: Ms) -> String {
+    fn write_snapshots(&self) {
+        let records = &mut self.state.lock().records;
+        records.collect(self.now());
+        records.save(&self.setup.disk);
+    }
+
+    /// A clean stop. Requests in flight are cancelled.
+    pub async fn finish(self: Arc<Self>) {
+        self.state.lock().is_leaving = true;
+        self.state.lock().groups.clear();
+        self.write_snapshots();
+        if self.setup.cluster.is_some() {
+            self.wake.notify_one();
+            sleep(3 * member::GOSSIP_INTERVAL).await;
+        }
+    }
+
+    /// Cancels all flushes, and routes the stored alerts anew.
+    pub fn reload(self: &Arc<Self>, config: Arc<Config>) {
+        let state = &mut *self.state.lock();
+        state.config = config;
+        state.groups.clear();
+        let mut alerts = state.alerts.all();
+        while !alerts.is_empty() {
+            // In the order of a Go map. The first alert of a group decides whether that waits.
+            let alert = alerts.swap_remove(state.rng.below(alerts.len()));
+            self.route(state, &alert);
+        }
+    }
+
+    pub fn post(self: &Arc<Self>, post: &Post) {
+        let state = &mut *self.state.lock();
+        if let Some(alert) = state.alerts.put(post, self.now(), state.config.resolve_timeout) {
+            self.route(state, &alert);
+        }
+    }
+
+    /// Creates or replaces a silence, and returns its id.
+    pub fn silence(&self, id: Option<&str>, matchers: &[Matcher], (from, until): (Wall, Wall)) -> String {
         let mut state = self.state.lock();
-        let id = uuid::Uuid::from_u64_pair(state.rng.next(), state.rng.next()).to_string();
-        state.merge(&records::silence(&id, alert, self.now(), until), self.now());
+        let new = uuid::Uuid::from_u64_pair(state.rng.next(), state.rng.next()).to_string();
+        let (id, now) = (id.map_or(new, str::to_owned), self.now());
+        let expires = until + self.setup.timers.retention.cast_signed();
+        state.merge(&records::silence(&id, matchers, (from, until), now, expires), now);
+        self.wake.notify_one();
         id
     }
 
@@ -97,13 +204,11 @@ impl Alertmanager {
         self.state.lock().records.has_silence(id)
     }
 
-    /// Whether alerts with this label are silenced now. Silences of the model have one matcher.
-    pub fn is_silenced(&self, name: &str, value: &str) -> bool {
-        self.state.lock().records.is_silenced(name, value, self.clock.now())
+    pub fn is_silenced(&self, labels: &Labels) -> bool {
+        self.state.lock().records.is_silenced(labels, self.now())
     }
 
-    fn now(&self) -> Ms {
-        let age = self.clock.monotonic().saturating_duration_since(self.started.0);
-        self.started.1 + u64::try_from(age.as_millis()).expect("a short run")
+    pub fn now(&self) -> Wall {
+        wall_of(self.setup.clock.now())
     }
 }

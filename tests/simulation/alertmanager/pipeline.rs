@@ -1,61 +1,86 @@
-//! Alertmanager's pipeline: copy the group, settle, drop silenced alerts, wait by position, compare with the last log
-//! entry, send, log.
+//! Alertmanager's pipeline: copy the group, settle, drop muted alerts, wait by position, compare with the last log entry,
+//! send until the flush's time is over, log.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use carillon::alert::Posted;
 use futures_util::future::join_all;
-use tokio::time::{sleep, sleep_until, timeout};
-use xxhash_rust::xxh64::xxh64;
-
-use super::{Alertmanager, records::Entry};
-use crate::{
-    node::wall,
-    receiver::{Request, Status, duration},
-    scenario::{Ms, SECOND},
-    senders::PostedAlert,
+use tokio::{
+    task::AbortHandle,
+    time::{sleep, timeout},
 };
 
-const SETTLE: Ms = 10 * SECOND;
+use super::{Alert, Alertmanager, Luck, Message, State, records::Entry};
+use crate::{
+    process::Wall,
+    receiver::duration,
+    routing::{Config, Route},
+    scenario::{Ms, SECOND},
+};
 
-/// By the number of the alert.
-pub type Group = BTreeMap<usize, Alert>;
+const FLUSH_TIME_MIN: Ms = 10 * SECOND;
+const BACK_OFF_FIRST: Ms = 500;
+const BACK_OFF_MAX: Ms = 60 * SECOND;
 
-#[derive(Clone, Copy)]
-pub struct Alert {
-    posted: PostedAlert,
-    hash: u64,
-    updated: Ms,
+/// The route's place and the group key.
+pub type GroupId = (Vec<usize>, Arc<str>);
+
+/// Dropping it cancels its flush.
+pub struct Group {
+    alerts: BTreeMap<u64, Alert>,
+    task: AbortHandle,
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+struct Flush<'a> {
+    config: &'a Arc<Config>,
+    route: &'a Route,
+    group_key: &'a Arc<str>,
+    at: Wall,
 }
 
 impl Alertmanager {
-    pub fn ingest(self: &Arc<Self>, group: usize, posted: PostedAlert, post: &Posted<'_>) {
-        let pairs = post.labels.iter().flat_map(|(name, value)| [name.as_bytes(), b"\xff", value.as_bytes(), b"\xff"]);
-        let alert = Alert { posted, hash: xxh64(&pairs.collect::<Vec<_>>().concat(), 0), updated: self.now() };
-        let mut state = self.state.lock();
-        if !state.groups.contains_key(&group) {
-            let wait = self.around.scenario.group_wait;
-            let is_old = posted.starts_at + wait < self.now();
-            tokio::spawn(Arc::clone(self).run_group(group, if is_old { 0 } else { wait }));
+    pub(super) fn route(self: &Arc<Self>, state: &mut State, alert: &Alert) {
+        let config = Arc::clone(&state.config);
+        for taken in config.routes_of(&alert.labels) {
+            let group = state.groups.entry((taken.place, taken.group_key)).or_insert_with_key(|id| {
+                let is_old = alert.starts_at + taken.route.group_wait.cast_signed() < self.now();
+                let wait = if is_old { 0 } else { taken.route.group_wait };
+                let run = Arc::clone(self).run_group(id.clone(), Arc::clone(&config), taken.route.clone(), wait);
+                Group { alerts: BTreeMap::new(), task: tokio::spawn(run).abort_handle() }
+            });
+            group.alerts.insert(alert.hash, alert.clone());
         }
-        state.groups.entry(group).or_default().insert(posted.alert, alert);
     }
 
-    async fn run_group(self: Arc<Self>, group: usize, wait: Ms) {
-        let scenario = &self.around.scenario;
-        sleep(duration(wait)).await;
+    async fn run_group(self: Arc<Self>, id: GroupId, config: Arc<Config>, route: Route, wait: Ms) {
+        let (lag, mut shift, interval) = match self.setup.luck {
+            Luck::Usual | Luck::Drifting(_) => (0, 0, route.group_interval),
+            Luck::Shifted { lag, percent } => (lag, route.group_interval * percent / 100, route.group_interval),
+            Luck::EveryPhase => (0, 0, SECOND),
+        };
+        let drift =
+            || if let Luck::Drifting(most) = self.setup.luck { self.state.lock().rng.between(0, most) } else { 0 };
+        sleep(duration(wait + lag + drift())).await;
         loop {
-            let (now, next) = (self.now(), sleep(duration(scenario.group_interval)));
-            let batch = self.state.lock().groups[&group].clone();
-            let limit = scenario.group_interval + self.position() * scenario.peer_timeout();
-            if timeout(duration(limit), self.flush(group, &batch, now)).await == Ok(true) {
+            let next = sleep(duration(interval + std::mem::take(&mut shift) + drift()));
+            let flush = Flush { config: &config, route: &route, group_key: &id.1, at: self.now() };
+            let batch: Vec<Alert> = self.state.lock().groups[&id].alerts.values().cloned().collect();
+            let limit = route.group_interval.max(FLUSH_TIME_MIN) + self.wait();
+            if timeout(duration(limit), self.flush(&flush, &batch)).await == Ok(true) {
                 let groups = &mut self.state.lock().groups;
-                let alerts = groups.get_mut(&group).expect("only this task removes it");
-                alerts.retain(|number, alert| {
-                    batch.get(number).is_none_or(|old| old.posted.ends_at > now || old.updated != alert.updated)
-                });
+                let alerts = &mut groups.get_mut(&id).expect("its task ends with it").alerts;
+                for resolved in batch.iter().filter(|alert| alert.ends_at <= flush.at) {
+                    if alerts[&resolved.hash].version == resolved.version {
+                        alerts.remove(&resolved.hash);
+                    }
+                }
                 if alerts.is_empty() {
-                    groups.remove(&group);
+                    groups.remove(&id);
                     return;
                 }
             }
@@ -64,51 +89,75 @@ impl Alertmanager {
     }
 
     /// Returns whether all integrations succeeded.
-    async fn flush(&self, group: usize, batch: &Group, tick: Ms) -> bool {
-        sleep_until(self.started.0 + duration(SETTLE)).await;
-        let is_muted = |alert: &Alert| self.is_silenced("number", &alert.posted.alert.to_string());
-        let batch: Vec<Alert> = batch.values().copied().filter(|alert| !is_muted(alert)).collect();
-        if batch.is_empty() {
+    async fn flush(&self, flush: &Flush<'_>, batch: &[Alert]) -> bool {
+        drop(self.is_settled.subscribe().wait_for(|is_settled| *is_settled).await);
+        let is_muted = |alert: &Alert| {
+            let (state, now) = (self.state.lock(), self.now());
+            flush.route.is_muted(flush.at)
+                || state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
+                || state.records.is_silenced(&alert.labels, now)
+        };
+        let batch: Vec<&Alert> = batch.iter().filter(|alert| !is_muted(alert)).collect();
+        let integrations = 0..flush.config.receivers[&flush.route.receiver].len();
+        if batch.is_empty() || integrations.is_empty() {
             return true;
         }
-        sleep(duration(self.position() * self.around.scenario.peer_timeout())).await;
-        let integrations = 0..self.around.scenario.integrations;
-        !join_all(integrations.map(|integration| self.notify(group, integration, &batch, tick))).await.contains(&false)
+        sleep(duration(self.wait())).await;
+        !join_all(integrations.map(|index| self.notify(flush, index, &batch))).await.contains(&false)
     }
 
-    async fn notify(&self, group: usize, integration: usize, batch: &[Alert], tick: Ms) -> bool {
-        let (mut entry, mut statuses) = (Entry::new(group, integration), Vec::new());
-        for Alert { posted, hash, .. } in batch {
-            let firing = posted.ends_at > tick;
-            (if firing { &mut entry.firing } else { &mut entry.resolved }).push(*hash);
-            statuses.push(Status { alert: posted.alert, period: posted.period.try_into().expect("few"), firing });
+    async fn notify(&self, flush: &Flush<'_>, index: usize, batch: &[&Alert]) -> bool {
+        let Route { receiver, repeat_interval, .. } = flush.route;
+        let send_resolved = flush.config.receivers[receiver][index].send_resolved;
+        let mut entry = Entry::new(flush.group_key, receiver, index);
+        for alert in batch {
+            (if alert.ends_at > flush.at { &mut entry.firing } else { &mut entry.resolved }).push(alert.hash);
         }
-        let repeat = self.around.scenario.repeat_interval;
-        let reason = {
-            let state = self.state.lock();
-            let logged = state.records.entry(group, integration);
-            reason(logged, &entry, tick.saturating_sub(repeat)).filter(|_| !state.is_leaving)
-        };
+        let repeat_before = flush.at - repeat_interval.cast_signed();
+        let reason = reason(self.state.lock().records.entry(&entry), &entry, send_resolved, repeat_before);
         let Some(reason) = reason else { return true };
-        let (receiver, (node, life)) = (&self.around.receiver, self.process);
-        let sent = self.now().min(receiver.state().now);
-        let request =
-            Request { node, life, integration, reason, statuses, sent, decided: wall(tick), taken: None, ended: None };
-        let is_sent = receiver.send(request).await.is_ok();
-        if is_sent {
-            self.state.lock().merge(&entry.logged(self.now(), self.now() + 2 * repeat), self.now());
+        let statuses = batch.iter().map(|alert| ((*alert).clone(), alert.ends_at > flush.at));
+        let alerts: Vec<(Alert, bool)> = statuses.filter(|(_, fires)| *fires || send_resolved).collect();
+        let message = || Message {
+            config: Arc::clone(flush.config),
+            receiver: receiver.clone(),
+            index,
+            group_key: Arc::clone(flush.group_key),
+            reason,
+            alerts: alerts.clone(),
+            flushed_at: flush.at,
+        };
+        if !alerts.is_empty() && !self.retry(message).await {
+            return false;
         }
-        is_sent
+        let (now, kept) = (self.now(), self.setup.timers.retention.min(2 * repeat_interval));
+        self.state.lock().merge(&entry.logged(now, now + kept.cast_signed()), now);
+        self.wake.notify_one();
+        true
+    }
+
+    /// Sends until the receiver accepts or refuses for good. The back-off counts from the start of an attempt.
+    async fn retry(&self, message: impl Fn() -> Message) -> bool {
+        let mut back_off = BACK_OFF_FIRST;
+        loop {
+            let next = sleep(duration(self.state.lock().rng.between(back_off / 2, back_off * 3 / 2)));
+            match (self.setup.send)(message()).await {
+                Ok(()) => return true,
+                Err(refusal) if !refusal.retry => return false,
+                Err(_) => next.await,
+            }
+            back_off = (back_off * 3 / 2).min(BACK_OFF_MAX);
+        }
     }
 }
 
-fn reason(logged: Option<&Entry>, batch: &Entry, repeat_before: Ms) -> Option<&'static str> {
+fn reason(logged: Option<&Entry>, batch: &Entry, send_resolved: bool, repeat_before: Wall) -> Option<&'static str> {
     let Some(logged) = logged else { return (!batch.firing.is_empty()).then_some("Alertmanager: no entry") };
     if batch.firing.iter().any(|hash| !logged.firing.contains(hash)) {
         Some("Alertmanager: new alerts")
     } else if batch.firing.is_empty() {
         (!logged.firing.is_empty()).then_some("Alertmanager: all resolved")
-    } else if batch.resolved.iter().any(|hash| !logged.resolved.contains(hash)) {
+    } else if send_resolved && batch.resolved.iter().any(|hash| !logged.resolved.contains(hash)) {
         Some("Alertmanager: some resolved")
     } else {
         logged.is_older_than(repeat_before).then_some("Alertmanager: repeat")

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use carillon::{
-    clock::Time,
     cluster::memberlist::wire::{FullState, Part},
     storage::{
         MemoryDisk, SmallFiles,
@@ -15,14 +14,15 @@ use prost::Message;
 use prost_types::Timestamp;
 
 use crate::{
-    node::wall,
-    scenario::{Ms, SECOND},
+    process::{Wall, time_of},
+    routing::{self, Labels},
 };
 
 const LOG: &str = "nfl";
 const SILENCES: &str = "sil";
 const FILES: [(&str, &str); 2] = [(LOG, "nflog"), (SILENCES, "silences")];
-const RETENTION: Ms = 120 * 3600 * SECOND;
+/// By their numbers in a silence.
+const OPERATORS: [&str; 3] = ["=", "=~", "!="];
 
 /// Either kind of record, with its content still encoded.
 #[derive(Message)]
@@ -73,6 +73,8 @@ struct Silence {
 
 #[derive(Message)]
 struct Matcher {
+    #[prost(uint32, tag = "1")]
+    operator: u32,
     #[prost(string, tag = "2")]
     name: String,
     #[prost(string, tag = "3")]
@@ -82,7 +84,7 @@ struct Matcher {
 /// Each record decoded, and as it was received.
 #[derive(Default)]
 pub struct Records {
-    log: BTreeMap<(String, u64), (Entry, Vec<u8>)>,
+    log: BTreeMap<(String, String, u64), (Entry, Vec<u8>)>,
     silences: BTreeMap<String, (Silence, Vec<u8>)>,
 }
 
@@ -91,7 +93,7 @@ impl Records {
         let mut records = Records::default();
         for (key, file) in FILES {
             let data = disk.read(file).expect("the disk works").unwrap_or_default();
-            records.merge(&Part { key: key.to_owned(), data: data.into() }, 0);
+            records.merge(&Part { key: key.to_owned(), data: data.into() }, -(1 << 40));
         }
         records
     }
@@ -108,7 +110,7 @@ impl Records {
     }
 
     /// Returns whether any record was new. Panics on anything that Alertmanager would log as an error.
-    pub fn merge(&mut self, part: &Part, now: Ms) -> bool {
+    pub fn merge(&mut self, part: &Part, now: Wall) -> bool {
         let mut has_changed = false;
         for bytes in part.records() {
             let bytes = bytes.expect("a whole record");
@@ -118,7 +120,7 @@ impl Records {
             }
             if part.key == LOG {
                 let entry = Entry::decode(&*envelope.content).expect("a log entry");
-                let key = (entry.group_key.clone(), entry.receiver.index);
+                let key = entry.key();
                 if self.log.get(&key).is_none_or(|(old, _)| is_before(old.timestamp, entry.timestamp)) {
                     self.log.insert(key, (entry, bytes.to_vec()));
                     has_changed = true;
@@ -135,54 +137,68 @@ impl Records {
         has_changed
     }
 
-    pub fn entry(&self, group: usize, integration: usize) -> Option<&Entry> {
-        self.log.get(&(group_key(group), integration as u64)).map(|(entry, _)| entry)
+    /// Drops the records that have expired.
+    pub fn collect(&mut self, now: Wall) {
+        let is_kept = |bytes: &[u8]| is_before(stamp(now), Envelope::decode(bytes).expect("a record").expires_at);
+        self.log.retain(|_, (_, bytes)| is_kept(bytes));
+        self.silences.retain(|_, (_, bytes)| is_kept(bytes));
+    }
+
+    /// The entry that `next` would replace.
+    pub fn entry(&self, next: &Entry) -> Option<&Entry> {
+        self.log.get(&next.key()).map(|(entry, _)| entry)
     }
 
     pub fn has_silence(&self, id: &str) -> bool {
         self.silences.contains_key(id)
     }
 
-    pub fn is_silenced(&self, name: &str, value: &str, now: Time) -> bool {
-        let now = Some(from_time(now));
+    pub fn is_silenced(&self, labels: &Labels, now: Wall) -> bool {
+        let matches = |matcher: &Matcher| {
+            let operator = OPERATORS[matcher.operator as usize].to_owned();
+            routing::Matcher(matcher.name.clone(), operator, matcher.value.clone()).matches(labels)
+        };
         self.silences.values().any(|(silence, _)| {
-            let is_active = !is_before(now, silence.starts_at) && is_before(now, silence.ends_at);
-            is_active && silence.matchers[0].name == name && silence.matchers[0].value == value
+            let is_active = !is_before(stamp(now), silence.starts_at) && is_before(stamp(now), silence.ends_at);
+            is_active && silence.matchers.iter().all(matches)
         })
     }
 }
 
 impl Entry {
-    pub fn new(group: usize, integration: usize) -> Self {
-        let receiver = Receiver { name: "team".into(), integration: "webhook".into(), index: integration as u64 };
-        Entry { group_key: group_key(group), receiver, ..Entry::default() }
+    pub fn new(group_key: &str, receiver: &str, index: usize) -> Self {
+        let receiver = Receiver { name: receiver.into(), integration: "webhook".into(), index: index as u64 };
+        Entry { group_key: group_key.into(), receiver, ..Entry::default() }
     }
 
-    pub fn is_older_than(&self, at: Ms) -> bool {
+    fn key(&self) -> (String, String, u64) {
+        (self.group_key.clone(), self.receiver.name.clone(), self.receiver.index)
+    }
+
+    pub fn is_older_than(&self, at: Wall) -> bool {
         is_before(self.timestamp, stamp(at))
     }
 
-    pub fn logged(self, now: Ms, expires: Ms) -> Part {
+    pub fn logged(self, now: Wall, expires: Wall) -> Part {
         part(LOG, &Entry { timestamp: stamp(now), ..self }, expires)
     }
 }
 
-pub fn silence(id: &str, alert: usize, now: Ms, until: Ms) -> Part {
-    let matchers = vec![Matcher { name: "number".into(), value: alert.to_string() }];
-    let (starts_at, ends_at) = (stamp(now), stamp(until));
-    part(SILENCES, &Silence { id: id.into(), matchers, starts_at, ends_at, updated_at: starts_at }, until + RETENTION)
+pub fn silence(id: &str, matchers: &[routing::Matcher], (from, until): (Wall, Wall), now: Wall, expires: Wall) -> Part {
+    let matcher = |routing::Matcher(name, operator, value): &routing::Matcher| {
+        let operator = (0..).zip(OPERATORS).find(|(_, known)| known == operator).expect("an operator").0;
+        Matcher { operator, name: name.clone(), value: value.clone() }
+    };
+    let (matchers, starts_at, ends_at) = (matchers.iter().map(matcher).collect(), stamp(from), stamp(until));
+    part(SILENCES, &Silence { id: id.into(), matchers, starts_at, ends_at, updated_at: stamp(now) }, expires)
 }
 
-fn part(key: &str, content: &impl Message, expires: Ms) -> Part {
+fn part(key: &str, content: &impl Message, expires: Wall) -> Part {
     Part::new(key, [Envelope { content: content.encode_to_vec(), expires_at: stamp(expires) }.encode_to_vec()])
 }
 
-fn group_key(group: usize) -> String {
-    format!("{{}}:{{group=\"{group}\"}}")
-}
-
-fn stamp(at: Ms) -> Option<Timestamp> {
-    Some(from_time(wall(at)))
+fn stamp(at: Wall) -> Option<Timestamp> {
+    Some(from_time(time_of(at)))
 }
 
 fn is_before(one: Option<Timestamp>, other: Option<Timestamp>) -> bool {

@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     io,
-    path::Path,
     sync::{Arc, mpsc},
     time::Duration,
 };
@@ -17,7 +16,6 @@ use carillon::{
     },
     clock::Time,
     cluster::sim::SimNet,
-    config::{self, LoadOptions},
     notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
     on_call::{self, ExpectedState},
     random::Random,
@@ -31,7 +29,8 @@ use tracing::subscriber::DefaultGuard;
 
 use crate::{
     chance::Rng,
-    node::{Node, Surrounding, wall},
+    node::{Node, Surrounding},
+    process::wall,
     receiver::Receiver,
     scenario::{CLASSES, Ms, SECOND, Scenario, Together},
 };
@@ -162,7 +161,7 @@ pub struct Site {
 
 fn surrounding(scenario: &Scenario, net: &SimNet, config: &str, receivers: &Arc<Receivers>) -> Arc<Surrounding> {
     Arc::new(Surrounding {
-        loaded: config::parse(config, Path::new("/"), &LoadOptions::default()).unwrap(),
+        file: Mutex::new(config.to_owned()),
         notifier: Some(Arc::clone(receivers) as _),
         ..Surrounding::new(scenario, &Receiver::new(1), net)
     })
@@ -301,9 +300,9 @@ impl Site {
 
     /// How many Alertmanagers silence the alerts named `Disk`.
     pub fn silencing_alertmanagers(&self) -> usize {
-        let silences = |node: &&Node| {
-            node.life.as_ref().unwrap().inside(|| node.alertmanager().unwrap().is_silenced("alertname", "Disk"))
-        };
+        let labels = [("alertname".to_owned(), "Disk".to_owned())].into();
+        let silences =
+            |node: &&Node| node.life.as_ref().unwrap().inside(|| node.alertmanager().unwrap().is_silenced(&labels));
         self.nodes.iter().filter(silences).count()
     }
 
@@ -316,10 +315,10 @@ impl Site {
     }
 
     pub fn reload(&mut self, config: &str) {
-        self.around = surrounding(&self.around.scenario, &self.around.net, config, &self.receivers);
-        for (life, program) in self.nodes.iter().filter_map(|node| node.life.as_ref().zip(node.program())) {
-            program.api.config.store(Arc::new(self.around.loaded.clone()));
-            life.inside(|| program.reload(&self.around));
+        config.clone_into(&mut self.around.file.lock());
+        for life in self.nodes.iter().filter_map(|node| node.life.as_ref()).filter(|life| !life.stopped) {
+            life.reload_carillon();
+            life.run_until(self.now);
         }
     }
 
@@ -329,8 +328,8 @@ impl Site {
 
     /// What the first node's Status page lists.
     pub fn expected_states(&self) -> Vec<ExpectedState> {
-        let api = self.nodes[0].program().unwrap().api;
-        let list = on_call::expected_alerts(&self.around.loaded.config, &api.alerts, moment(self.now()));
+        let api = self.nodes[0].program().unwrap().api.clone();
+        let list = on_call::expected_alerts(&api.config.load().config, &api.alerts, moment(self.now()));
         list.iter().map(|expected| expected.state).collect()
     }
 
@@ -346,7 +345,7 @@ impl Site {
     pub fn request(&mut self, node: usize, method: &str, uri: &str, body: &Value) -> (u16, Value) {
         let body = Full::new(if body.is_null() { Bytes::new() } else { body.to_string().into() });
         let request = http::Request::builder().method(method).uri(uri).header("content-type", "application/json");
-        let (request, api) = (request.body(body).unwrap(), self.nodes[node].program().unwrap().api);
+        let (request, api) = (request.body(body).unwrap(), self.nodes[node].program().unwrap().api.clone());
         self.wait_for(node, async move {
             let path = request.uri().path().to_owned();
             let (parts, body) = api.handle(&path, &path, request).await.into_parts();
@@ -360,7 +359,7 @@ impl Site {
     /// The HTML of a web page.
     pub fn page(&mut self, node: usize, uri: &str) -> String {
         let request = http::Request::get(uri).body(Full::<Bytes>::default()).unwrap();
-        let api = self.nodes[node].program().unwrap().api;
+        let api = self.nodes[node].program().unwrap().api.clone();
         self.wait_for(node, async move {
             let ui =
                 Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });

@@ -1,0 +1,49 @@
+//! What every step of a node's start needs: flags, machine, clock and metrics.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::{BUILD, Machine};
+use crate::{
+    clock::{Clock, Correction, Time},
+    integrations::{self, Pacers},
+    metrics::{Metrics, MetricsOptions},
+    server_flags::Options,
+};
+
+pub(super) struct Env {
+    pub options: Options,
+    pub machine: Machine,
+    /// In a cluster, corrected to what most nodes' clocks show.
+    pub clock: Clock,
+    pub correction: Correction,
+    pub pacers: Pacers,
+    pub metrics: Arc<Metrics>,
+    pub started: Instant,
+    pub started_at: Time,
+}
+
+impl Env {
+    pub fn new(options: Options, machine: Machine) -> Self {
+        let correction = Correction::default();
+        let clock = match options.cluster {
+            Some(_) if machine.corrects_clock => machine.clock.clone().corrected(correction.clone()),
+            _ => machine.clock.clone(),
+        };
+        let (started, started_at) = (clock.monotonic(), clock.now());
+        let metrics = Metrics::new(metrics_options(&options), BUILD, &clock);
+        metrics.start_integrations(integrations::NAMES);
+        metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));
+        Env { options, machine, clock, correction, pacers: Pacers::default(), metrics, started, started_at }
+    }
+}
+
+fn metrics_options(options: &Options) -> MetricsOptions {
+    MetricsOptions {
+        receiver_name: options.features.receiver_name_in_metrics,
+        group_key: options.features.group_key_in_metrics,
+        alert_name: options.features.alert_names_in_metrics,
+        cluster: options.cluster.is_some(),
+    }
+}

@@ -1,0 +1,122 @@
+//! This node's data directory, the state in it, and its membership in the cluster.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{Env, Machine, StartError, State, cluster_setup, hostname};
+use crate::{
+    cluster::{ClusterMetrics, ClusterParts},
+    coordination::{Coordinator, CoordinatorParts, recall_correction},
+    decision_log::{Decisions, Reader},
+    dispatch::Dispatcher,
+    outbox::Outbox,
+    replication::Pauses,
+    server_flags::Options,
+    storage::{Background, Disk, SmallFiles, Store, WriterMode},
+};
+
+/// Changes queued for the peers. Any beyond this reach them with the next state exchange.
+const OUTBOX_MAX: usize = 200_000;
+/// How long shutdown waits for pending writes of the cluster's files.
+const FILES_GRACE: Duration = Duration::from_secs(2);
+
+/// The parts of a node that do not depend on the configuration file.
+pub struct Opened {
+    /// The name in the cluster, or else the host name.
+    pub name: String,
+    pub state: State,
+    /// `None` when clustering is off.
+    pub coordinator: Option<Coordinator>,
+    pub store: Store,
+    pub(super) env: Env,
+    pub(super) decisions: Decisions,
+    pub(super) pauses: Pauses,
+    member: Option<Member>,
+}
+
+/// What a member of a cluster keeps on disk.
+struct Member {
+    files: Arc<dyn SmallFiles>,
+    /// The thread behind `files`, if there is one.
+    writer: Option<Arc<Background>>,
+    identity: cluster_setup::Identity,
+}
+
+impl Member {
+    fn open(env: &Env, store: &Store) -> Result<Option<Self>, StartError> {
+        let Some(cluster) = &env.options.cluster else { return Ok(None) };
+        let disk: Arc<dyn SmallFiles> = Arc::<dyn Disk>::clone(store.disk());
+        let writer = match env.machine.writer {
+            WriterMode::Thread => Some(Arc::new(Background::start(Arc::clone(&disk)).map_err(StartError::Thread)?)),
+            WriterMode::Task => None,
+        };
+        let files = writer.clone().map_or(disk, |writer| writer as _);
+        recall_correction(&env.correction, Arc::clone(&files));
+        let identity = cluster_setup::Identity::of(cluster, &*files, &env.machine.random)?;
+        Ok(Some(Member { files, writer, identity }))
+    }
+}
+
+impl Opened {
+    /// Opens and reads the data directory. Does not contact the peers yet. Must be called inside a tokio runtime.
+    ///
+    /// # Errors
+    /// The directory cannot be used.
+    pub fn new(options: Options, machine: Machine) -> Result<Self, StartError> {
+        let env = Env::new(options, machine);
+        let Env { options, machine, clock, metrics, .. } = &env;
+        let store = match &machine.disk {
+            Some(disk) => Store::on(Arc::clone(disk), Arc::clone(metrics), machine.writer)?,
+            None => Store::open(&options.storage_path, Arc::clone(metrics))?,
+        };
+        let member = Member::open(&env, &store)?;
+        let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
+        let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
+        let (state, grace_periods) = State::open(&env, &name, &outbox, &store)?;
+        let decisions = Decisions::open(options.decisions, &name, store.disk(), clock, metrics, machine.writer);
+        let pauses = Pauses::new(clock, &state.alerts, &state.nflog, &state.keeper);
+        let coordinator = options.cluster.as_ref().map(|cluster| {
+            Coordinator::new(CoordinatorParts {
+                clock: clock.clone(),
+                correction: env.correction.clone(),
+                metrics: Arc::clone(metrics),
+                replica: state.replica(),
+                outbox,
+                grace_periods,
+                pauses: pauses.clone(),
+                decisions: Reader::new(decisions.clone(), &name, None),
+                peer_timeout: cluster.peer_timeout,
+            })
+        });
+        Ok(Opened { name, state, coordinator, store, env, decisions, pauses, member })
+    }
+
+    /// Does nothing when clustering is off.
+    pub(super) async fn join_cluster(&self, dispatcher: &Dispatcher) -> Result<(), StartError> {
+        let env = &self.env;
+        let (Some(coordinator), Some(member), Some(cluster)) = (&self.coordinator, &self.member, &env.options.cluster)
+        else {
+            return Ok(());
+        };
+        let config = cluster_setup::config(cluster, &member.identity, Arc::clone(&member.files))?;
+        let metrics = ClusterMetrics::new(env.metrics.registry());
+        if config.tls.is_some() {
+            metrics.show_tls(env.metrics.registry());
+        }
+        coordinator.remember_peers(Arc::clone(&member.files));
+        let Machine { network, clock, random, .. } = env.machine.clone();
+        let parts = ClusterParts { network, clock, random, metrics };
+        coordinator.join(config, parts, dispatcher).await?;
+        Ok(())
+    }
+
+    /// Finishes pending writes and closes the data directory.
+    pub async fn close(&self) {
+        if let Some(writer) = self.member.as_ref().and_then(|member| member.writer.clone()) {
+            // The store is closed even if this fails.
+            let _ = tokio::task::spawn_blocking(move || writer.finish(FILES_GRACE)).await;
+        }
+        if let Err(error) = self.store.close().await {
+            tracing::error!(err = %error, "the store could not be closed cleanly; what was acknowledged is on disk");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The event recorder and tracing. Their outputs come from the configuration file.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{BUILD, Opened, hostname};
+use crate::{
+    event_recorder::{Event, EventMetrics, Events},
+    otlp::{self, TraceExport},
+    silence::SilenceChange,
+};
+
+/// How long shutdown waits for the event recorder's outputs.
+const EVENTS_GRACE: Duration = Duration::from_secs(5);
+
+pub(super) struct Telemetry {
+    pub events: Events,
+    pub traces: Arc<TraceExport>,
+}
+
+impl Telemetry {
+    pub fn start(opened: &Opened) -> Self {
+        let (env, machine) = (&opened.env, &opened.env.machine);
+        let service = otlp::Service { version: BUILD.version, instance: &opened.name };
+        let traces = TraceExport::new(&machine.tracer, service, &env.clock, &machine.random, env.metrics.registry());
+        Telemetry { events: recorder(opened), traces: Arc::new(traces) }
+    }
+
+    pub fn record_startup(&self) {
+        self.events.record(|| Event::Startup { version: BUILD.version, build_context: build_context() });
+    }
+
+    pub async fn close(&self) {
+        self.events.record(|| Event::Shutdown);
+        self.events.close(EVENTS_GRACE).await;
+        self.traces.close().await;
+    }
+}
+
+/// Starts the event recorder, if its feature is on, and subscribes it to changes of silences.
+fn recorder(opened: &Opened) -> Events {
+    let Opened { env, state, coordinator, .. } = opened;
+    if !env.options.features.event_recorder {
+        return Events::off();
+    }
+    let events = Events::start(&hostname(), &env.clock, EventMetrics::new(env.metrics.registry()));
+    if let Some(coordinator) = coordinator.clone() {
+        let position = move || coordinator.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX));
+        events.set_position(Arc::new(position));
+    }
+    let recorder = events.clone();
+    state.silences.set_watcher(Box::new(move |change, silence| {
+        recorder.record(|| match change {
+            SilenceChange::Created => Event::SilenceCreated(silence.clone()),
+            SilenceChange::Updated => Event::SilenceUpdated(silence.clone()),
+        });
+    }));
+    events
+}
+
+fn build_context() -> String {
+    format!(
+        "(go={}, platform={}/{}, user={}, date={}, tags={})",
+        BUILD.go_version, BUILD.goos, BUILD.goarch, BUILD.build_user, BUILD.build_date, BUILD.tags
+    )
+}
