@@ -11,14 +11,16 @@
 //! | `CARILLON_SEED` | the first one; alone it replays one run and prints its course |
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
+//! | `CARILLON_SHRINK` | in the class `twin`: how many failing seeds of each harm are shrunk, 1 |
 //! | `CARILLON_NODES` | `alertmanagers`: a migration replaces Alertmanager by itself |
 //! | `CARILLON_LOG` | with one seed: the log of the nodes, a filter like `debug` or `carillon::cluster=trace` |
 //!
-//! Each run is a process of its own, so that nothing but its seed decides its course. The nodes' programs are those of
-//! the product but for the three seams: clock, network and disk, and for the receivers.
+//! The nodes are those of the product (`app::Node`) on a simulated machine: clock, network, disk and receivers.
 
 mod alertmanager;
+mod budgets;
 mod chance;
+mod child;
 mod faults;
 mod flushes;
 mod idle;
@@ -36,13 +38,10 @@ mod scenario;
 mod senders;
 mod stories;
 mod table;
+mod twin;
 mod without;
 
-use std::{
-    process::{Command, Stdio},
-    sync::Mutex,
-    time::Duration,
-};
+use std::time::Duration;
 
 use scenario::{CLASSES, Class, NAMED_CLASSES, Scenario, Together};
 use table::{Line, Table};
@@ -56,11 +55,7 @@ const SEEDS: std::ops::Range<u64> =
     if cfg!(debug_assertions) { CLASSES.len() as u64 - 4..CLASSES.len() as u64 } else { 0..CLASSES.len() as u64 };
 const MINUTES: u64 = 10;
 const MINUTES_MIN: u64 = 5;
-/// A run that takes longer hangs.
-const REAL_TIME_MAX: Duration = Duration::from_secs(240);
 const ONE: &str = "CARILLON_SIMULATE_ONE";
-/// Prefix of the line with a child's result.
-const RESULT: &str = "RESULT ";
 
 fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().and_then(|text| text.parse().ok())
@@ -90,22 +85,10 @@ fn one_seed() {
     let Ok(wanted) = std::env::var(ONE) else { return };
     let (seed, together) = wanted.split_once(' ').expect("seed and kind");
     let scenario = scenario(seed.parse().expect("a number"), Together::named(together).expect("a kind"));
-    if let Ok(filter) = std::env::var("CARILLON_LOG") {
-        // Creating a hash map changes the thread's later hash seeds, and so the run. The logger uses another thread.
-        let start = move || {
-            tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stdout).without_time().init();
-        };
-        std::thread::spawn(start).join().expect("a log");
-    }
-    static PANICS: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
-    let usual = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        PANICS.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        usual(panic);
-    }));
+    let panics = child::prepare();
     let outcome = run::run(&scenario);
     let mut verdict = outcome.verdict;
-    let panics = PANICS.load(std::sync::atomic::Ordering::Relaxed);
+    let panics = panics();
     if panics > 0 {
         verdict.violation(0, format!("PANIC: {panics} times"));
     }
@@ -132,7 +115,7 @@ fn one_seed() {
         verdict.violations.iter().for_each(|(at, text)| println!("{:8}.{:03} {text}", at / 1000, at % 1000));
     }
     let line = Line::of(&scenario, &verdict, outcome.mark, processor_time());
-    println!("{RESULT}{}", line.write());
+    println!("{}{}", child::RESULT, line.write());
 }
 
 /// CPU time of this process; zero outside Linux.
@@ -155,69 +138,21 @@ fn simulate(seed: u64, together: Together, minutes: u64, trace: bool) -> Child {
 }
 
 fn simulate_class(seed: u64, together: Together, class: Option<&str>, minutes: u64, trace: bool) -> Child {
-    let this = std::env::current_exe().expect("it runs");
-    let mut command = Command::new(this);
-    command.args(["--exact", "one_seed", "--ignored", "--nocapture", "--test-threads=1"]);
-    command.env(ONE, format!("{seed} {}", together.name()));
-    command.env("CARILLON_MINUTES", minutes.to_string());
-    if let Some(class) = class {
-        command.env("CARILLON_CLASS", class);
-    }
-    if trace {
-        command.env("CARILLON_TRACE", "1");
-    }
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("a process");
-    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-    let read = |pipe: Option<Box<dyn std::io::Read + Send>>| {
-        std::thread::spawn(move || {
-            let mut bytes = Vec::new();
-            // A read error only shortens the output.
-            let _ = pipe.map(|mut pipe| pipe.read_to_end(&mut bytes));
-            String::from_utf8_lossy(&bytes).into_owned()
-        })
-    };
-    let (stdout, stderr) = (read(stdout.map(|p| Box::new(p) as _)), read(stderr.map(|p| Box::new(p) as _)));
-    let mut waited = Duration::ZERO;
-    while child.try_wait().expect("our child").is_none() {
-        std::thread::sleep(Duration::from_millis(5));
-        waited += Duration::from_millis(5);
-        if waited > REAL_TIME_MAX {
-            child.kill().expect("our child");
-        }
-    }
-    let mut output = stdout.join().unwrap_or_default();
-    let line = output.lines().find_map(|line| Line::read(line.split_once(RESULT)?.1));
-    if line.is_none() {
-        output.push_str(&stderr.join().unwrap_or_default());
-    }
-    Child { seed, line, output }
+    let mut variables = vec![(ONE, format!("{seed} {}", together.name())), ("CARILLON_MINUTES", minutes.to_string())];
+    variables.extend(class.map(|class| ("CARILLON_CLASS", class.to_owned())));
+    variables.extend(trace.then(|| ("CARILLON_TRACE", "1".to_owned())));
+    let (result, output) = child::run("one_seed", &variables);
+    Child { seed, line: result.and_then(|text| Line::read(&text)), output }
 }
 
 /// Runs seeds on all processors. Returns the table, and what the failed ones said.
 fn simulate_all(seeds: std::ops::Range<u64>, together: Together, minutes: u64) -> (Table, Vec<Child>) {
-    let next = Mutex::new(seeds.clone());
-    let done = Mutex::new((Table::default(), Vec::new()));
-    let workers = std::thread::available_parallelism().map_or(1, usize::from);
-    std::thread::scope(|scope| {
-        for _ in 0..workers {
-            scope.spawn(|| {
-                loop {
-                    let Some(seed) = next.lock().expect("no panic").next() else { return };
-                    let child = simulate(seed, together, minutes, seeds.end - seeds.start == 1);
-                    let mut done = done.lock().expect("no panic");
-                    if let Some(line) = &child.line {
-                        done.0.add(line);
-                    }
-                    if child.line.as_ref().is_none_or(|line| line.violations > 0) || seeds.end - seeds.start == 1 {
-                        done.1.push(child);
-                    }
-                }
-            });
-        }
-    });
-    let (table, mut failed) = done.into_inner().expect("no panic");
-    failed.sort_by_key(|child| child.seed);
-    (table, failed)
+    let is_alone = seeds.end - seeds.start == 1;
+    let mut children = child::on_all_processors(seeds.collect(), |seed| simulate(seed, together, minutes, is_alone));
+    let mut table = Table::default();
+    children.iter().filter_map(|child| child.line.as_ref()).for_each(|line| table.add(line));
+    children.retain(|child| is_alone || child.line.as_ref().is_none_or(|line| line.violations > 0));
+    (table, children)
 }
 
 #[test]
@@ -226,6 +161,9 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         (None, None) => (SEEDS.start, SEEDS.end - SEEDS.start),
         (first, count) => (first.unwrap_or(0), count.unwrap_or(1)),
     };
+    if std::env::var("CARILLON_CLASS").is_ok_and(|class| class == "twin") {
+        return twin::run(first..first + count, number("CARILLON_SHRINK").map_or(1, |count| count as usize));
+    }
     let minutes = number("CARILLON_MINUTES").unwrap_or(MINUTES);
     let together = std::env::var("CARILLON_NODES").map_or(Some(Together::Cluster), |name| Together::named(&name));
     let (table, failed) = simulate_all(first..first + count, together.expect("a kind of nodes"), minutes);
@@ -241,6 +179,7 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         .collect();
     let named: Vec<String> = broken.iter().take(40).map(|s| format!("{s} ({})", class_of(*s).name)).collect();
     assert!(broken.is_empty(), "{} of {count} seeds failed. CARILLON_SEED= {}", broken.len(), named.join(", "));
+    assert_eq!(table.overruns(), Vec::<String>::new());
 }
 
 #[test]
@@ -282,8 +221,9 @@ fn a_rule_that_is_taken_away_is_missed() {
         (Without::Correction, "skew", 0..2, |line| line.falses),
     ];
     for (rule, class, seeds, figure) in cases {
-        let sums = simulate_without(rule, class, seeds);
-        assert!(figure(&sums) > 0, "without {} nothing is wrong in {class}", rule.name());
+        let [with, without] = [Together::Cluster, Together::Without(rule)]
+            .map(|nodes| figure(&simulate_some(nodes, class, seeds.clone())));
+        assert!(without > with, "in {class}, {without} are wrong without {}, and {with} with it", rule.name());
     }
 }
 

@@ -117,6 +117,11 @@ impl Table {
         self.0.entry(line.class.clone()).or_default().add(line);
     }
 
+    /// The classes that are over their budget of unavoidable messages.
+    pub fn overruns(&self) -> Vec<String> {
+        self.0.iter().filter_map(|(class, line)| crate::budgets::overrun(class, line)).collect()
+    }
+
     pub fn sums(&self) -> Line {
         let mut sums = Line::default();
         self.0.values().for_each(|line| sums.add(line));

@@ -1,0 +1,147 @@
+//! The people's side: what happens to a request, and what each destination got.
+
+use std::sync::Arc;
+
+use carillon::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt};
+use parking_lot::Mutex;
+use tokio::time::{sleep, timeout};
+
+use super::life::{Event, Life, MINUTE, NEVER, Trouble, What};
+use crate::{
+    alertmanager::{Message, Refusal},
+    receiver::duration,
+    routing::Config,
+    scenario::Ms,
+};
+
+/// How long a healthy receiver takes.
+const QUICK: Ms = 30;
+
+/// The index of the problem, and the instance.
+pub type AlertId = (usize, usize);
+
+/// What a message says of one alert.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Said {
+    pub alert: AlertId,
+    pub firing: usize,
+    pub fires: bool,
+}
+
+/// A message that a destination has accepted.
+#[derive(Clone, Debug)]
+pub struct Delivery {
+    pub sent: Ms,
+    pub at: Ms,
+    pub host: usize,
+    pub url: String,
+    pub group_key: Arc<str>,
+    pub alerts: Vec<Said>,
+}
+
+pub struct Destinations {
+    life: Arc<Life>,
+    /// The true time.
+    pub now: Mutex<Ms>,
+    pub deliveries: Mutex<Vec<Delivery>>,
+}
+
+/// One host's way to one integration.
+pub struct Client {
+    pub destinations: Arc<Destinations>,
+    pub host: usize,
+    pub config: Arc<Config>,
+    pub receiver: String,
+    pub index: usize,
+}
+
+impl Destinations {
+    pub fn new(life: &Arc<Life>) -> Arc<Self> {
+        Arc::new(Destinations { life: Arc::clone(life), now: Mutex::default(), deliveries: Mutex::default() })
+    }
+
+    fn alert(&self, name: &str, instance: &str) -> AlertId {
+        let problem = self.life.problems.iter().position(|problem| problem.name == name);
+        (problem.expect("a posted alert"), instance.parse().expect("a number"))
+    }
+
+    /// A request of the model.
+    pub async fn send(self: Arc<Self>, host: usize, message: Message) -> Result<(), Refusal> {
+        let Message { config, receiver, index, group_key, alerts, .. } = message;
+        let said = alerts.iter().map(|(alert, fires)| Said {
+            alert: self.alert(&alert.labels["alertname"], &alert.labels["instance"]),
+            firing: alert.note,
+            fires: *fires,
+        });
+        let said = said.collect();
+        let client = Client { destinations: self, host, config, receiver, index };
+        // Alertmanager's webhook tries again after anything but a 4xx.
+        let retry =
+            |error: NotifyError| !matches!(error.reason, FailureReason::ClientError | FailureReason::RateLimited);
+        client.request(group_key, said).await.map_err(|error| Refusal { retry: retry(error) })
+    }
+}
+
+fn error(reason: FailureReason, progress: Progress) -> NotifyError {
+    let retry = reason != FailureReason::ClientError;
+    NotifyError {
+        message: reason.as_str().to_owned(),
+        retry,
+        reason,
+        progress,
+        retry_after: None,
+        counts_at_once: false,
+    }
+}
+
+impl Client {
+    async fn request(&self, group_key: Arc<str>, alerts: Vec<Said>) -> Result<(), NotifyError> {
+        let limit = self.config.receivers[&self.receiver][self.index].timeout.unwrap_or(NEVER);
+        let answer = timeout(duration(limit), self.answer(group_key, alerts)).await;
+        answer.unwrap_or_else(|_| Err(error(FailureReason::ContextDeadlineExceeded, Progress::Ambiguous)))
+    }
+
+    async fn answer(&self, group_key: Arc<str>, alerts: Vec<Said>) -> Result<(), NotifyError> {
+        let (life, sent) = (&self.destinations.life, *self.destinations.now.lock());
+        let team = &life.problems[alerts[0].alert.0].team;
+        let trouble_of = |event: &Event| match &event.what {
+            What::Outage { receiver, how, team: only, host } if *receiver == self.receiver => {
+                let applies =
+                    only.as_ref().is_none_or(|only| only == team) && host.is_none_or(|host| host == self.host);
+                (applies && (event.at..event.end()).contains(&sent)).then(|| (*how, event.end() - sent))
+            }
+            _ => None,
+        };
+        let (trouble, left) = life.events.iter().find_map(trouble_of).unwrap_or((Trouble::Slow(QUICK), 0));
+        let refused = |status| error(FailureReason::from_status(status), Progress::Refused);
+        let (takes, answer) = match trouble {
+            Trouble::Slow(takes) => {
+                let url = self.config.url(&self.receiver, self.index, team);
+                let delivery = Delivery { sent, at: sent + takes, host: self.host, url, group_key, alerts };
+                self.destinations.deliveries.lock().push(delivery);
+                (takes, Ok(()))
+            }
+            Trouble::NoConnection => (QUICK, Err(error(FailureReason::Other, Progress::NotSent))),
+            Trouble::Status(status) => (QUICK, Err(refused(status))),
+            Trouble::Maintenance => {
+                (QUICK, Err(NotifyError { retry_after: Some(duration(10 * MINUTE)), ..refused(503) }))
+            }
+            Trouble::Hangs => (left, Err(error(FailureReason::Other, Progress::Ambiguous))),
+            Trouble::Swallows => return std::future::pending().await,
+        };
+        sleep(duration(takes)).await;
+        answer
+    }
+}
+
+impl Notifier for Client {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        let said = notification.alerts.iter().map(|alert| Said {
+            alert: self.destinations.alert(alert.name(), alert.labels.get("instance").expect("all have one")),
+            firing: alert.annotations.get("firing").and_then(|text| text.parse().ok()).expect("all have one"),
+            fires: !alert.resolved_at(notification.now),
+        });
+        let request = self.request(Arc::clone(&notification.group_key), said.collect());
+        Box::pin(async move { request.await.map(|()| Receipt::default()) })
+    }
+}

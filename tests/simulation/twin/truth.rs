@@ -1,0 +1,121 @@
+//! What was true in a life: which alerts fired, who was meant to hear of them, and when they were muted.
+
+use std::collections::BTreeMap;
+
+use super::{
+    destinations::AlertId,
+    life::{Event, Life, NEVER, What},
+    senders::{Firing, Reports},
+};
+use crate::{
+    routing::{Config, Labels, Route, Taken},
+    scenario::Ms,
+};
+
+pub type Span = (Ms, Ms);
+
+/// One way in which an alert is meant to reach a destination.
+pub struct Way<'a> {
+    pub file: &'a Config,
+    pub route: &'a Route,
+    pub group_key: std::sync::Arc<str>,
+    pub send_resolved: bool,
+}
+
+pub struct Truth<'a> {
+    pub life: &'a Life,
+    reports: &'a [Reports],
+    /// For each alert, by URL.
+    pub ways: BTreeMap<AlertId, BTreeMap<String, Vec<Way<'a>>>>,
+}
+
+/// When an alert is muted on one way.
+#[derive(Default)]
+pub struct Mutes {
+    /// Beyond doubt.
+    pub surely: Vec<Span>,
+    /// Also while a source of inhibition is over, and its sender has not said so yet.
+    pub perhaps: Vec<Span>,
+}
+
+impl<'a> Truth<'a> {
+    pub fn new(life: &'a Life, reports: &'a [Reports]) -> Self {
+        let mut ways: BTreeMap<AlertId, BTreeMap<String, Vec<Way<'a>>>> = BTreeMap::new();
+        for (index, problem) in life.problems.iter().enumerate() {
+            for (instance, file) in
+                (0..problem.instances).flat_map(|i| life.files_of(problem.site).into_iter().map(move |f| (i, f)))
+            {
+                let of_alert = ways.entry((index, instance)).or_default();
+                for Taken { route, group_key, .. } in file.routes_of(&problem.labels(instance)) {
+                    for (place, webhook) in file.receivers[&route.receiver].iter().enumerate() {
+                        let way =
+                            Way { file, route, group_key: group_key.clone(), send_resolved: webhook.send_resolved };
+                        of_alert.entry(file.url(&route.receiver, place, &problem.team)).or_default().push(way);
+                    }
+                }
+            }
+        }
+        Truth { life, reports, ways }
+    }
+
+    pub fn firings(&self, alert: AlertId) -> &'a [Firing] {
+        &self.reports[alert.0].firings
+    }
+
+    pub fn ways_to(&self, alert: AlertId, url: &str) -> &[Way<'a>] {
+        self.ways.get(&alert).and_then(|ways| ways.get(url)).map_or(&[], Vec::as_slice)
+    }
+
+    /// `silences` are those that the program has confirmed.
+    pub fn mutes(&self, alert: AlertId, way: &Way<'_>, silences: &[(usize, Ms, Ms)]) -> Mutes {
+        let (problem, mut mutes) = (&self.life.problems[alert.0], Mutes::default());
+        let labels: Labels = problem.labels(alert.1);
+        for &(event, from, to) in silences {
+            if let What::Silence { matcher, host, .. } = &self.life.events[event].what
+                && matcher.matches(&labels)
+            {
+                // Whether it reaches another site is open.
+                let is_own = self.life.hosts[*host].serves == Some(problem.site);
+                (if is_own { &mut mutes.surely } else { &mut mutes.perhaps }).push((from, to));
+            }
+        }
+        let unsigned = |&(from, to): &(i64, i64)| (from.cast_unsigned(), to.cast_unsigned());
+        mutes.surely.extend(way.route.mute.iter().map(unsigned));
+        if let Some(active) = &way.route.active {
+            mutes.surely.extend(without((0, NEVER), &active.iter().map(unsigned).collect::<Vec<_>>()));
+        }
+        for (index, source) in self.life.problems.iter().enumerate().filter(|(_, source)| source.site == problem.site) {
+            if way.file.inhibit.iter().any(|rule| rule.applies(&source.labels(0), &labels)) {
+                mutes.surely.extend(self.firings((index, 0)).iter().map(|firing| (firing.from, firing.to)));
+                mutes.perhaps.extend(self.firings((index, 0)).iter().map(|firing| (firing.from, firing.said_over)));
+            }
+        }
+        mutes.perhaps.extend(&mutes.surely);
+        mutes
+    }
+
+    /// Whether nothing fired in the alert's group before `at`, so that its first flush comes after `group_wait`.
+    pub fn is_first_of_group(&self, way: &Way<'_>, url: &str, at: Ms) -> bool {
+        let has_fired =
+            |problem: usize| self.firings((problem, 0)).iter().any(|firing| firing.from < at.min(firing.to));
+        let is_in_group =
+            |alert: AlertId| self.ways_to(alert, url).iter().any(|other| other.group_key == way.group_key);
+        !(0..self.life.problems.len()).any(|problem| has_fired(problem) && is_in_group((problem, 0)))
+    }
+
+    /// The events that can delay a notification.
+    pub fn faults(&self) -> impl Iterator<Item = &'a Event> {
+        self.life.events.iter().filter(|event| !matches!(event.what, What::Silence { .. }))
+    }
+}
+
+/// What is left of `whole` without `holes`, in order.
+pub fn without(whole: Span, holes: &[Span]) -> Vec<Span> {
+    let mut left = vec![whole];
+    for &(from, to) in holes.iter().filter(|(from, to)| from < to) {
+        left = left.into_iter().flat_map(|(start, end)| [(start, end.min(from)), (start.max(to), end)]).collect();
+        left.retain(|(start, end)| start < end);
+    }
+    left.retain(|(start, end)| start < end);
+    left
+}
