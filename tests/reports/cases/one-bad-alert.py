@@ -16,6 +16,7 @@ print("kept:", names)
 check(names == ["also good", "brackets", "good"], "the good ones are kept")
 check(status == 400, "the sender hears that something was wrong")
 check("empty" not in next(a for a in server.alerts() if a["labels"]["alertname"] == "also good")["labels"], "a label without value is no label")
+wait_for(lambda: "alidat" in server.log(), 2)      # the log is written by a thread of its own
 log = [line for line in server.log().splitlines() if "alidat" in line or "bad" in line.lower() or "label" in line]
 print("log:", log[:2])
 check(log, "#2532: the server's log has a word on it")
