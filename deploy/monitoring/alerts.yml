@@ -46,7 +46,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Notifications queue up on {{ $labels.instance }}"
-          description: Attempts wait for others to end (64 at a time for each integration, 256 in all). A receiver is slow or hangs.
+          description: Attempts wait for others to end, because too many are under way. A receiver is slow or hangs.
+
+      - alert: CarillonNotificationsForced
+        expr: increase(alertmanager_notifications_forced_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} had to force a notification"
+          description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
 
       - alert: CarillonStoreDegraded
         expr: alertmanager_store_degraded == 1
@@ -162,6 +169,15 @@ groups:
         annotations:
           summary: "The nodes of {{ $labels.job }} have different configurations"
           description: Groups of one are not those of another, and notifications may come twice.
+
+      # Normal for the minute of a rolling change.
+      - alert: CarillonAlertsNotShared
+        expr: increase(alertmanager_cluster_foreign_alerts_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not take the alerts of a peer"
+          description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
 
       - alert: CarillonRequestsRefused
         expr: |

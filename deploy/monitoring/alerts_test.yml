@@ -87,3 +87,41 @@ tests:
             exp_annotations:
               summary: The nodes of am have different configurations
               description: Groups of one are not those of another, and notifications may come twice.
+
+  - name: one forced notification is reported at once, and for half an hour
+    interval: 1m
+    input_series:
+      - series: 'alertmanager_notifications_forced_total{job="am",instance="a"}'
+        values: 0x4 1x40
+      - series: 'alertmanager_notifications_forced_total{job="am",instance="b"}'
+        values: 0x45
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CarillonNotificationsForced
+      - eval_time: 5m
+        alertname: CarillonNotificationsForced
+        exp_alerts:
+          - exp_labels: {severity: warning, job: am, instance: a}
+            exp_annotations:
+              summary: a had to force a notification
+              description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
+      - eval_time: 36m
+        alertname: CarillonNotificationsForced
+
+  - name: alerts that are not taken for a quarter of an hour are reported, those of a rolling change are not
+    interval: 1m
+    input_series:
+      - series: 'alertmanager_cluster_foreign_alerts_total{job="am",instance="a"}'
+        values: 0+3x30
+      - series: 'alertmanager_cluster_foreign_alerts_total{job="am",instance="b"}'
+        values: 0 40 80x28
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: CarillonAlertsNotShared
+      - eval_time: 16m
+        alertname: CarillonAlertsNotShared
+        exp_alerts:
+          - exp_labels: {severity: warning, job: am, instance: a}
+            exp_annotations:
+              summary: a does not take the alerts of a peer
+              description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
