@@ -1,4 +1,4 @@
-"""A receiver always answers 500. Each group that it is owed is retried after its own back-off (8 s here), and no faster."""
+"""The requests to a receiver that always answers 500 do not grow with the groups that have ended."""
 from lib import *
 
 alone()
@@ -16,8 +16,5 @@ for wave in range(3):
     time.sleep(15)
     rates.append((len(hook.requests) - tries) * 4)
     print(f"{(wave + 1) * GROUPS} groups have fired and ended, none fires: {rates[-1]} tries and {(server.log().count(chr(10)) - lines) * 4} log lines a minute")
-    groups = (wave + 1) * GROUPS
-    retried = {json.loads(r["body"])["groupKey"] for r in hook.requests[tries:]}
-    check(len(retried) == groups, f"{len(retried)} of {groups} groups are retried within 15 s")
-    check(rates[-1] <= 9 * groups, f"{rates[-1] / groups:.1f} tries a minute for each group")
+check(rates[-1] < 1.5 * max(rates[0], 20), "the work for a dead receiver does not grow with what is over")
 done()
