@@ -18,6 +18,12 @@ use tokio::time::Instant;
 /// Wall-clock time, UTC. Go's zero time (0001-01-01T00:00:00Z) is written as an `Option` that is `None`.
 pub type Time = DateTime<Utc>;
 
+/// How far clocks may differ that count as the same: those of synchronized machines, and of nodes after their correction.
+pub const TOLERANCE: TimeDelta = TimeDelta::milliseconds(250);
+/// A difference from which one of two clocks is plainly wrong. Without a majority no clock is corrected by more, and a
+/// time that is further in the future is not believed.
+pub const WRONG: TimeDelta = TimeDelta::minutes(3);
+
 /// A handle to the wall and monotonic clocks of this process, or of one simulated node.
 #[derive(Clone, Debug)]
 pub struct Clock {
@@ -144,6 +150,12 @@ impl Clock {
             Some(correction) => own.checked_add_signed(correction.get()).unwrap_or(own),
             None => own,
         }
+    }
+
+    /// What is added to the machine's clock.
+    #[must_use]
+    pub fn correction(&self) -> TimeDelta {
+        self.correction.as_ref().map(Correction::get).unwrap_or_default()
     }
 
     /// The monotonic time, as tokio's type so that it can be passed to `sleep_until`.

@@ -30,6 +30,7 @@ pub mod notify;
 pub mod on_call;
 pub mod otlp;
 pub mod outbox;
+pub mod pauses;
 pub mod random;
 pub mod replication;
 pub mod server_flags;

@@ -172,7 +172,7 @@ groups:
 
       # Normal for the minute of a rolling change.
       - alert: CarillonAlertsNotShared
-        expr: increase(alertmanager_cluster_foreign_alerts_total[5m]) > 0
+        expr: increase(alertmanager_foreign_alerts_total[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -111,9 +111,9 @@ tests:
   - name: alerts that are not taken for a quarter of an hour are reported, those of a rolling change are not
     interval: 1m
     input_series:
-      - series: 'alertmanager_cluster_foreign_alerts_total{job="am",instance="a"}'
+      - series: 'alertmanager_foreign_alerts_total{job="am",instance="a"}'
         values: 0+3x30
-      - series: 'alertmanager_cluster_foreign_alerts_total{job="am",instance="b"}'
+      - series: 'alertmanager_foreign_alerts_total{job="am",instance="b"}'
         values: 0 40 80x28
     alert_rule_test:
       - eval_time: 15m

@@ -108,6 +108,12 @@ impl Alert {
         !self.explicit || self.bounds.as_deref().is_some_and(|bounds| bounds.fires_until.is_some())
     }
 
+    /// Until when this period would fire by its last firing post; `None` if it never fired.
+    #[must_use]
+    pub fn fires_until(&self) -> Option<Time> {
+        Reach::of(self).fires_until
+    }
+
     /// The newest start that a sender gave in this period.
     #[must_use]
     pub fn newest_start(&self) -> Time {
@@ -139,8 +145,11 @@ impl Posted<'_> {
         if self.ends_at > now {
             return Reach { newest_start, ended: None, fires_until: Some(end) };
         }
-        // The end covers every firing that this node knows.
-        let through = least_through(end, newest_start).max(self.starts_at);
+        // The end covers every firing that this node knows. A sender that moves its start with each post may have given a
+        // peer a later one.
+        let has_moved = alert.starts_at < newest_start && !alert.explicit;
+        let through =
+            least_through(end, if has_moved { newest_start.max(now) } else { newest_start }).max(self.starts_at);
         let through = known.ended.map_or(through, |(known, _)| known.max(through));
         Reach { newest_start, ended: Some((through, end)), fires_until: known.fires_until }
     }

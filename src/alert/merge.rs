@@ -10,11 +10,16 @@ use std::cmp::Ordering;
 
 use chrono::TimeDelta;
 
-use super::{Alert, Interner, Labels, Posted, bounds::Reach};
-use crate::clock::Time;
+use super::{Alert, Entry, Interner, Labels, Posted, Zones, bounds::Reach};
+use crate::clock::{self, Time};
 
-/// The largest difference expected between synchronized clocks.
-const CLOCKS_DIFFER: TimeDelta = TimeDelta::milliseconds(200);
+/// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
+/// end is held for longer.
+const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
+/// How long Prometheus repeats a resolution, and the time that its last repetition may take.
+pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
+/// How far ahead a sender's "ends now" may be, if it cuts a longer life short.
+const SENDER_AHEAD: TimeDelta = TimeDelta::seconds(5);
 
 /// How a post or a record changed the stored alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -23,12 +28,14 @@ pub enum Change {
     New,
     /// A sender has resolved it. Expiry is not reported as a change.
     Resolved,
-    /// It was over, and fires again: in a new period, or in the same one if it had only expired.
+    /// It was over, and fires again: in a new period, or in the same one if it had only missed posts.
     Refired,
     /// Something that notifications show is different: annotations, generator URL, start.
     Changed,
     /// It was unconfirmed and still fires. With `is_news` it has also [`Change::Changed`].
     Confirmed { is_news: bool },
+    /// The end has moved so far that the disk and the peers need it.
+    Extended,
     /// Only `ends_at` and `updated_at` moved.
     Refreshed,
 }
@@ -66,6 +73,7 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
         period: a.period,
         accepted_at: a.accepted_at.min(b.accepted_at),
         explicit: false,
+        zones: text.zones,
         bounds: None,
     };
     Reach::of(a).joined(Reach::of(b)).put_into(&mut merged);
@@ -83,6 +91,10 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     if lower.period < higher.period && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began) {
         return Alert { period: higher.period.saturating_add(1), ..lower.clone() };
     }
+    // The higher period may be only an expiry that one node has seen for lack of posts. The later post decides.
+    if lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at {
+        return merge(higher, &Alert { period: higher.period, ..lower.clone() });
+    }
     // An end before the higher period began belongs to another firing, even with the same start. A period that never
     // fired only looked ended, to a clock that was ahead.
     let is_known_end = lower.period < higher.period && lower.has_fired();
@@ -96,8 +108,8 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
 
 /// Decides which record supplies annotations and URL. The start comes first, because the end of an earlier firing may
 /// have been posted more recently. The content itself breaks ties.
-fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool) {
-    (alert.newest_start(), alert.updated_at, &alert.annotations, &*alert.generator_url, alert.timeout)
+fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool, Zones) {
+    (alert.newest_start(), alert.updated_at, &alert.annotations, &*alert.generator_url, alert.timeout, alert.zones)
 }
 
 /// Classifies the difference between two copies of one alert at `now`.
@@ -113,9 +125,27 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
         || old.period != new.period
     {
         Change::Changed
+    } else if is_extension(old.ends_at, new, now) {
+        Change::Extended
     } else {
         Change::Refreshed
     }
+}
+
+/// Whether the end that was last written or sent is about to matter: the sender posts so rarely that it came near, or an
+/// alert with a long life has moved its end across a line of a grid. The lines are at most half a life apart, so nothing has
+/// to remember that end.
+fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
+    let Some((old, new)) = old_end.zip(alert.ends_at).filter(|_| !alert.explicit) else { return false };
+    let life = new - now;
+    if life <= SHORT_LIFE {
+        // Prometheus posts again after a quarter to a half of a life.
+        return (old - now).num_seconds() * 20 < life.num_seconds() * 9 && new - old > SENDER_AHEAD;
+    }
+    let step = 1 << (life.num_seconds() / 2).ilog2();
+    // Each start has lines of its own, so that not all alerts are written at once.
+    let cell = |end: Time| (end.timestamp() - alert.starts_at.timestamp()).div_euclid(step);
+    cell(old) < cell(new)
 }
 
 /// Builds the record of an alert that is new to this node.
@@ -132,6 +162,7 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
         period,
         accepted_at: now,
         explicit: posted.ends_at <= now,
+        zones: posted.zones,
         bounds: None,
     };
     posted.reach(now).put_into(&mut alert);
@@ -144,12 +175,16 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
 /// taken as it is (the later one if both are resolved), and a firing post moves the end earlier only if that end came
 /// from `resolve_timeout`. Without overlap the post replaces the times.
 ///
-/// A firing post begins a new period if a sender had ended the alert, or if it had expired before the post's start. An
-/// expired alert that is posted with an earlier start continues its period: the sender was late.
+/// A firing post begins a new period if the alert was over, or if it moves the end earlier: within one period the later end
+/// wins when records are merged, and here the later post has to.
 ///
 /// Posts that arrive out of order, as behind a load balancer, are ignored: the end of an earlier firing, and a firing
-/// from before the known end.
+/// from before the known end. What was stored while the clock was far ahead outranks no post.
 pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
+    if alert.updated_at.max(alert.accepted_at) - now > clock::WRONG {
+        *alert = accept(posted, alert.period.saturating_add(1), now, texts);
+        return if alert.explicit { Change::Resolved } else { Change::Refired };
+    }
     if is_late(alert, posted, now) {
         return Change::Refreshed;
     }
@@ -158,25 +193,32 @@ pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Int
     let refired = was_over && !is_over;
     let (start, end) = merged_times(alert, posted, was_over, is_over);
     let newly_ended = is_over && (!alert.explicit || alert.ends_at != Some(end));
+    let old_end = alert.ends_at;
+    let is_shortened = !is_over && old_end.is_some_and(|old_end| old_end - end > clock::TOLERANCE);
 
-    let begins = refired && (alert.explicit || alert.ends_at.is_some_and(|old_end| posted.starts_at >= old_end));
+    let begins = refired || is_shortened;
     let reach = if begins { posted.reach(now) } else { posted.reach_within(alert, end, now) };
     if begins {
         alert.period = alert.period.saturating_add(1);
+    }
+    if refired {
         alert.accepted_at = now;
     }
     let moved = alert.starts_at != start;
     let rewritten = take_text(alert, posted, texts);
+    alert.zones =
+        Zones { start: if start == posted.starts_at { posted.zones.start } else { alert.zones.start }, ..posted.zones };
     alert.starts_at = start;
     reach.put_into(alert);
     alert.ends_at = Some(end);
     alert.updated_at = now;
     alert.timeout = posted.timeout;
 
-    match (refired, newly_ended, moved || rewritten) {
+    match (refired, newly_ended, moved || rewritten || is_shortened) {
         (true, ..) => Change::Refired,
         (_, true, _) => Change::Resolved,
         (_, _, true) => Change::Changed,
+        _ if is_extension(old_end, alert, now) => Change::Extended,
         _ => Change::Refreshed,
     }
 }
@@ -184,9 +226,13 @@ pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Int
 /// The time at which a post of a known alert is evaluated. The sender's clock may be slightly ahead, and its "ends now"
 /// must not be taken for a very short firing.
 #[must_use]
-pub fn effective_time(posted: &Posted<'_>, now: Time) -> Time {
-    let is_end = !posted.timeout && now < posted.ends_at && posted.ends_at <= now + CLOCKS_DIFFER;
-    if is_end { posted.ends_at } else { now }
+pub fn effective_time(entry: &Entry, posted: &Posted<'_>, now: Time) -> Time {
+    let ahead = posted.ends_at - now;
+    if posted.timeout || ahead <= TimeDelta::zero() || ahead > SENDER_AHEAD {
+        return now;
+    }
+    let cuts_short = || entry.lock().ends_at.is_none_or(|end| end - posted.ends_at > SENDER_AHEAD);
+    if ahead <= clock::TOLERANCE || cuts_short() { posted.ends_at } else { now }
 }
 
 /// Whether the post is older than the stored state.
@@ -197,10 +243,19 @@ fn is_late(alert: &Alert, posted: &Posted<'_>, now: Time) -> bool {
         let ended_later = |end| end > now && alert.accepted_at < end && (posted.starts_at < end || !posted.start_given);
         return alert.explicit && alert.ends_at.is_some_and(ended_later);
     }
+    // Within a period an end is late if the newest start has only just overtaken it, or if it names the first start. But some
+    // senders give the time of each post as the start, and date their end back.
+    let is_recent = |at: Time| at - alert.newest_start() < clock::TOLERANCE * 4;
+    let is_overtaken = is_recent(now) || (posted.starts_at == alert.starts_at && !is_recent(alert.updated_at));
     let is_of_an_earlier_firing = posted.start_given
         && posted.starts_at < posted.ends_at
         && posted.ends_at < alert.newest_start()
-        && (alert.period > 1 || alert.starts_at < posted.ends_at);
+        && now - posted.ends_at < END_REPEATED_FOR
+        && if alert.starts_at - posted.ends_at < clock::TOLERANCE * 4 {
+            is_overtaken && alert.starts_at < posted.ends_at
+        } else {
+            alert.period > 1
+        };
     is_of_an_earlier_firing && !alert.explicit && !alert.resolved_at(now)
 }
 
@@ -256,6 +311,7 @@ mod tests {
             ends_at: at(ends),
             timeout,
             start_given: true,
+            zones: Default::default(),
         }
     }
 
@@ -285,7 +341,7 @@ mod tests {
     #[test]
     fn a_shorter_life_is_taken_only_from_a_timeout() {
         assert_eq!(summary(&[(10, 5, 100, false), (20, 6, 90, false)]), (Change::Refreshed, 5, 100, 1, 10, false));
-        assert_eq!(summary(&[(10, 5, 100, true), (20, 6, 90, false)]), (Change::Refreshed, 5, 90, 1, 10, false));
+        assert_eq!(summary(&[(10, 5, 100, true), (20, 6, 90, false)]), (Change::Changed, 5, 90, 2, 10, false));
     }
 
     #[test]
@@ -323,10 +379,10 @@ mod tests {
     }
 
     #[test]
-    fn a_late_sender_continues_the_period_that_had_expired() {
+    fn a_post_after_an_expiry_begins_a_period_whatever_its_start() {
         for start in [5, 8, 19] {
             let (change, _, end, period, accepted, _) = summary(&[(10, 5, 20, false), (30, start, 60, false)]);
-            assert_eq!((change, end, period, accepted), (Change::Refired, 60, 1, 10));
+            assert_eq!((change, end, period, accepted), (Change::Refired, 60, 2, 30));
         }
         let (change, start, _, period, accepted, _) = summary(&[(10, 5, 20, false), (30, 25, 60, false)]);
         assert_eq!((change, start, period, accepted), (Change::Refired, 25, 2, 30));
@@ -349,7 +405,7 @@ mod tests {
     /// Two posts of one sender at one moment to two nodes: "it ended at 107" and "it fires since 112".
     #[test]
     fn an_end_does_not_cover_a_later_firing_on_any_node() {
-        let fires = [(43, 43, 79, false)];
+        let fires = [(43, 43, 105, false)];
         let ended = received(&[fires[0], (118, 43, 107, false)]);
         let again = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);
         assert_eq!((again.starts_at, again.period), (at(43), 1), "the other node cannot know better");
@@ -480,6 +536,7 @@ mod tests {
                 period,
                 accepted_at: at(accepted),
                 explicit: explicit && ends.is_some(),
+                zones: Default::default(),
                 bounds: None,
             };
             let plain = Reach::of(&alert);

@@ -22,7 +22,9 @@ use parking_lot::{Mutex, MutexGuard};
 pub use bounds::Bounds;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, sort_pairs, value_in};
-pub use merge::{Change, absorb, accept, change_between, effective_time, merge, merge_across_periods};
+pub use merge::{
+    Change, END_REPEATED_FOR, absorb, accept, change_between, effective_time, merge, merge_across_periods,
+};
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
 
 use crate::clock::Time;
@@ -47,15 +49,45 @@ pub struct Alert {
     pub accepted_at: Time,
     /// A sender said it is over (a post whose `ends_at` was past); otherwise it can only expire.
     pub explicit: bool,
+    pub zones: Zones,
     /// For joining records only; see [`Bounds`].
     pub bounds: Option<Box<Bounds>>,
+}
+
+/// The zone in which a time was given. Notifications show it in the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Zone(pub i16);
+
+impl Zone {
+    /// The sender gave no time, so it is in the zone of the machine that shows it.
+    pub const LOCAL: Zone = Zone(i16::MIN);
+
+    /// Seconds east of UTC; `None` for [`Zone::LOCAL`].
+    #[must_use]
+    pub fn seconds(self) -> Option<i32> {
+        (self != Zone::LOCAL).then_some(i32::from(self.0) * 60)
+    }
+}
+
+/// The zones of an alert's start and end, in minutes east of UTC.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Zones {
+    pub start: Zone,
+    pub end: Zone,
 }
 
 impl Alert {
     /// Over by `now`: `ends_at` is not after it, or a sender has ended it and this clock has not come that far.
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {
-        self.ends_at.is_some_and(|end| self.explicit || end <= now)
+        // To a clock that was far ahead, every post looked like an end.
+        self.ends_at.is_some_and(|end| end <= now || (self.explicit && self.updated_at - now <= crate::clock::WRONG))
+    }
+
+    /// Over by `now` only because no post came. Unlike a sender's end, that can be wrong.
+    #[must_use]
+    pub fn has_expired(&self, now: Time) -> bool {
+        !self.explicit && self.resolved_at(now)
     }
 
     /// The `alertname` label, or the empty string.
@@ -85,6 +117,7 @@ pub struct Posted<'a> {
     pub timeout: bool,
     /// The sender gave `starts_at`; otherwise it was made up from the end or the moment of the post.
     pub start_given: bool,
+    pub zones: Zones,
 }
 
 impl Posted<'_> {
@@ -103,8 +136,8 @@ pub struct Entry {
     fingerprint: Fingerprint,
     labels: Labels,
     alert: Mutex<Alert>,
-    /// In milliseconds since 1970; 0: it is confirmed.
-    unconfirmed_until: AtomicI64,
+    /// The end of the grace period in milliseconds since 1970, doubled, plus one if the alert is unconfirmed. 0: none.
+    grace: AtomicI64,
 }
 
 impl Entry {
@@ -116,28 +149,40 @@ impl Entry {
     /// Like [`Entry::new`], with a precomputed fingerprint.
     #[must_use]
     pub fn with_fingerprint(fingerprint: Fingerprint, alert: Alert) -> Self {
-        let unconfirmed_until = AtomicI64::new(0);
-        Entry { fingerprint, labels: alert.labels.clone(), alert: Mutex::new(alert), unconfirmed_until }
+        Entry { fingerprint, labels: alert.labels.clone(), alert: Mutex::new(alert), grace: AtomicI64::new(0) }
     }
 
-    /// Marks an alert that is known only from disk or from before a pause. It causes no new notification until a sender
-    /// confirms it, or until `until`.
-    pub fn mark_unconfirmed(&self, until: Time) {
-        self.unconfirmed_until.store(until.timestamp_millis().max(1), Ordering::Relaxed);
+    /// Gives the sender until `until` to post again, because this node may have missed posts. Meanwhile the alert inhibits
+    /// even if it has expired, and is not notified as resolved. An *unconfirmed* one is known only from disk, and causes no
+    /// notification either.
+    pub fn begin_grace(&self, until: Time, is_unconfirmed: bool) {
+        self.grace.store(until.timestamp_millis().max(1) * 2 + i64::from(is_unconfirmed), Ordering::Relaxed);
     }
 
-    /// Until when the alert waits for confirmation; `None` if it is confirmed.
+    /// The end of the grace period, which may have passed; `None` if a post has come since, or there was none.
+    #[must_use]
+    pub fn grace_until(&self) -> Option<Time> {
+        Some(self.grace.load(Ordering::Relaxed))
+            .filter(|grace| *grace != 0)
+            .and_then(|grace| Time::from_timestamp_millis(grace / 2))
+    }
+
+    /// [`Entry::grace_until`], if the alert is unconfirmed.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
-        match self.unconfirmed_until.load(Ordering::Relaxed) {
-            0 => None,
-            until => Time::from_timestamp_millis(until),
-        }
+        self.grace_until().filter(|_| self.grace.load(Ordering::Relaxed) % 2 == 1)
     }
 
     /// Records that the alert still fires. Returns whether it was unconfirmed.
     pub fn confirm(&self) -> bool {
-        self.unconfirmed_until.load(Ordering::Relaxed) != 0 && self.unconfirmed_until.swap(0, Ordering::Relaxed) != 0
+        self.grace.load(Ordering::Relaxed) != 0 && self.grace.swap(0, Ordering::Relaxed) % 2 == 1
+    }
+
+    /// Whether it fires, or has expired and is in its grace period.
+    #[must_use]
+    pub fn may_fire(&self, now: Time) -> bool {
+        let alert = self.lock();
+        !alert.resolved_at(now) || (!alert.explicit && self.grace_until().is_some_and(|until| now < until))
     }
 
     #[must_use]

@@ -6,43 +6,41 @@
 //!
 //! One lock guards the map, and a batch of posts takes it once. Callbacks run without it.
 
+mod absence;
 mod forgotten;
 mod late_posts;
 mod limit;
-mod pause_detector;
 
 use std::{hint::black_box, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tokio::time::Instant;
 
-use self::{forgotten::Tombstones, late_posts::Late, limit::Limiter, pause_detector::PauseDetector};
+pub use self::absence::{Doubts, GRACE_MAX, HOLD};
+use self::{
+    absence::{Hearing, grace_until},
+    forgotten::Tombstones,
+    late_posts::Late,
+    limit::Limiter,
+};
 use crate::{
     alert::{
-        Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Lookahead, PREFETCH_BATCH, Posted, absorb, accept,
-        change_between, effective_time, merge_across_periods, prefetch, prefetch_annotations,
+        Alert, Change, END_REPEATED_FOR, Entry, Fingerprint, FingerprintMap, Interner, Lookahead, PREFETCH_BATCH,
+        Posted, absorb, accept, change_between, effective_time, merge_across_periods, prefetch, prefetch_annotations,
     },
-    clock::{Clock, Time, delta},
+    clock::{self, Clock, Time, delta},
+    pauses::Pauses,
 };
 
-/// The shortest grace period after a restart or a pause.
-const GRACE_MIN: TimeDelta = TimeDelta::seconds(10);
-/// The longest one.
-pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
+/// The longest time for which an end is kept because what it ended would still fire.
+const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
-/// Half of the lifetime that the last post gave the alert, two minutes at most.
-fn half_life(alert: &Alert) -> TimeDelta {
-    alert.ends_at.map_or(GRACE_MAX, |end| (end - alert.updated_at) / 2).min(GRACE_MAX)
-}
-
-/// The end of the grace period for an alert that expired while this node was down, or expires soon after `start`;
-/// `None` if it needs none. Senders post four times per lifetime, so half a lifetime without a post means that the
-/// alert is over.
+/// Until when a copy of this resolved alert may fire, on a node that is away or in a backup. So long its end has to be
+/// stored and shared.
 #[must_use]
-pub fn grace_until(alert: &Alert, start: Time) -> Option<Time> {
-    let until = start + half_life(alert).max(GRACE_MIN);
-    (!alert.explicit && alert.resolved_at(until)).then_some(until)
+pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
+    let until = alert.fires_until().filter(|_| alert.explicit)?;
+    Some(until.min(alert.accepted_at.max(alert.ends_at?).checked_add_signed(END_KEPT_MAX)?))
 }
 
 /// Settings of the store.
@@ -70,7 +68,9 @@ pub struct PutOutcome {
 #[derive(Debug)]
 pub struct Alerts {
     inner: RwLock<Inner>,
-    pauses: PauseDetector,
+    clock: Clock,
+    pauses: Pauses,
+    hearing: Hearing,
     retention: Duration,
 }
 
@@ -82,15 +82,6 @@ struct Inner {
     limiter: Limiter,
     tombstones: Tombstones,
     texts: Interner,
-    postponed: FingerprintMap<Postponed>,
-}
-
-/// An end that is postponed because posts may have been missed during a pause.
-#[derive(Clone, Copy, Debug)]
-struct Postponed {
-    /// The end according to the last post.
-    ended_at: Time,
-    until: Time,
 }
 
 /// Prometheus repeats a resolution for 15 minutes. If the other of two replicas meanwhile says that the
@@ -105,37 +96,40 @@ struct Ended {
 
 impl Alerts {
     #[must_use]
-    pub fn new(config: AlertsConfig) -> Self {
+    pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
         let inner = Inner {
             entries: FingerprintMap::default(),
             ended: FingerprintMap::default(),
             limiter: Limiter::new(config.per_alertname_limit),
             tombstones: Tombstones::default(),
             texts: Interner::default(),
-            postponed: FingerprintMap::default(),
         };
-        Alerts { inner: RwLock::new(inner), pauses: PauseDetector::default(), retention: config.retention }
+        let (pauses, hearing) = (Pauses::new(clock), Hearing::new(clock));
+        Alerts { inner: RwLock::new(inner), clock: clock.clone(), pauses, hearing, retention: config.retention }
     }
 
-    /// Heartbeat for pause detection. Must be called more often than once a second.
-    pub fn beat(&self, clock: &Clock) {
-        self.pauses.beat(clock);
-    }
-
-    /// The earliest time at which a message handled at `received` can have been sent, allowing for a pause.
+    /// The pause detector of the process.
     #[must_use]
-    pub fn earliest_sent(&self, received: Instant) -> Instant {
-        self.pauses.earliest_sent(received)
+    pub fn pauses(&self) -> &Pauses {
+        &self.pauses
+    }
+
+    /// A sender has posted.
+    pub fn note_post(&self) {
+        self.hearing.note_post(&self.clock);
     }
 
     /// Applies the alerts of one request.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         let mut outcome = PutOutcome::default();
-        let moment = self.pauses.moment(now);
+        let (moment, own_now) = (now - delta(self.pauses.longest_wait()), now - self.clock.correction());
         let mut inner = self.write();
         for chunk in batch.chunks(PREFETCH_BATCH) {
             inner.prefetch(chunk);
             for posted in chunk {
+                if now < posted.ends_at && posted.ends_at <= own_now {
+                    inner.allow_earlier_end(posted);
+                }
                 if moment < now {
                     inner.put_late(posted, moment, now, &mut outcome);
                 } else {
@@ -153,52 +147,41 @@ impl Alerts {
         self.write().insert(alert, now)
     }
 
-    /// Loads alerts from disk at the start, and postpones ends by [`grace_until`]. Firing alerts are unconfirmed,
-    /// because they may have ended while this node was down.
-    pub fn restore(&self, alerts: impl IntoIterator<Item = Alert>, start: Time) {
+    /// Loads alerts from disk at the start. Those that fire may have ended while this node was down, and those that have
+    /// expired may have been posted: both are unconfirmed for a grace period. `expired_from` says from when that of an
+    /// expired one counts, if it gets one.
+    pub fn restore(&self, alerts: Vec<Alert>, start: Time, mut expired_from: impl FnMut(&Alert) -> Option<Time>) {
         let mut inner = self.write();
-        for mut alert in alerts {
-            let confirmed_by = start + half_life(&alert).max(GRACE_MIN);
-            if let Some(until) = grace_until(&alert, start) {
-                alert.ends_at = Some(until);
-                // Lets the next post replace this end, even by an earlier one.
-                alert.timeout = true;
-            }
-            if let Some((entry, _)) = inner.insert(&alert, start).filter(|_| !alert.resolved_at(start)) {
-                entry.mark_unconfirmed(confirmed_by);
-            }
-        }
-    }
-
-    /// Alerts that fired at `since` and have run out by `now`, or will soon, while posts may have been missed.
-    #[must_use]
-    pub fn expired_during_pause(&self, since: Time, now: Time) -> Vec<Alert> {
-        let needs_grace = |alert: &Alert| !alert.resolved_at(since) && grace_until(alert, now).is_some();
-        let entries = self.snapshot();
-        entries
-            .iter()
-            .filter_map(|entry| Some(entry.lock()).filter(|alert| needs_grace(alert)).map(|a| a.clone()))
-            .collect()
-    }
-
-    /// Starts a grace period at `now` for each of these alerts that has not been posted since.
-    pub fn postpone_ends(&self, alerts: &[Alert], now: Time) {
-        let mut inner = self.write();
-        inner.postponed = FingerprintMap::default();
         for alert in alerts {
-            let fingerprint = alert.fingerprint();
-            let (Some(until), Some(entry)) = (grace_until(alert, now), inner.entries.get(&fingerprint)) else {
-                continue;
-            };
-            let mut held = entry.lock();
-            if held.ends_at != alert.ends_at || held.explicit {
-                continue;
+            let Some((entry, _)) = inner.insert(&alert, start).filter(|_| !alert.explicit) else { continue };
+            if let Some(from) = if alert.has_expired(start) { expired_from(&alert) } else { Some(start) } {
+                entry.begin_grace(grace_until(&alert, from), true);
             }
-            let ended_at = held.ends_at.unwrap_or(now);
-            (held.ends_at, held.timeout) = (Some(until), true);
-            drop(held);
-            inner.postponed.insert(fingerprint, Postponed { ended_at, until });
         }
+    }
+
+    /// Which expiries are in doubt now. After a long pause it first gives a grace period to the alerts that ran out
+    /// meanwhile, or soon will.
+    #[must_use]
+    pub fn doubts(&self) -> Doubts {
+        if let Some(since) = self.pauses.take_missed_posts() {
+            let (now, mut count) = (self.clock.now(), 0);
+            for entry in self.snapshot() {
+                let alert = entry.lock();
+                let until = grace_until(&alert, now);
+                if alert.has_expired(until) && !alert.resolved_at(since) {
+                    entry.begin_grace(until, entry.unconfirmed_until().is_some());
+                    count += 1;
+                }
+            }
+            tracing::warn!(
+                alerts = count,
+                seconds = (now - since).num_seconds(),
+                "process was paused or the clock jumped forward; alerts that expired meanwhile are not notified as \
+                 resolved until their senders have had time to repeat them"
+            );
+        }
+        self.hearing.doubts(&self.clock)
     }
 
     #[must_use]
@@ -255,7 +238,6 @@ impl Alerts {
         }
         inner.tombstones.expire(now);
         inner.texts.sweep();
-        inner.postponed.retain(|_, postponed| postponed.until > now);
         shrink(&mut inner.entries);
         shrink(&mut inner.ended);
         gone
@@ -288,46 +270,43 @@ impl Inner {
         prefetch_annotations(entries.into_iter());
     }
 
+    /// The post ends the alert by this machine's clock, but not by the slower one of a peer that this node follows. Either
+    /// may be right, so the alert runs until the posted end and no longer.
+    fn allow_earlier_end(&self, posted: &Posted<'_>) {
+        if let Some(entry) = self.entries.get(&posted.fingerprint) {
+            let mut alert = entry.lock();
+            alert.timeout |= alert.ends_at.is_some_and(|end| end - posted.ends_at > clock::TOLERANCE);
+        }
+    }
+
     /// Applies a post that may have waited since `stopped_at`.
     fn put_late(&mut self, posted: &Posted<'_>, stopped_at: Time, now: Time, outcome: &mut PutOutcome) {
-        let mut known = self.entries.get(&posted.fingerprint).map(|entry| entry.alert());
-        let postponed = self.postponed.get(&posted.fingerprint).copied();
-        if let (Some(alert), Some(postponed)) = (&mut known, postponed)
-            && alert.ends_at == Some(postponed.until)
-        {
-            // The grace period is not part of the sender's lifetime.
-            alert.ends_at = Some(postponed.ended_at);
-        }
+        let known = self.entries.get(&posted.fingerprint).map(|entry| entry.alert());
         match late_posts::classify(posted, known.as_ref(), stopped_at, now) {
             Late::Old => outcome.refreshed += 1,
             Late::End(at) => self.put(posted, at, outcome),
             Late::Fires { updated_at } => {
+                let changes = outcome.changes.len();
                 self.put(posted, stopped_at, outcome);
-                if let Some(entry) = self.entries.get(&posted.fingerprint) {
-                    let mut alert = entry.lock();
-                    if !alert.explicit {
-                        alert.updated_at = updated_at;
-                    }
-                    // A post from within the pause must not shorten the grace period.
-                    if let Some(postponed) =
-                        postponed.filter(|postponed| !alert.explicit && posted.ends_at < postponed.until)
-                    {
-                        (alert.ends_at, alert.timeout) = (Some(postponed.until), true);
-                        self.postponed.insert(posted.fingerprint, Postponed { ended_at: posted.ends_at, ..postponed });
-                    }
+                let Some(entry) = self.entries.get(&posted.fingerprint) else { return };
+                let mut alert = entry.lock();
+                // A flush may have seen it expired since the pause, and taken it out of its group.
+                if known.is_some_and(|known| known.resolved_at(now)) && !alert.resolved_at(now) {
+                    outcome.refreshed -= usize::from(outcome.changes.len() == changes);
+                    outcome.changes.truncate(changes);
+                    outcome.changes.push((Arc::clone(entry), Change::Refired));
                 }
-                if stopped_at < posted.ends_at && posted.ends_at <= now {
-                    self.mark_unconfirmed(posted.fingerprint, now);
+                if !alert.explicit {
+                    alert.updated_at = updated_at;
+                }
+                // Later posts may have been lost, and one that has run out may have been a resolution.
+                let until = grace_until(&alert, now);
+                if alert.has_expired(now)
+                    || (alert.has_expired(until) && now - stopped_at > delta(crate::pauses::LOSES_POSTS))
+                {
+                    entry.begin_grace(until, false);
                 }
             }
-        }
-    }
-
-    /// The late post may have been a resolution; the next post decides.
-    fn mark_unconfirmed(&self, fingerprint: Fingerprint, now: Time) {
-        if let Some(entry) = self.entries.get(&fingerprint) {
-            let confirmed_by = now + half_life(&entry.lock()).max(GRACE_MIN);
-            entry.mark_unconfirmed(confirmed_by);
         }
     }
 
@@ -410,7 +389,7 @@ fn refresh(
     posted: &Posted<'_>,
     now: Time,
 ) -> Change {
-    let now = effective_time(posted, now);
+    let now = effective_time(entry, posted, now);
     if ends.get(&posted.fingerprint).is_some_and(|ended| ended.is_repeated_by(posted, now)) {
         let mut alert = entry.lock();
         let Some(ran_out) = alert.ends_at.filter(|end| !alert.explicit && *end <= now) else {
@@ -423,7 +402,16 @@ fn refresh(
     let (change, period_began, is_ended) = {
         let mut alert = entry.lock();
         let period = alert.period;
-        (absorb(&mut alert, posted, now, texts), alert.period != period, alert.explicit)
+        // The sender says that it has fired all along, and posts were missed. What is posted only once is another event.
+        let goes_on = now < posted.ends_at
+            && alert.has_expired(now)
+            && (alert.updated_at > alert.accepted_at || entry.grace_until().is_some())
+            && alert.ends_at.is_some_and(|end| posted.starts_at < end);
+        if goes_on {
+            alert.ends_at = Some(posted.ends_at);
+        }
+        let change = absorb(&mut alert, posted, now, texts);
+        (if goes_on { Change::Refired } else { change }, alert.period != period, alert.explicit)
     };
     // A resolution that was ignored as outdated is not remembered.
     if let Some(ended) = Ended::of(posted, now).filter(|_| is_ended) {
@@ -438,7 +426,9 @@ fn refresh(
 fn confirmed(entry: &Entry, change: Change, is_over: bool) -> Change {
     let is_first = !is_over && entry.confirm();
     match change {
-        Change::Refreshed | Change::Changed if is_first => Change::Confirmed { is_news: change.is_news() },
+        Change::Refreshed | Change::Extended | Change::Changed if is_first => {
+            Change::Confirmed { is_news: change.is_news() }
+        }
         _ => change,
     }
 }
@@ -460,6 +450,7 @@ impl Ended {
     /// The same resolution again, although a sender with another start has opened a new period since.
     fn is_repeated_by(&self, posted: &Posted<'_>, now: Time) -> bool {
         posted.ends_at <= now
+            && now - posted.ends_at < END_REPEATED_FOR
             && posted.ends_at == self.ends_at
             && posted.starts_at == self.starts_at
             && self.refired_by.is_some_and(|start| start != posted.starts_at)

@@ -23,11 +23,12 @@ fn post(name: &'static str, instance: usize, starts: i64, ends: i64) -> Posted<'
         ends_at: at(ends),
         timeout: false,
         start_given: true,
+        zones: Default::default(),
     }
 }
 
 fn store(per_alertname_limit: usize) -> Alerts {
-    Alerts::new(AlertsConfig { per_alertname_limit, retention: Duration::from_secs(1_000) })
+    Alerts::new(AlertsConfig { per_alertname_limit, retention: Duration::from_secs(1_000) }, &Clock::simulated(at(0)))
 }
 
 /// The change that one post makes; `None`: refreshed or refused.
@@ -45,10 +46,10 @@ fn a_refresh_is_counted_and_moves_the_shared_entry() {
     let alerts = store(0);
     let first = alerts.put(&[post("a", 1, 5, 100), post("a", 2, 5, 100)], at(10));
     assert_eq!(first.changes.iter().map(|(_, c)| *c).collect::<Vec<_>>(), [Change::New, Change::New]);
-    let second = alerts.put(&[post("a", 1, 5, 200), post("a", 2, 5, 200)], at(20));
+    let second = alerts.put(&[post("a", 1, 5, 110), post("a", 2, 5, 110)], at(20));
     assert_eq!((second.changes.len(), second.refreshed), (0, 2));
     let (entry, _) = &first.changes[0];
-    assert_eq!(entry.alert().ends_at, Some(at(200)));
+    assert_eq!(entry.alert().ends_at, Some(at(110)));
     assert_eq!(alerts.len(), 2);
     assert_eq!(alerts.snapshot().len(), 2);
 }
@@ -199,7 +200,7 @@ fn the_memory_of_periods_ends_with_the_retention() {
 }
 
 #[test]
-fn restored_alerts_that_ran_out_fire_for_half_of_their_life() {
+fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     let old = store(0);
     // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; one that was ended.
     let ends = [250, 70, 12, 2_000, 8];
@@ -207,9 +208,11 @@ fn restored_alerts_that_ran_out_fire_for_half_of_their_life() {
     old.put(&posts, at(10));
     let kept: Vec<Alert> = old.snapshot().iter().map(|entry| entry.alert()).collect();
     let alerts = store(0);
-    alerts.restore(kept, at(1_000));
-    let found: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap().alert().ends_at).collect();
-    assert_eq!(found, [1_120, 1_030, 1_010, 2_000, 8].map(|end| Some(at(end))));
+    alerts.restore(kept, at(1_000), |_| Some(at(1_000)));
+    let entries: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap()).collect();
+    assert_eq!(entries.iter().map(|entry| entry.alert().ends_at).collect::<Vec<_>>(), ends.map(|end| Some(at(end))));
+    let found: Vec<_> = entries.iter().map(|entry| entry.grace_until()).collect();
+    assert_eq!(found, [Some(1_120), Some(1_030), Some(1_010), Some(1_120), None].map(|until| until.map(at)));
 }
 
 #[test]
@@ -254,13 +257,13 @@ async fn of_posts_that_waited_no_order_makes_an_end_of_a_firing() {
     for order in
         [[12, 17, 22, 27, 32, 37], [37, 32, 27, 22, 17, 12], [37, 12, 32, 17, 27, 22], [27, 37, 12, 17, 32, 22]]
     {
-        let (alerts, clock) = (store(0), Clock::simulated(at(0)));
+        let alerts = store(0);
         alerts.put(&[firing(0)], at(0));
         tokio::time::advance(Duration::from_secs(10)).await;
-        alerts.beat(&clock);
+        alerts.pauses().beat();
         alerts.put(&[firing(10)], at(10));
         tokio::time::advance(Duration::from_secs(30)).await;
-        alerts.beat(&clock);
+        alerts.pauses().beat();
         for sent in order {
             alerts.put(&[firing(sent)], at(40));
             let alert = alerts.get(firing(0).fingerprint).unwrap().alert();
@@ -275,12 +278,12 @@ async fn of_posts_that_waited_no_order_makes_an_end_of_a_firing() {
 
 #[tokio::test(start_paused = true)]
 async fn a_firing_from_before_the_end_that_is_taken_up_last_changes_nothing() {
-    let (alerts, clock) = (store(0), Clock::simulated(at(0)));
+    let alerts = store(0);
     alerts.put(&[post("a", 0, 0, 20)], at(0));
     tokio::time::advance(Duration::from_secs(10)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(30)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     alerts.put(&[post("a", 0, 0, 18), post("a", 0, 25, 45), post("a", 0, 0, 32)], at(40));
     let alert = alerts.get(post("a", 0, 0, 0).fingerprint).unwrap().alert();
     assert_eq!((alert.starts_at, alert.period, alert.explicit), (at(25), 2, false));
@@ -289,37 +292,37 @@ async fn a_firing_from_before_the_end_that_is_taken_up_last_changes_nothing() {
 /// The alert's lifetime is still unknown at the second pause.
 #[tokio::test(start_paused = true)]
 async fn an_alert_that_was_first_heard_of_late_is_not_ended_by_the_next_stop() {
-    let (alerts, clock) = (store(0), Clock::simulated(at(0)));
+    let alerts = store(0);
     let firing = |sent: i64| post("a", 0, 12, sent + 20);
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(40)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     alerts.put(&[firing(37)], at(40));
     tokio::time::advance(Duration::from_secs(1)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(39)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     alerts.put(&[firing(42)], at(80));
     assert!(!alerts.get(firing(0).fingerprint).unwrap().alert().explicit);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_end_that_waited_while_the_node_stood_still_is_an_end_and_a_firing_is_not() {
-    let (alerts, clock) = (store(0), Clock::simulated(at(0)));
+    let alerts = store(0);
     let [ended, fires, short] = [0, 1, 2].map(|instance| post("a", instance, 0, if instance == 2 { 20 } else { 240 }));
     alerts.put(&[ended, fires, short], at(0));
     tokio::time::advance(Duration::from_secs(1)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(299)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     // Two firings were sent a few seconds after the stop, and have run out meanwhile.
     let waited = [post("a", 0, 0, 175), post("a", 1, 0, 245), post("a", 2, 0, 25)];
     let changes = alerts.put(&waited, at(300)).changes;
     let found: Vec<_> = changes.iter().map(|(entry, change)| (entry.fingerprint(), *change)).collect();
     assert_eq!(found, [(waited[0].fingerprint, Change::Resolved)]);
     assert_eq!(alerts.get(waited[0].fingerprint).unwrap().alert().updated_at, at(175));
-    // The other two stay unconfirmed until their next posts.
-    let is_doubtful = |posted: &Posted<'_>| alerts.get(posted.fingerprint).unwrap().unconfirmed_until().is_some();
+    // The other two have a grace period until their next posts.
+    let is_doubtful = |posted: &Posted<'_>| alerts.get(posted.fingerprint).unwrap().grace_until().is_some();
     assert_eq!(waited.each_ref().map(is_doubtful), [false, true, true]);
     alerts.put(&[post("a", 1, 0, 540)], at(301));
     assert_eq!(waited.each_ref().map(is_doubtful), [false, false, true]);
@@ -327,18 +330,54 @@ async fn an_end_that_waited_while_the_node_stood_still_is_an_end_and_a_firing_is
 
 #[tokio::test(start_paused = true)]
 async fn posts_that_waited_do_not_end_what_a_pause_has_put_off() {
-    let (alerts, clock) = (store(0), Clock::simulated(at(0)));
+    let alerts = store(0);
     alerts.put(&[post("a", 0, 0, 20)], at(0));
     tokio::time::advance(Duration::from_secs(1)).await;
-    alerts.beat(&clock);
+    alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(29)).await;
-    alerts.beat(&clock);
-    alerts.postpone_ends(&alerts.expired_during_pause(at(1), at(30)), at(30));
+    alerts.pauses().beat();
+    let doubts = alerts.doubts();
     // Sent at 5 and 10, taken up in any order.
     alerts.put(&[post("a", 0, 0, 30)], at(30));
     alerts.put(&[post("a", 0, 0, 25)], at(30));
-    let alert = alerts.get(post("a", 0, 0, 20).fingerprint).unwrap().alert();
-    assert_eq!((alert.ends_at, alert.explicit), (Some(at(40)), false));
+    let entry = alerts.get(post("a", 0, 0, 20).fingerprint).unwrap();
+    let alert = entry.alert();
+    assert_eq!((alert.ends_at, alert.explicit), (Some(at(30)), false));
+    assert!(doubts.hold(&entry, &alert, at(39)) && !doubts.hold(&entry, &alert, at(41)));
     alerts.put(&[post("a", 0, 0, 51)], at(31));
     assert_eq!(alerts.get(alert.fingerprint()).unwrap().alert().ends_at, Some(at(51)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_post_that_waited_brings_back_what_has_expired_during_the_pause() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 0, 40)], at(0));
+    tokio::time::advance(Duration::from_secs(5)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(45)).await;
+    assert_eq!(change(&alerts, &post("a", 0, 0, 54), 50), Some(Change::Refired));
+}
+
+#[test]
+fn the_senders_last_word_ends_an_alert_whatever_its_date() {
+    let long_ago = Posted { start_given: false, ..post("a", 0, -9_000, -9_000) };
+    // From a clock that is ahead, and with a fixed old date.
+    for end in [|start| post("a", 0, start, start + 12), |_| post("a", 0, -9_000, -9_000)] {
+        let alerts = store(0);
+        for start in [0, 100, 200] {
+            alerts.put(&[post("a", 0, start, 9_000)], at(start));
+            let end = Posted { start_given: end(start).ends_at > long_ago.ends_at, ..end(start) };
+            assert_eq!(change(&alerts, &end, start + 10), Some(Change::Resolved), "{end:?}");
+        }
+    }
+}
+
+#[test]
+fn a_refresh_is_news_only_if_the_old_end_would_matter() {
+    let news = |life: i64, every: i64| {
+        let alerts = store(0);
+        let posts = (0..=40).map(|post| post * every);
+        posts.filter(|now| change(&alerts, &post("a", 0, 0, now + life), *now) == Some(Change::Extended)).count()
+    };
+    assert_eq!([news(240, 60), news(240, 120), news(240, 200), news(3600, 60)], [0, 0, 40, 2]);
 }

@@ -16,10 +16,10 @@ use super::{
 };
 use crate::{
     alert::{
-        Posted, fingerprint_of,
+        Posted, Zone, Zones, fingerprint_of,
         matcher::{ParseMode, valid_label_name},
         sort_pairs,
-        text::{is_go_zero, parse_time, quote},
+        text::{is_go_zero, parse_zoned_time, quote},
     },
     clock::{Time, delta},
     go_url::is_request_uri,
@@ -41,6 +41,7 @@ pub(super) struct Draft<'a> {
     generator_url: Cow<'a, str>,
     starts_at: Option<Time>,
     ends_at: Option<Time>,
+    zones: Zones,
     /// Whether it has `"status": "resolved"`, which the API ignores but some senders expect to work.
     says_resolved: bool,
 }
@@ -158,8 +159,10 @@ impl<'a> Element<'a> {
                 keep(&mut self.times_error, read_map(reader, ".annotations", &mut pairs)?);
                 draft.annotations = pairs.unwrap_or_default();
             }
-            "startsAt" => keep(&mut self.times_error, read_time(reader, &mut draft.starts_at)?),
-            "endsAt" => keep(&mut self.times_error, read_time(reader, &mut draft.ends_at)?),
+            "startsAt" => {
+                keep(&mut self.times_error, read_zoned_time(reader, &mut draft.starts_at, &mut draft.zones.start)?)
+            }
+            "endsAt" => keep(&mut self.times_error, read_zoned_time(reader, &mut draft.ends_at, &mut draft.zones.end)?),
             "status" if reader.kind()? == Kind::String => draft.says_resolved = reader.string()? == "resolved",
             "status" => reader.skip()?,
             _ => keep(&mut self.labels_error, read_url(reader, &mut draft.generator_url)?),
@@ -218,12 +221,16 @@ pub(super) fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Optio
 
 /// Reads a time; null changes nothing.
 pub(super) fn read_time(reader: &mut Reader<'_>, time: &mut Option<Time>) -> Typed<()> {
+    read_zoned_time(reader, time, &mut Zone::default())
+}
+
+fn read_zoned_time(reader: &mut Reader<'_>, time: &mut Option<Time>, zone: &mut Zone) -> Typed<()> {
     match reader.kind()? {
         Kind::String => {
             let text = reader.string()?;
-            Ok(match parse_time(&text) {
-                Ok(read) => {
-                    *time = Some(read);
+            Ok(match parse_zoned_time(&text) {
+                Ok((read, minutes)) => {
+                    (*time, *zone) = (Some(read), Zone(minutes));
                     Ok(())
                 }
                 Err(_) => Err(gotime::parse_error(&text)),
@@ -291,6 +298,7 @@ impl<'a> Draft<'a> {
         sort_pairs(&mut annotations);
         let starts_at = self.starts_at.filter(|start| !is_go_zero(*start));
         let ends_at = self.ends_at.filter(|end| !is_go_zero(*end));
+        let end = if ends_at.is_some() { self.zones.end } else { Zone::LOCAL };
         Posted {
             fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
             labels,
@@ -300,6 +308,7 @@ impl<'a> Draft<'a> {
             ends_at: ends_at.unwrap_or_else(|| latest_sum(now, resolve_timeout)),
             timeout: ends_at.is_none(),
             start_given: starts_at.is_some(),
+            zones: Zones { start: if starts_at.is_some() { self.zones.start } else { end }, end },
         }
     }
 }
@@ -331,6 +340,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::alert::text::parse_time;
 
     fn refused(body: &str) -> (u16, String) {
         let fault = read(body).map(|(drafts, _)| drafts.len()).unwrap_err();

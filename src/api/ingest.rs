@@ -112,6 +112,7 @@ impl Ingest {
         let now = self.clock.now();
         let warning = drafts.iter().find_map(|draft| draft.warning(now));
         self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
+        self.alerts.note_post();
         let (batch, errors) = self.validate(drafts, now, resolve_timeout);
         self.accept(&batch, now);
         if let Some(fault) = bad_link {
@@ -154,6 +155,8 @@ impl Ingest {
         let mut errors = Vec::new();
         let mut batch = Vec::with_capacity(drafts.len());
         let (mut firing, mut resolved) = (0, 0);
+        // A sender's start must not lie after the default end because this node follows a peer's slow clock.
+        let resolve_timeout = resolve_timeout.saturating_add((-self.clock.correction()).to_std().unwrap_or_default());
         for draft in drafts {
             let posted = draft.complete(now, resolve_timeout);
             *(if posted.ends_at > now { &mut firing } else { &mut resolved }) += 1;

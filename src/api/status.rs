@@ -32,6 +32,8 @@ pub struct ClusterStatus {
     pub absent: Vec<Absent>,
     /// Also under a key of its own, only while there are any.
     pub held_ends: Option<HeldEnds>,
+    /// Peers with another configuration, whose alerts are not taken. For the web interface only.
+    pub foreign: Vec<String>,
     pub setup: ClusterSetup,
 }
 

@@ -163,6 +163,7 @@ pub(super) fn status(
             members: members.collect(),
             absent: view.absent.clone(),
             held_ends: None,
+            foreign: coordinator.foreign_peers(),
             setup: setup(&options, &view, &coordinator),
         }
     })

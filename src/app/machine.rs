@@ -36,6 +36,8 @@ pub struct Machine {
     /// With [`WriterMode::Task`] nothing waits for another thread, so that a run in virtual time replays.
     pub writer: WriterMode,
     pub network: Arc<dyn Network>,
+    /// The limit of file descriptors; `None`: there is none.
+    pub open_files_max: Option<u64>,
     pub config: ConfigSource,
     pub notifiers: Notifiers,
     pub peer: PeerSource,
@@ -73,6 +75,7 @@ impl Machine {
             disk: None,
             writer: WriterMode::Thread,
             network: Arc::new(network::System),
+            open_files_max: None,
             config: Arc::new(config::load),
             notifiers: Arc::new(|_, config, context| integrations::build(config, context).map(Arc::from)),
             peer: Arc::new(|coordinator| coordinator.map_or_else(Peer::alone, Coordinator::peer)),

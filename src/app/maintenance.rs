@@ -6,8 +6,8 @@ use tokio::{sync::Mutex, task::JoinSet, time::MissedTickBehavior};
 
 use super::Opened;
 use crate::{
-    alert::Fingerprint,
-    alert_store::Alerts,
+    alert::{Entry, Fingerprint},
+    alert_store::{Alerts, copies_fire_until},
     api::Api,
     clock::Clock,
     dispatch::Dispatcher,
@@ -34,6 +34,7 @@ struct Janitor {
     dispatcher: Dispatcher,
     sweeper: Arc<Sweeper>,
     writer: WriterMode,
+    has_cluster: bool,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
 }
@@ -41,12 +42,8 @@ struct Janitor {
 impl Maintenance {
     pub fn new(opened: &Opened, api: &Arc<Api>, peer: Peer) -> Self {
         let state = &opened.state;
-        let sweeper = Sweeper::new(SweeperParts {
-            api: Arc::clone(api),
-            peer,
-            pauses: opened.pauses.clone(),
-            retention: opened.env.options.retention,
-        });
+        let sweeper =
+            Sweeper::new(SweeperParts { api: Arc::clone(api), peer, retention: opened.env.options.retention });
         let janitor = Arc::new(Janitor {
             clock: api.clock.clone(),
             alerts: Arc::clone(&state.alerts),
@@ -55,6 +52,7 @@ impl Maintenance {
             keeper: state.keeper.clone(),
             dispatcher: api.dispatcher.clone(),
             sweeper,
+            has_cluster: opened.coordinator.is_some(),
             writer: opened.env.machine.writer,
             snapshots: Mutex::default(),
         });
@@ -64,7 +62,7 @@ impl Maintenance {
     pub fn start(&self, opened: &Opened) {
         let (options, janitor, mut tasks) = (&opened.env.options, &self.janitor, self.tasks.lock());
         if opened.coordinator.is_none() {
-            tasks.spawn(opened.pauses.clone().keep_beating());
+            tasks.spawn(janitor.alerts.pauses().clone().keep_beating());
         }
         tasks.spawn(Arc::clone(&janitor.sweeper).run());
         let worker = Arc::clone(janitor);
@@ -106,10 +104,14 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 }
 
 impl Janitor {
-    /// Drops resolved alerts that neither a notification nor the sweep needs.
+    /// Drops resolved alerts that neither a notification, nor the sweep, nor a peer needs.
     fn collect_alerts(&self) {
-        let gone: Vec<Fingerprint> =
-            self.alerts.gc(self.clock.now(), &|entry| self.dispatcher.holds(entry) || self.sweeper.holds(entry));
+        let now = self.clock.now();
+        let ends_a_copy = |entry: &Entry| self.has_cluster && copies_fire_until(&entry.lock()) > Some(now);
+        let is_needed = |entry: &Entry| {
+            entry.may_fire(now) || ends_a_copy(entry) || self.dispatcher.holds(entry) || self.sweeper.holds(entry)
+        };
+        let gone: Vec<Fingerprint> = self.alerts.gc(now, &is_needed);
         self.keeper.remove(&gone);
         self.dispatcher.forget(&gone, |fingerprint| self.alerts.get(fingerprint));
         gone.into_iter().for_each(|fingerprint| self.silences.forget(fingerprint));

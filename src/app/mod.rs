@@ -126,7 +126,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     let supervisor = Supervisor::from_environment();
     let open_files_max = descriptors::raise();
 
-    let opened = Opened::new(options, Machine::system())?;
+    let opened = Opened::new(options, Machine { open_files_max, ..Machine::system() })?;
     let web = Web::bind(web_options(&opened.env.options, open_files_max)?).await?;
     let port = web.addresses().first().map_or(9093, std::net::SocketAddr::port);
     let external_url = external_url(opened.env.options.web.external_url.as_deref(), port)?.text;

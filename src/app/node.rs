@@ -56,7 +56,7 @@ impl Node {
         let plan = planner.plan(&loaded)?;
         let peer = (env.machine.peer)(opened.coordinator.as_ref());
         let dispatcher = Dispatcher::new(dispatcher_parts(&opened, &telemetry, peer.clone(), external_url), &plan);
-        let reloader = Reloader::new(planner, loaded, &state.alerts, &dispatcher);
+        let reloader = Reloader::new(planner, loaded, state, &dispatcher);
         refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
         let api = build_api(&opened, &telemetry, &reloader, dispatcher, external_url);
         let maintenance = Maintenance::new(&opened, &api, peer);
@@ -115,7 +115,8 @@ fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external
         nflog: Arc::clone(&opened.state.nflog),
         silences: Arc::clone(&opened.state.silences),
         peer,
-        pauses: opened.pauses.clone(),
+        alerts: Arc::clone(&opened.state.alerts),
+        open_files_max: env.machine.open_files_max,
         decisions: opened.decisions.clone(),
         events: telemetry.events.clone(),
         tracer: env.machine.tracer.clone(),

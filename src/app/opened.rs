@@ -9,7 +9,6 @@ use crate::{
     decision_log::{Decisions, Reader},
     dispatch::Dispatcher,
     outbox::Outbox,
-    replication::Pauses,
     server_flags::Options,
     storage::{Background, Disk, SmallFiles, Store, WriterMode},
 };
@@ -29,7 +28,6 @@ pub struct Opened {
     pub store: Store,
     pub(super) env: Env,
     pub(super) decisions: Decisions,
-    pub(super) pauses: Pauses,
     member: Option<Member>,
 }
 
@@ -71,9 +69,8 @@ impl Opened {
         let member = Member::open(&env, &store)?;
         let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
         let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
-        let (state, grace_periods) = State::open(&env, &name, &outbox, &store)?;
+        let state = State::open(&env, &name, &outbox, &store, &**store.disk())?;
         let decisions = Decisions::open(options.decisions, &name, store.disk(), clock, metrics, machine.writer);
-        let pauses = Pauses::new(clock, &state.alerts, &state.nflog, &state.keeper);
         let coordinator = options.cluster.as_ref().map(|cluster| {
             Coordinator::new(CoordinatorParts {
                 clock: clock.clone(),
@@ -81,13 +78,11 @@ impl Opened {
                 metrics: Arc::clone(metrics),
                 replica: state.replica(),
                 outbox,
-                grace_periods,
-                pauses: pauses.clone(),
                 decisions: Reader::new(decisions.clone(), &name, None),
                 peer_timeout: cluster.peer_timeout,
             })
         });
-        Ok(Opened { name, state, coordinator, store, env, decisions, pauses, member })
+        Ok(Opened { name, state, coordinator, store, env, decisions, member })
     }
 
     /// Does nothing when clustering is off.

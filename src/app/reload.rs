@@ -1,11 +1,19 @@
 //! Applies a configuration, at the start and on each reload. After any error the old configuration stays in effect.
 
-use std::{collections::HashMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
 
-use super::{BUILD, Env, Machine, Notifiers, Telemetry};
+use super::{BUILD, Env, Machine, Notifiers, State, Telemetry};
 use crate::{
     alert::text::format_go_duration,
     alert_store::Alerts,
@@ -165,7 +173,14 @@ fn build(receiver: &Receiver, context: &BuildContext, notifiers: &Notifiers) -> 
             index: config.index,
             source,
         })?;
-        Ok(Integration { kind: config.kind, index: config.index, send_resolved: config.send_resolved, notifier })
+        let timeout = config.settings.timeout();
+        Ok(Integration {
+            kind: config.kind,
+            index: config.index,
+            send_resolved: config.send_resolved,
+            timeout,
+            notifier,
+        })
     };
     receiver.integrations.iter().map(one).collect()
 }
@@ -175,17 +190,20 @@ pub(super) struct Reloader {
     planner: Planner,
     current: Arc<ArcSwap<Loaded>>,
     alerts: Arc<Alerts>,
+    config_hash: Arc<AtomicU64>,
     dispatcher: Dispatcher,
     /// One reload at a time.
     reloading: Mutex<()>,
 }
 
 impl Reloader {
-    pub fn new(planner: Planner, loaded: Loaded, alerts: &Arc<Alerts>, dispatcher: &Dispatcher) -> Self {
+    pub fn new(planner: Planner, loaded: Loaded, state: &State, dispatcher: &Dispatcher) -> Self {
+        state.config_hash.store(loaded.hash, Ordering::Relaxed);
         Reloader {
             planner,
             current: Arc::new(ArcSwap::from_pointee(loaded)),
-            alerts: Arc::clone(alerts),
+            alerts: Arc::clone(&state.alerts),
+            config_hash: Arc::clone(&state.config_hash),
             dispatcher: dispatcher.clone(),
             reloading: Mutex::default(),
         }
@@ -223,6 +241,7 @@ impl Reloader {
     fn replace(&self) -> Result<(), ReloadError> {
         let loaded = self.planner.load()?;
         let plan = self.planner.plan(&loaded)?;
+        self.config_hash.store(loaded.hash, Ordering::Relaxed);
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());
         Ok(())

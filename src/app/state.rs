@@ -1,16 +1,15 @@
 //! Opens the state that survives reloads and restarts: alerts, silences and the notification log.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicU64};
 
 use super::{Env, StartError};
 use crate::{
     alert_store::{Alerts, AlertsConfig},
-    coordination::GracePeriods,
     nflog::{Nflog, NflogConfig, Writer},
     outbox::Outbox,
     replication::{AlertKeeper, Replica},
     silence::{Dependencies, Silences, SilencesConfig},
-    storage::Store,
+    storage::{SmallFiles, Store},
 };
 
 pub struct State {
@@ -18,16 +17,19 @@ pub struct State {
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
     pub keeper: AlertKeeper,
+    /// See [`Replica::config_hash`].
+    pub config_hash: Arc<AtomicU64>,
 }
 
 impl State {
-    /// Reads everything from `store`. Also returns the grace periods of the restored alerts.
+    /// Reads everything from `store`.
     pub(super) fn open(
         env: &Env,
         node: &str,
         outbox: &Outbox,
         store: &Store,
-    ) -> Result<(Self, GracePeriods), StartError> {
+        files: &dyn SmallFiles,
+    ) -> Result<Self, StartError> {
         let Env { options, clock, machine, metrics, .. } = env;
         let silences = Silences::open(
             SilencesConfig {
@@ -52,16 +54,13 @@ impl State {
             clock.clone(),
             Arc::clone(metrics),
         )?;
-        let alerts = Arc::new(Alerts::new(AlertsConfig {
-            per_alertname_limit: options.per_alertname_limit,
-            retention: options.retention,
-        }));
+        let alerts = Arc::new(Alerts::new(
+            AlertsConfig { per_alertname_limit: options.per_alertname_limit, retention: options.retention },
+            clock,
+        ));
         let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
-        let now = clock.now();
-        let restored = keeper.load(&nflog, now)?;
-        let grace_periods = GracePeriods::of(&restored, now);
-        alerts.restore(restored, now);
-        Ok((State { alerts, silences, nflog, keeper }, grace_periods))
+        keeper.restore(&alerts, &nflog, files, clock.now())?;
+        Ok(State { alerts, silences, nflog, keeper, config_hash: Arc::default() })
     }
 
     /// The same, as peers see it.
@@ -72,6 +71,7 @@ impl State {
             nflog: Arc::clone(&self.nflog),
             alerts: Arc::clone(&self.alerts),
             keeper: self.keeper.clone(),
+            config_hash: Arc::clone(&self.config_hash),
         }
     }
 }

@@ -359,12 +359,19 @@ impl View {
     }
 
     /// What to add to this node's clock: the median of the members' offsets, or the lower of the two middle ones.
+    /// Nothing, if that is far off and no majority of the members agrees with it.
     #[must_use]
     pub fn clock_correction(&self) -> TimeDelta {
         let offset = |member: &Member| if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset };
         let mut offsets: Vec<_> = self.members.iter().filter_map(offset).collect();
         offsets.sort_unstable();
         let middle = offsets.len().saturating_sub(1) / 2;
-        offsets.get(middle).copied().unwrap_or_default()
+        let median = offsets.get(middle).copied().unwrap_or_default();
+        let agreeing = offsets.iter().filter(|offset| (**offset - median).abs() <= crate::clock::WRONG).count();
+        if median.abs() <= crate::clock::WRONG || 2 * agreeing > self.members.len() {
+            median
+        } else {
+            TimeDelta::zero()
+        }
     }
 }

@@ -299,6 +299,7 @@ impl Peers {
         }
         self.metrics.peers_joined_total.inc();
         tracing::info!(peer = &*identity.name, address = %identity.address, "peer joined");
+        self.on_replaced(&identity.name, identity.address, now);
     }
 
     pub fn on_down(&mut self, identity: &Identity, now: Instant) {
@@ -306,6 +307,9 @@ impl Peers {
         if let Some(peer) = self.get_mut(&identity.name).filter(|peer| peer.is_live()) {
             peer.status = Status::Down(now);
             tracing::warn!(peer = &*identity.name, address = %identity.address, "peer is down");
+        }
+        if self.live().any(|peer| peer.identity.address == identity.address) {
+            self.on_replaced(&identity.name, identity.address, now);
         }
     }
 
@@ -329,7 +333,7 @@ impl Peers {
         true
     }
 
-    /// An Alertmanager answers under this name at this address. A peer that had either and is down will not come back,
+    /// A process answers under this name at this address. A peer that had either and is down will not come back,
     /// so resolutions must not wait for it.
     pub fn on_replaced(&mut self, name: &str, address: SocketAddr, now: Instant) {
         for peer in self.by_name.values_mut().filter(|peer| matches!(peer.status, Status::Down(_))) {

@@ -18,6 +18,7 @@ use super::{
     records::Records,
 };
 use crate::{
+    alert_store::HOLD,
     clock::Clock,
     cluster::{self, View},
     notify::peer::{
@@ -35,8 +36,6 @@ const WINDOW: Duration = Duration::from_millis(2);
 const BATCH_MAX: usize = 512;
 /// The hold if a live peer did not answer.
 const HOLD_SHORT: Duration = Duration::from_secs(30);
-/// The hold if a peer is down: it may be receiving alerts that this side of a partition is not.
-const HOLD_LONG: Duration = Duration::from_secs(15 * 60);
 
 pub(super) struct Asker {
     clock: Clock,
@@ -89,7 +88,7 @@ impl Asker {
         self.waiting.lock().push(Waiting { question, answers });
         self.queued.notify_one();
         // Fails only at shutdown.
-        Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD_LONG }) })
+        Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD }) })
     }
 
     /// Sends one message and merges the answers.
@@ -103,11 +102,7 @@ impl Asker {
         let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), ASK_LIMIT);
         let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
         let now = self.clock.monotonic();
-        if now.saturating_duration_since(began) > ASK_LIMIT + ASK_LIMIT {
-            // The process was paused, so the answers are out of date.
-            asked.iter().for_each(|one| self.claims.lock().invalidate_question(one.key));
-        }
-        let hold = if self.membership.is_isolated(now) { HOLD_LONG } else { hold(&cluster.view(), &answered) };
+        let hold = if self.membership.is_isolated(now) { HOLD } else { hold(&cluster.view(), &answered) };
         for one in asked {
             // The attempt may have been cancelled.
             let _ = one.answers.send(Answers { hold });
@@ -186,11 +181,12 @@ impl Asker {
     }
 }
 
-/// How long to hold back "resolved" for alerts that merely expired.
+/// How long to hold back "resolved" for alerts that merely expired. A peer that is down may be receiving
+/// posts that this side of a partition is not.
 fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
     let others = || view.members.iter().filter(|member| !member.is_self);
     if others().any(|member| !member.is_live()) {
-        HOLD_LONG
+        HOLD
     } else if others().any(|member| !answered.contains(&member.name)) {
         HOLD_SHORT
     } else {

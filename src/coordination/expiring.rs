@@ -10,11 +10,10 @@ use super::{
 };
 use crate::{
     alert::Fingerprint,
-    clock::{Clock, Time, delta},
+    clock::{self, Clock, Time, delta},
     cluster::codec::Blob,
     notify::peer::Life,
     outbox::Kind,
-    replication::encode_alert,
 };
 
 /// How long before its end an alert is asked for.
@@ -23,20 +22,18 @@ const MARGIN: Duration = Duration::from_secs(5);
 const SCAN_MIN: Duration = Duration::from_secs(1);
 const SCAN_MAX: Duration = Duration::from_secs(10);
 const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// Alerts per request; the rest wait for the next scan.
+/// Alerts per request.
 const ASKED_MAX: usize = 4096;
-/// Smaller differences between ends are ignored.
-const LATER_BY: Duration = Duration::from_millis(500);
 
 pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<Records>) {
     let mut wait = SCAN_MIN;
     loop {
         tokio::time::sleep(wait).await;
         let (ending, next) = ending(&records, clock.now());
-        if !ending.is_empty() {
-            ask(&membership, &records, ending).await;
-        }
-        wait = next.clamp(SCAN_MIN, SCAN_MAX);
+        // Those that got no later end are asked for again, in case the answer was lost or a post comes just in time.
+        wait = if ending.is_empty() { next.clamp(SCAN_MIN, SCAN_MAX) } else { SCAN_MIN };
+        futures_util::future::join_all(ending.chunks(ASKED_MAX).map(|part| ask(&membership, &records, part.to_vec())))
+            .await;
     }
 }
 
@@ -50,7 +47,7 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
         let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
         if end > margin {
             next = next.min((end - margin).to_std().unwrap_or_default());
-        } else if ending.len() < ASKED_MAX {
+        } else {
             ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
         }
     }
@@ -76,18 +73,15 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
 
 /// The records of the listed alerts for which this node has newer information.
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
-    let later_by = i64::try_from(LATER_BY.as_millis()).unwrap_or(0);
+    let later_by = 2 * clock::TOLERANCE.num_milliseconds();
     let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {
         let entry = records.alerts().get(Fingerprint(*alert))?;
         let mark = mark_of(&entry, now);
         let ends_at = entry.lock().ends_at;
-        if records.is_in_grace_period(&entry) {
-            return None;
-        }
         let is_later = ends_at.is_none_or(|mine| mine.timestamp_millis() > end.saturating_add(later_by));
         let is_better = mark.period > *period
             || (mark.period == *period && (mark.state == Life::Ended || (mark.state == Life::Firing && is_later)));
-        is_better.then(|| Blob(encode_alert(&entry.alert()).into()))
+        is_better.then(|| records.share(&entry))
     });
     better.collect()
 }

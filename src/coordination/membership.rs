@@ -13,7 +13,10 @@ use super::{
 };
 use crate::{
     cluster::{Cluster, Member, View},
-    notify::peer::claims::{Name, Roster},
+    notify::peer::{
+        Position,
+        claims::{Name, Roster},
+    },
 };
 
 /// How long a peer is still asked after it was declared down.
@@ -65,6 +68,21 @@ impl Membership {
 
     pub fn roster(&self) -> Arc<Roster> {
         self.roster.load_full()
+    }
+
+    /// Beside Alertmanagers this node may have to go last (docs/mixed-cluster.md).
+    pub fn position(&self) -> Position {
+        let (roster, alertmanagers) = (self.roster.load(), self.alertmanagers.lock().len());
+        let before = roster.live.iter().filter(|name| **name < roster.me).count();
+        let others = roster.live.len().saturating_sub(1) + alertmanagers;
+        let down = || self.view().map_or(0, |view| view.all().iter().filter(|(member, _)| !member.is_live()).count());
+        let place = if alertmanagers > 0 { others + 1 + down() } else { before };
+        let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+        Position {
+            wait: self.peer_timeout.saturating_mul(count(place)),
+            peer_timeout: self.peer_timeout,
+            others: count(others),
+        }
     }
 
     pub fn live_peers(&self) -> Vec<String> {

@@ -7,6 +7,7 @@
 //! | `gate` | whether this node may notify yet |
 //! | `publish` | sends local changes |
 //! | `claims` | sends and receives claims |
+//! | `foreign` | peers with another configuration |
 //! | `records` | merges peers' records and finds those that peers lack; the cluster's `State` |
 //! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
 //! | `asking` | the question before each notification (docs/notifying.md) |
@@ -21,8 +22,8 @@ mod asking;
 mod claims;
 mod decision_queries;
 mod expiring;
+mod foreign;
 mod gate;
-mod grace_periods;
 mod membership;
 mod message;
 mod monitor;
@@ -41,12 +42,11 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use self::{
-    alertmanagers::Alertmanagers, answering::Answerer, asking::Asker, claims::SharedClaims, gate::Gate,
-    membership::Membership, monitor::Monitor, peer::ClusterPeer, publish::Publisher, records::Records,
+    alertmanagers::Alertmanagers, answering::Answerer, asking::Asker, claims::SharedClaims, foreign::Foreign,
+    gate::Gate, membership::Membership, monitor::Monitor, peer::ClusterPeer, publish::Publisher, records::Records,
     restart_state::SavedPeers,
 };
 pub use self::{
-    grace_periods::GracePeriods,
     reachability::{Reachability, SeenMember},
     restart_state::recall_correction,
 };
@@ -58,7 +58,7 @@ use crate::{
     metrics::Metrics,
     notify::{Peer, peer::Neighbours},
     outbox::Outbox,
-    replication::{Pauses, Replica},
+    replication::Replica,
     storage::SmallFiles,
 };
 
@@ -71,8 +71,6 @@ pub struct CoordinatorParts {
     pub replica: Replica,
     /// Receives the replica's local changes.
     pub outbox: Outbox,
-    pub grace_periods: GracePeriods,
-    pub pauses: Pauses,
     /// Answers peers' queries of the decision log.
     pub decisions: Reader,
     /// `--cluster.peer-timeout`.
@@ -101,19 +99,14 @@ impl Coordinator {
     pub fn new(parts: CoordinatorParts) -> Self {
         let clock = parts.clock;
         let membership = Arc::new(Membership::new(parts.peer_timeout));
-        let gate = Arc::new(Gate::new(clock.clone(), membership.clone()));
-        let publisher = Arc::new(Publisher::new(clock.clone(), parts.metrics, parts.outbox, membership.clone()));
+        let gate = Arc::new(Gate::new(clock.clone(), membership.clone(), parts.replica.alerts.pauses().clone()));
+        let (replica, foreign) = (Arc::new(parts.replica), Foreign::new(clock.clone(), parts.metrics.clone()));
+        let publisher =
+            Arc::new(Publisher::new(clock.clone(), parts.metrics, parts.outbox, replica.clone(), membership.clone()));
         // From the clock, so that sequence numbers keep rising across restarts.
         let first_seq = clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
         let claims = Arc::new(SharedClaims::new(membership.clone(), first_seq));
-        let records = Arc::new(Records::new(
-            clock.clone(),
-            parts.replica,
-            parts.grace_periods,
-            claims.clone(),
-            publisher.clone(),
-        ));
-        records.extend_alerts_after(&parts.pauses);
+        let records = Arc::new(Records::new(clock.clone(), replica, foreign, claims.clone(), publisher.clone()));
         let alertmanagers = Arc::new(Alertmanagers::new(membership.clone(), records.clone()));
         let asker = Arc::new(Asker::new(
             clock.clone(),
@@ -133,7 +126,6 @@ impl Coordinator {
         let monitor = Arc::new(Monitor {
             clock: clock.clone(),
             correction: parts.correction,
-            pauses: parts.pauses,
             membership: membership.clone(),
             claims: claims.clone(),
             records: records.clone(),
@@ -216,6 +208,12 @@ impl Coordinator {
         self.membership.cluster().map_or_else(Vec::new, |cluster| cluster.strangers().into())
     }
 
+    /// The peers whose alerts this node does not take, because they have another configuration.
+    #[must_use]
+    pub fn foreign_peers(&self) -> Vec<String> {
+        self.records.foreign.peers()
+    }
+
     /// Whether this node may notify.
     #[must_use]
     pub fn is_settled(&self) -> bool {
@@ -235,7 +233,7 @@ impl Coordinator {
 
     /// Sends pending changes and leaves the cluster. Call after the dispatcher has stopped.
     pub async fn leave(&self) {
-        self.publisher.flush();
+        self.publisher.hand_over();
         self.claims.flush();
         if let Some(cluster) = self.membership.cluster() {
             cluster.leave().await;

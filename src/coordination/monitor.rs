@@ -6,21 +6,16 @@ use chrono::TimeDelta;
 
 use super::{claims::SharedClaims, gate::Gate, membership::Membership, records::Records};
 use crate::{
-    clock::{Clock, Correction},
+    clock::{self, Clock, Correction},
     cluster::View,
-    replication::Pauses,
+    pauses,
 };
 
-/// The longest time between ticks. The cluster's tick normally comes sooner.
-const TICK_MAX: Duration = Duration::from_millis(750);
 const RENEWAL: Duration = Duration::from_secs(1);
-/// Smaller differences between clocks are not corrected.
-const CLOCK_NOISE: TimeDelta = TimeDelta::milliseconds(250);
 
 pub(super) struct Monitor {
     pub clock: Clock,
     pub correction: Correction,
-    pub pauses: Pauses,
     pub membership: Arc<Membership>,
     pub claims: Arc<SharedClaims>,
     pub records: Arc<Records>,
@@ -39,16 +34,12 @@ impl Monitor {
     pub async fn run_ticks(self: Arc<Self>) {
         let mut renewed = self.clock.monotonic();
         while let Some(cluster) = self.membership.cluster() {
-            let _ = tokio::time::timeout(TICK_MAX, cluster.tick()).await;
+            let _ = tokio::time::timeout(pauses::BEAT, cluster.tick()).await;
             let now = self.clock.monotonic();
-            self.pauses.beat();
-            if self.gate.tick(now) {
-                self.claims.lock().invalidate_questions();
-            }
+            self.records.alerts().pauses().beat();
             if now.saturating_duration_since(renewed) >= RENEWAL {
                 renewed = now;
                 self.claims.renew(now);
-                self.records.expire_grace_periods();
             }
             self.apply_view();
         }
@@ -71,13 +62,16 @@ impl Monitor {
 
     /// Follows the median of the members' clocks.
     fn correct_clock(&self, view: &View) {
-        // Keep the correction from before the restart until a peer's clock has been measured.
-        if !view.members.iter().any(|member| member.clock_offset.is_some()) {
+        // The correction from before the restart holds while the peers that it came from are looked for.
+        let is_measured = view.members.iter().any(|member| member.clock_offset.is_some());
+        if !is_measured
+            && (!view.settled || view.members.len() > 1 || self.membership.is_isolated(self.clock.monotonic()))
+        {
             return;
         }
         let (wanted, current) = (view.clock_correction(), self.correction.get());
-        let wanted = if wanted.abs() < CLOCK_NOISE { TimeDelta::zero() } else { wanted };
-        if wanted == current || ((wanted - current).abs() < CLOCK_NOISE && !wanted.is_zero()) {
+        let wanted = if wanted.abs() < clock::TOLERANCE { TimeDelta::zero() } else { wanted };
+        if wanted == current || ((wanted - current).abs() < clock::TOLERANCE && !wanted.is_zero()) {
             return;
         }
         tracing::warn!(

@@ -13,7 +13,7 @@ use crate::{
     clock::Clock,
     nflog::{LogKey, Writer},
     notify::peer::{
-        Answers, End, Neighbours, Others, Question,
+        Answers, End, Neighbours, Others, Position, Question,
         claims::{KeyId, Name, Phase},
     },
 };
@@ -71,8 +71,8 @@ impl Neighbours for ClusterPeer {
         // A claim relayed in an answer can arrive after the log entry that releases it.
         self.records.release_notified_claims(key);
         let (now, key) = (self.clock.monotonic(), KeyId::of(key));
-        if self.gate.was_paused(now) {
-            self.claims.lock().invalidate_question(key);
+        if let Some(woke_at) = self.records.alerts().pauses().woke_at() {
+            self.claims.lock().invalidate_question(key, woke_at);
         }
         let roster = self.membership.roster();
         let begins = self.claims.lock().begin(key, log_count, &roster, now);
@@ -80,6 +80,18 @@ impl Neighbours for ClusterPeer {
             component = "cluster", me = %roster.me, at = %self.clock.now(), ?key, log_count, begins, "checked claim"
         );
         begins
+    }
+
+    fn force(&self, key: &LogKey, log_count: u64, limit: Duration) {
+        self.claims.lock().force(KeyId::of(key), log_count, limit, self.clock.monotonic());
+    }
+
+    fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant> {
+        self.claims.lock().in_flight_until(KeyId::of(key), log_count, self.clock.monotonic())
+    }
+
+    fn position(&self) -> Position {
+        self.membership.position()
     }
 
     fn limit(&self, key: &LogKey) -> Option<Duration> {

@@ -18,7 +18,7 @@ use crate::{
     metrics::Metrics,
     nflog::AlertHash,
     outbox::{Delta, Kind, Outbox},
-    replication::encode_alert,
+    replication::Replica,
 };
 
 /// Changes taken out of the outbox in one go.
@@ -31,6 +31,7 @@ pub(super) struct Publisher {
     clock: Clock,
     metrics: Arc<Metrics>,
     outbox: Outbox,
+    replica: Arc<Replica>,
     membership: Arc<Membership>,
     waiting: Mutex<Waiting>,
 }
@@ -64,8 +65,14 @@ impl Summary {
 }
 
 impl Publisher {
-    pub fn new(clock: Clock, metrics: Arc<Metrics>, outbox: Outbox, membership: Arc<Membership>) -> Self {
-        Publisher { clock, metrics, outbox, membership, waiting: Mutex::default() }
+    pub fn new(
+        clock: Clock,
+        metrics: Arc<Metrics>,
+        outbox: Outbox,
+        replica: Arc<Replica>,
+        membership: Arc<Membership>,
+    ) -> Self {
+        Publisher { clock, metrics, outbox, replica, membership, waiting: Mutex::default() }
     }
 
     pub async fn run(self: Arc<Self>) {
@@ -85,9 +92,15 @@ impl Publisher {
         }
     }
 
-    /// Sends everything, including delayed alerts.
-    pub fn flush(&self) {
+    /// Before this node leaves: sends everything that waits, and the ends that only refreshes have moved.
+    pub fn hand_over(&self) {
         self.publish(true);
+        let (now, has_peers) = (self.clock.now(), !self.membership.live_peers().is_empty());
+        let is_refreshed = |entry: &&Arc<Entry>| {
+            let alert = entry.lock();
+            has_peers && !alert.resolved_at(now) && alert.updated_at > alert.accepted_at
+        };
+        self.replica.alerts.snapshot().iter().filter(is_refreshed).for_each(|entry| self.broadcast_alert(entry));
     }
 
     /// Cancels the delayed send of an alert that a peer has sent in the same state.
@@ -152,7 +165,7 @@ impl Publisher {
     }
 
     fn broadcast_alert(&self, entry: &Entry) {
-        self.broadcast(Kind::Alert, &entry.fingerprint().0.to_be_bytes(), encode_alert(&entry.alert()));
+        self.broadcast(Kind::Alert, &entry.fingerprint().0.to_be_bytes(), self.replica.share(entry));
     }
 
     fn broadcast(&self, kind: Kind, key: &[u8], record: Vec<u8>) {

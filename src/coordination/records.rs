@@ -6,38 +6,35 @@ use std::{
 };
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 
 use super::{
-    GracePeriods,
     claims::SharedClaims,
+    foreign::Foreign,
     message::{self, Answer, Ask, kind, kind_number},
     publish::Publisher,
 };
 use crate::{
     alert::{Entry, Fingerprint},
     alert_store::Alerts,
-    clock::{Clock, Time, delta},
+    clock::{self, Clock, Time, delta},
     cluster::{self, Digest, Merge, codec::Blob},
     dispatch::Dispatcher,
     nflog::{LogEntry, LogKey, Nflog, Writer},
     notify::peer::{Life, Mark, claims::KeyId},
     outbox::Kind,
-    replication::{Merged, Pauses, Replica, decode_alert, encode_alert},
+    replication::{Merged, Replica},
     silence::Silences,
 };
 
 /// Silences changed within this time may not have reached all peers.
 const RECENT_SILENCE: Duration = Duration::from_secs(60);
-/// Allows for uncorrected clock skew and network delay.
-const CLOCKS_DIFFER: Duration = Duration::from_secs(1);
 /// The most silences in one answer.
 const SILENCES_MAX: usize = 256;
 
 pub(super) struct Records {
     clock: Clock,
-    replica: Replica,
-    grace_periods: Mutex<GracePeriods>,
+    replica: Arc<Replica>,
+    pub foreign: Foreign,
     claims: Arc<SharedClaims>,
     publisher: Arc<Publisher>,
     /// Set late, because the dispatcher is built from the coordinator's `Peer`.
@@ -64,15 +61,18 @@ impl cluster::State for Records {
 
     fn missing(&self, number: cluster::Kind, theirs: &Digest) -> Vec<Bytes> {
         let Some(kind) = kind(number) else { return Vec::new() };
-        self.replica
-            .missing(kind, theirs, self.clock.now(), &|alert, ends_at| self.grace_periods.lock().holds(alert, ends_at))
+        self.replica.missing(kind, theirs, self.clock.now())
     }
 
     fn merge(&self, number: cluster::Kind, record: &[u8], from: &str) -> Merge {
         let Some(kind) = kind(number) else { return Merge::Unreadable };
         match self.apply(kind, record) {
-            Some(true) => Merge::Changed,
-            Some(false) => Merge::Known,
+            Some(Merged::Known) => Merge::Known,
+            Some(Merged::Foreign) => {
+                self.foreign.note(from);
+                Merge::Known
+            }
+            Some(_) => Merge::Changed,
             None => {
                 tracing::warn!(component = "cluster", from, ?kind, "cannot decode a peer's record");
                 Merge::Unreadable
@@ -91,19 +91,12 @@ impl cluster::State for Records {
 impl Records {
     pub fn new(
         clock: Clock,
-        replica: Replica,
-        grace_periods: GracePeriods,
+        replica: Arc<Replica>,
+        foreign: Foreign,
         claims: Arc<SharedClaims>,
         publisher: Arc<Publisher>,
     ) -> Self {
-        Records {
-            clock,
-            replica,
-            grace_periods: Mutex::new(grace_periods),
-            claims,
-            publisher,
-            dispatcher: OnceLock::new(),
-        }
+        Records { clock, replica, foreign, claims, publisher, dispatcher: OnceLock::new() }
     }
 
     pub fn set_dispatcher(&self, dispatcher: Dispatcher) {
@@ -125,23 +118,9 @@ impl Records {
         self.replica.nflog.peek(key)
     }
 
-    /// Tracks the grace periods of alerts that expire while the process is paused.
-    pub fn extend_alerts_after(self: &Arc<Self>, pauses: &Pauses) {
-        let records = Arc::downgrade(self);
-        pauses.on_grace(move |alerts, now| {
-            if let Some(records) = records.upgrade() {
-                records.grace_periods.lock().add(alerts, now);
-            }
-        });
-    }
-
-    pub fn is_in_grace_period(&self, entry: &Entry) -> bool {
-        let grace_periods = self.grace_periods.lock();
-        !grace_periods.is_empty() && grace_periods.holds(entry.fingerprint(), entry.lock().ends_at)
-    }
-
-    pub fn expire_grace_periods(&self) {
-        self.grace_periods.lock().expire(self.clock.now());
+    /// The record of an alert, for peers.
+    pub fn share(&self, entry: &Entry) -> Blob {
+        Blob(self.replica.share(entry).into())
     }
 
     /// Merges the records that came with an answer.
@@ -154,48 +133,27 @@ impl Records {
         }
     }
 
-    /// Merges a peer's record and informs the parts concerned. Returns whether it changed anything; `None` if
-    /// malformed.
-    pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<bool> {
-        if kind == Kind::Alert {
-            self.end_grace_period(record);
-        }
-        match self.replica.merge(kind, record, self.clock.now()).ok()? {
-            Merged::Known => Some(false),
-            Merged::Silence => Some(true),
-            Merged::Log(key) => {
-                self.on_log_entry(&key);
-                Some(true)
-            }
+    /// Merges a peer's record and informs the parts concerned. `None` if it is malformed.
+    pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
+        let merged = self.replica.merge(kind, record, self.clock.now()).ok()?;
+        match &merged {
+            Merged::Known | Merged::Silence | Merged::Foreign => {}
+            Merged::Log(key) => self.on_log_entry(key),
             Merged::Alert(entry, change) => {
-                self.publisher.on_received(&entry);
+                self.publisher.on_received(entry);
                 if let Some(dispatcher) = self.dispatcher.get() {
-                    dispatcher.observe(&[(entry, change)]);
+                    dispatcher.observe(&[(Arc::clone(entry), *change)]);
                 }
-                Some(true)
             }
         }
-    }
-
-    fn end_grace_period(&self, record: &[u8]) {
-        let mut grace_periods = self.grace_periods.lock();
-        if !grace_periods.is_empty()
-            && let Ok(alert) = decode_alert(record)
-        {
-            grace_periods.end_for_record(&alert, &self.replica.alerts);
-        }
+        Some(merged)
     }
 
     fn on_log_entry(&self, key: &LogKey) {
-        // Do not hold this lock while reading the log.
-        let has_grace_periods = !self.grace_periods.lock().is_empty();
         if let Some(entry) = self.replica.nflog.peek(key) {
             self.release_claims(key, &entry);
             if let Some(dispatcher) = self.dispatcher.get() {
                 dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
-            }
-            if has_grace_periods {
-                self.grace_periods.lock().end_for_resolved(&entry, &self.replica.alerts);
             }
         }
         self.wake_group(key);
@@ -211,14 +169,15 @@ impl Records {
     fn release_claims(&self, key: &LogKey, entry: &LogEntry) {
         let (now, monotonic) = (self.clock.now(), self.clock.monotonic());
         self.claims.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
-            let began = self.replica.alerts.earliest_sent(began);
-            let began = now - delta(monotonic.saturating_duration_since(began) + CLOCKS_DIFFER);
+            let began = self.replica.alerts.pauses().earliest_sent(began);
+            // Both clocks may be off, and the claim took time to get here.
+            let began = now - delta(monotonic.saturating_duration_since(began)) - clock::TOLERANCE * 4;
             entry.has_notification_by(Writer::named(holder), began)
         });
     }
 
     fn digest_of(&self, kind: Kind) -> Digest {
-        self.replica.digest(kind, self.clock.now(), &|alert, ends_at| self.grace_periods.lock().holds(alert, ends_at))
+        self.replica.digest(kind, self.clock.now())
     }
 
     /// A hash of all silences.
@@ -229,29 +188,20 @@ impl Records {
     /// The silences to send to a peer whose hash differs.
     pub fn recent_silences(&self) -> Vec<Bytes> {
         let horizon = self.clock.now() - delta(RECENT_SILENCE);
-        let recent = self.replica.silences.all().into_iter().filter(|silence| silence.updated_at > horizon);
-        recent.take(SILENCES_MAX).map(|silence| Silences::encode(&silence).into()).collect()
+        let mut recent = self.replica.silences.all();
+        recent.retain(|silence| silence.updated_at > horizon);
+        recent.sort_unstable_by_key(|silence| std::cmp::Reverse(silence.updated_at));
+        recent.iter().take(SILENCES_MAX).map(|silence| Silences::encode(silence).into()).collect()
     }
 
     /// The alerts of the group that the asker lacks, or has wrong.
     pub fn alerts_for(&self, ask: &Ask, key: &LogKey) -> Vec<Blob> {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
-        let mut marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
-        {
-            // Grace periods are not replicated.
-            let grace_periods = self.grace_periods.lock();
-            if !grace_periods.is_empty() {
-                for (mark, entry) in marks.iter_mut().zip(&entries) {
-                    if grace_periods.holds(mark.alert, entry.lock().ends_at) {
-                        mark.state = Life::Expired;
-                    }
-                }
-            }
-        }
+        let marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
         let lacking = ask.alerts.lacking(&marks);
         let sent = marks.iter().zip(&entries).filter(|(mark, _)| mark.state != Life::Expired && lacking(mark));
-        sent.map(|(_, entry)| Blob(encode_alert(&entry.alert()).into())).collect()
+        sent.map(|(_, entry)| self.share(entry)).collect()
     }
 
     /// The group's local alerts, and those that the asker lists.

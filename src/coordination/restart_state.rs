@@ -1,7 +1,7 @@
 //! State that survives a restart, for the time until a peer is reached.
 //!
 //! *The clock correction.* A node whose clock is ahead would treat firing alerts as expired. Only a backward correction
-//! is saved: if the clock was fixed meanwhile, deadlines are late, but no firing alert is reported as resolved.
+//! of minutes is restored: if the clock was fixed meanwhile, deadlines are late, but no firing alert is reported as resolved.
 //!
 //! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
 //! refreshes (docs/notifying.md).
@@ -11,7 +11,11 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use chrono::TimeDelta;
 use tokio::time::Instant;
 
-use crate::{clock::Correction, cluster::View, storage::SmallFiles};
+use crate::{
+    clock::{self, Correction},
+    cluster::View,
+    storage::SmallFiles,
+};
 
 /// Where the data directory keeps the correction, in milliseconds.
 const FILE: &str = "carillon.clock";
@@ -21,8 +25,6 @@ const PEERS_FILE: &str = "carillon.peers";
 const PEERS_MAX: usize = 1000;
 /// Saved peers are given up after this time (the default of `--cluster.reconnect-timeout`).
 const GONE_AFTER: Duration = Duration::from_secs(6 * 3600);
-/// A larger saved correction means that the file is corrupt.
-const MAX: TimeDelta = TimeDelta::days(366);
 
 /// Restores the saved clock correction and saves future changes. An unreadable file means no correction.
 pub fn recall_correction(correction: &Correction, disk: Arc<dyn SmallFiles>) {
@@ -38,7 +40,7 @@ pub fn recall_correction(correction: &Correction, disk: Arc<dyn SmallFiles>) {
 fn parse(bytes: &[u8]) -> Option<TimeDelta> {
     let millis: i64 = std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()?;
     let saved = TimeDelta::try_milliseconds(millis)?;
-    (saved <= TimeDelta::zero() && saved >= -MAX).then_some(saved)
+    (saved <= TimeDelta::zero() && saved >= -clock::WRONG).then_some(saved)
 }
 
 fn save(disk: &dyn SmallFiles, correction: TimeDelta) {

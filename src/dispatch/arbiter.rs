@@ -1,30 +1,29 @@
-//! Decides whether this node sends a notification now, and with which content ("Order" in docs/notifying.md).
-//!
-//! Settling, claims, positions and the rounds of asking the peers are all behind [`Arbiter::may_notify`]. Without a cluster
-//! it returns at once.
+//! The way of one notification from due to sent ("Order" in docs/notifying.md): settle, wait for this node's turn, ask the
+//! peers, claim. The floor ends all of that when an Alertmanager would have sent. Without a cluster nothing here waits.
 
 use std::{sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     DispatcherParts,
     attempt::{Attempt, NotDue, Target, Wait, WaitReason},
-    content::{Batch, Content},
+    content::{Batch, Content, Holds},
     delivery::Deliveries,
     flush_times, log_notes, report,
     views::HeldEnds,
 };
 use crate::{
+    alert_store::{Alerts, HOLD},
     clock::{Clock, Time, delta},
     nflog::Nflog,
     notify::{
         Peer, Reason,
         decide::{Decision, Situation, decide},
-        peer::{End, Question},
+        peer::{End, Question, claims::OVERDUE},
+        retry::ATTEMPT_LIMIT,
     },
-    replication::Pauses,
     silence::Silences,
 };
 
@@ -38,7 +37,7 @@ pub(super) struct Arbiter {
     clock: Clock,
     started_at: Time,
     peer: Peer,
-    pauses: Pauses,
+    alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
     silences: Arc<Silences>,
     external_url: Arc<str>,
@@ -53,7 +52,7 @@ pub(super) enum Verdict {
     Wait(Wait),
 }
 
-/// The right to send one request, for a time that the peers know.
+/// The right to send one request.
 pub(super) struct Permit {
     peer: Peer,
     limit: Duration,
@@ -65,7 +64,7 @@ impl Arbiter {
             clock: parts.clock.clone(),
             started_at: parts.clock.now(),
             peer: parts.peer.clone(),
-            pauses: parts.pauses.clone(),
+            alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),
             silences: parts.silences.clone(),
             external_url: parts.external_url.clone(),
@@ -73,67 +72,131 @@ impl Arbiter {
         }
     }
 
-    /// Asks the peers, merges what they know, and claims the key if a notification is still due.
+    /// Whether to send now, and what: by agreement with the peers, or else by the floor.
     pub async fn may_notify(&self, attempt: &mut Attempt) -> Verdict {
-        let has_waited = self.peer.settle().await;
-        let prepared = attempt.prepared.take().filter(|_| !has_waited);
-        let Attempt { ref target, since, retry_at, .. } = *attempt;
-        let Some(mut content) = prepared.or_else(|| self.content_now(target, Duration::ZERO)) else {
+        if self.peer.is_alone() {
+            return self.agree(attempt).await;
+        }
+        loop {
+            self.raise_floor(attempt);
+            let floor = attempt.floor.at();
+            // An attempt that begins at its floor, such as one that slept until then, may still ask once.
+            let agreed = timeout_at(floor.max(self.clock.monotonic() + 2 * PAUSE), self.agree(attempt)).await;
+            self.raise_floor(attempt);
+            let (floor, now) = (attempt.floor.at(), self.clock.monotonic());
+            match agreed {
+                Ok(Verdict::Wait(wait)) if now < floor => {
+                    return Verdict::Wait(Wait { until: wait.until.min(floor), ..wait });
+                }
+                Err(_) if now < floor => self.peer.end(&attempt.target.key, End::SteppedBack),
+                Ok(Verdict::Wait(_)) | Err(_) => return self.force(attempt).await,
+                Ok(verdict) => return verdict,
+            }
+        }
+    }
+
+    /// Tells the floor of the few things that come before it.
+    fn raise_floor(&self, attempt: &mut Attempt) {
+        let key = &attempt.target.key;
+        if let Some(until) = self.peer.in_flight_until(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count)) {
+            attempt.floor.in_flight(until);
+        }
+        if let Some(at) = self.alerts.pauses().woke_at() {
+            attempt.floor.woke(at);
+        }
+    }
+
+    /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so those are held.
+    async fn force(&self, attempt: &mut Attempt) -> Verdict {
+        let Some(content) = self.content_now(&attempt.target, HOLD) else { return Verdict::NotDue(NotDue::default()) };
+        if content.reason.is_none() {
+            return self.nothing_to_send(attempt, content);
+        }
+        if let Err(wait) = self.admit(attempt, &content).await {
+            return Verdict::Wait(wait);
+        }
+        self.peer.force(&attempt.target.key, content.log_count(), self.believed(attempt, &content));
+        attempt.is_forced = true;
+        Verdict::Go(content, self.permit(attempt))
+    }
+
+    /// Asks the peers, merges what they know, and claims the key if a notification is still due.
+    async fn agree(&self, attempt: &mut Attempt) -> Verdict {
+        let prepared = attempt.prepared.take();
+        if let (Some(content), false) = (&prepared, self.peer.is_settled()) {
+            self.deliveries.postpone(&attempt.target.key, content);
+        }
+        // A starved node never settles for long, and can still ask.
+        let settled = timeout_at(attempt.floor.asks_at(), self.peer.settle()).await;
+        attempt.is_forced |= settled.is_err();
+        let has_waited = settled.unwrap_or(true);
+        let Attempt { since, retry_at, .. } = *attempt;
+        let prepared = prepared.filter(|_| !has_waited);
+        let Some(mut content) = prepared.or_else(|| self.content_now(&attempt.target, Duration::ZERO)) else {
             return Verdict::NotDue(NotDue::default());
         };
         let (mut asked, mut rounds) = (false, 0);
-        let (until, reason) = loop {
-            let base = retry_at.unwrap_or_else(|| self.first_base(target, &content, since));
-            let others = self.peer.others(&target.key, content.log_count(), base);
+        let wait = loop {
+            let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, since));
+            if base > since && retry_at.is_none() {
+                attempt.floor.not_before(base + self.peer.position().wait);
+            }
+            let key = &attempt.target.key;
+            let mut others = self.peer.others(key, content.log_count(), base);
+            others.turn = others.turn.min(attempt.floor.moment());
             let now = self.clock.monotonic();
+            let wait = |until, reason| Wait { until, reason };
             match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {
-                Decision::Skip => return self.nothing_to_send(content),
-                Decision::Wait(until) if others.claim_until == Some(until) => break (until, WaitReason::Claimed),
-                Decision::Wait(until) if retry_at == Some(until) => break (until, WaitReason::BackOff),
-                Decision::Wait(until) => break (until, WaitReason::Position),
-                Decision::Send if self.peer.begin(&target.key, content.log_count()) => {
-                    return Verdict::Go(content, Permit { peer: self.peer.clone(), limit: self.limit(attempt) });
+                Decision::Skip => return self.nothing_to_send(attempt, content),
+                Decision::Wait(until) if others.claim_until == Some(until) => break wait(until, WaitReason::Claimed),
+                Decision::Wait(until) if retry_at == Some(until) => break wait(until, WaitReason::BackOff),
+                Decision::Wait(until) => break wait(until, WaitReason::Position),
+                Decision::Send if self.peer.begin(key, content.log_count()) => {
+                    return Verdict::Go(content, self.permit(attempt));
                 }
                 // A peer got there first. The next pass finds its claim, or asks again.
                 Decision::Send if rounds < ROUNDS_MAX => {
-                    self.peer.end(&target.key, End::SteppedBack);
+                    self.peer.end(key, End::SteppedBack);
                     asked = false;
                 }
-                Decision::Send => break (now + PAUSE, WaitReason::Claimed),
+                Decision::Send => break wait(now + PAUSE, WaitReason::Claimed),
                 Decision::Ask => {
                     if rounds == 0
-                        && let Err(until) = self.admit(target, &content).await
+                        && let Err(wait) = self.admit(attempt, &content).await
                     {
-                        break (until, WaitReason::BackOff);
+                        break wait;
                     }
                     (asked, rounds) = (true, rounds + 1);
                     if self.peer.is_alone() {
                         continue;
                     }
                     let answers = report::asking_span().enter(self.peer.ask(|| self.question(attempt, &content))).await;
-                    match self.content_now(target, answers.hold) {
+                    match self.content_now(&attempt.target, answers.hold) {
                         Some(merged) => content = merged,
                         None => return Verdict::NotDue(NotDue::default()),
                     }
                 }
             }
         };
-        self.deliveries.postpone(&target.key, &content);
-        Verdict::Wait(Wait { until, reason })
+        self.deliveries.postpone(&attempt.target.key, &content);
+        Verdict::Wait(wait)
     }
 
-    /// Asks a paced integration for room in its next message. Fails with the instant at which to ask again.
-    async fn admit(&self, target: &Target, content: &Content) -> Result<(), Instant> {
-        let notifier = &target.integration.notifier;
-        if !notifier.is_paced() || content.log_only {
+    /// Asks a paced integration for room in its next message.
+    async fn admit(&self, attempt: &mut Attempt, content: &Content) -> Result<(), Wait> {
+        let Target { integration, key, .. } = &attempt.target;
+        if !integration.notifier.is_paced() || content.log_only {
             return Ok(());
         }
         // Unreachable peers keep their share of the rate: they may be sending behind a partition.
-        let nodes =
-            self.peer.order(&target.key, content.log_count()).len().max(1) + self.peer.unreachable_peers().len();
-        let admitted = notifier.admit(&content.notification, nodes).await;
+        let nodes = self.peer.order(key, content.log_count()).len().max(1) + self.peer.unreachable_peers().len();
+        let Err(until) = integration.notifier.admit(&content.notification, nodes, attempt.failures > 0).await else {
+            return Ok(());
+        };
         // The wait may take minutes. Alerts that resolve meanwhile have to stay due, also after a restart.
-        admitted.inspect_err(|_| log_notes::missed(&self.nflog, &target.key, content.firing(), self.clock.now()))
+        log_notes::missed(&self.nflog, key, content.firing(), self.clock.now());
+        attempt.floor.not_before(until);
+        Err(Wait { until, reason: WaitReason::BackOff })
     }
 
     /// The instant from which positions count. A node that has just started lacks some alerts, so it may start a group
@@ -151,8 +214,9 @@ impl Arbiter {
         since + (flush - due_at).to_std().unwrap_or_default()
     }
 
-    fn nothing_to_send(&self, content: Content) -> Verdict {
+    fn nothing_to_send(&self, attempt: &mut Attempt, content: Content) -> Verdict {
         if let Some(until) = content.ends_wait_until {
+            attempt.floor.in_flight(until);
             return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
         }
         let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.unreachable_peers() });
@@ -167,31 +231,51 @@ impl Arbiter {
             group: group.fingerprint,
             seen: content.seen.clone(),
             alerts: group.lock().marks(content.seen.as_deref(), self.clock.now()),
-            limit: self.limit(attempt),
+            limit: self.believed(attempt, content),
         }
     }
 
-    fn limit(&self, attempt: &Attempt) -> Duration {
-        attempt.limit.max(self.peer.limit(&attempt.target.key).unwrap_or_default())
+    /// After how long this node cuts its request off. The limit doubles with each such attempt, for a receiver that is merely
+    /// slow; one that is known to be faster gets no longer than Alertmanager would give it.
+    fn permit(&self, attempt: &Attempt) -> Permit {
+        let Target { integration, route, key, .. } = &attempt.target;
+        let doubled = attempt.limit.max(self.peer.limit(key).unwrap_or_default());
+        let plausible = integration.pace.lock().plausible();
+        let limit =
+            plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
+        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + PAUSE) }
     }
 
-    /// `None` if the group was removed. An expired alert counts as firing for `hold` after its end.
+    /// The limit of the claim, which peers believe for [`OVERDUE`] longer. They take a new firing over when the receiver has
+    /// had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a duplicate.
+    fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
+        let (integration, limit) = (&attempt.target.integration, self.permit(attempt).limit);
+        let is_page = matches!(content.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded));
+        let plausible = integration.pace.lock().plausible().filter(|_| is_page && !integration.notifier.is_paced());
+        let least = self.peer.position().peer_timeout.max(integration.timeout);
+        plausible.map_or(limit, |time| time.max(least).saturating_sub(OVERDUE).min(limit))
+    }
+
+    /// `None` if the group was removed. An expired alert is held for `hold` after its end.
     fn content_now(&self, target: &Target, hold: Duration) -> Option<Content> {
-        let (key, now) = (&target.key, self.clock.now());
-        let mut batch = Batch::fresh(&target.group, &self.silences, now, hold)?;
-        let instant = self.clock.monotonic();
-        for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
-            fact.updated_at = self.pauses.earliest_sent(fact.updated_at, (now, instant));
+        let (key, own) = (&target.key, self.alerts.doubts());
+        let (now, instant) = (self.clock.now(), self.clock.monotonic());
+        let mut batch = Batch::fresh(&target.group, &self.silences, now, Holds { own, for_peers: hold })?;
+        if self.alerts.pauses().woke_at().is_some() {
+            for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
+                let handled = instant.checked_sub((now - fact.updated_at).to_std().unwrap_or_default());
+                fact.updated_at -=
+                    handled.map(|at| delta(at - self.alerts.pauses().earliest_sent(at))).unwrap_or_default();
+            }
         }
         let seen = self.nflog.peek(key);
         self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.log_count));
         let wait = self.peer.ends_wait_until(key);
-        let left_out = if wait.is_some() { batch.leave_out_ends() } else { Vec::new() };
+        let left_out = if wait.is_some() { batch.leave_out_ends(seen.as_deref()) } else { Vec::new() };
         let wait = wait.filter(|_| !left_out.is_empty());
         self.deliveries.set_holds_ends(key, wait.is_some());
-        // They may wait for a minute, and must survive a restart.
-        log_notes::ends(&self.nflog, key, seen.as_deref(), &left_out);
-        log_notes::missed(&self.nflog, key, left_out.iter().filter(|fact| fact.was_due).map(|fact| fact.hash), now);
+        // Whatever fires after these ends is another firing, also after a restart.
+        log_notes::ends(&self.nflog, key, seen.as_deref(), &[left_out, batch.ends_held_for_peers(own)].concat());
         let mut content = batch.content(&target.integration, seen, &self.silences, &self.external_url);
         content.ends_wait_until = wait;
         Some(content)
@@ -204,9 +288,9 @@ impl Permit {
         self.limit
     }
 
-    /// Raises the limit, so that the peers wait longer too.
+    /// The receiver has the whole message: raises the limit, so that the peers wait longer too.
     pub fn extend(&mut self, target: &Target, limit: Duration) {
-        self.limit = limit;
+        self.limit = self.limit.max(limit);
         self.peer.extend(&target.key, limit);
     }
 }

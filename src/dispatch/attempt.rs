@@ -14,7 +14,7 @@ use super::{
 use crate::{
     clock::Time,
     nflog::{AlertHash, LogEntry, LogKey},
-    notify::{FailureReason, NotifyError, Reason, Receipt, peer::Failing},
+    notify::{FailureReason, NotifyError, Reason, Receipt, floor::Floor, peer::Failing},
     silence::SilenceId,
     trace::{self, Span},
 };
@@ -38,6 +38,9 @@ pub(super) struct Attempt {
     pub retry_at: Option<Instant>,
     /// The time limit of the request, unless a peer has announced a longer one.
     pub limit: Duration,
+    pub floor: Floor,
+    /// The floor has started it, or has let it send.
+    pub is_forced: bool,
     /// The trace of the flush that found the notification due.
     pub trace: Option<trace::Context>,
     /// Keeps the span of that flush open, if the flush started this attempt itself.

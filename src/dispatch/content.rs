@@ -8,10 +8,12 @@ use tokio::time::Instant;
 use super::{
     flush_times,
     group::{Group, GroupState},
+    members::Member,
     plan::{IntegrationInfo, RouteInfo},
 };
 use crate::{
-    alert::{Alert, Entry, Fingerprint, Labels},
+    alert::{Alert, Fingerprint, Labels},
+    alert_store::Doubts,
     clock::{Time, delta},
     nflog::{AlertHash, Delivered, End, LastStatus, LogEntry, Note},
     notify::{
@@ -30,6 +32,8 @@ pub(super) struct Evaluation {
     pub suppressed: Suppressed,
     /// Names of the time intervals that mute the route.
     pub muted_by: Vec<Arc<str>>,
+    /// When the first grace period ends that keeps an alert back: its own, or that of an expired source that inhibits it.
+    pub grace_until: Option<Time>,
 }
 
 /// The unmuted alerts of a group at one moment, in the order of notifications.
@@ -44,8 +48,22 @@ pub(super) struct Batch {
     /// Parallel to `alerts`, as is `fingerprints`.
     facts: Vec<Fact>,
     fingerprints: Vec<Fingerprint>,
-    /// How long after its end an expired alert still counts as firing.
     hold: Duration,
+}
+
+/// Which expired alerts are not taken for resolved yet.
+#[derive(Clone, Copy)]
+pub(super) struct Holds {
+    /// Because of posts that this node may have missed.
+    pub own: Doubts,
+    /// For this long after their end, because a peer may have later posts.
+    pub for_peers: Duration,
+}
+
+/// The state of a member at `now`, but for the mute stages.
+pub(super) fn fact_of(member: &Member, alert: &Alert, doubts: Doubts, now: Time) -> Fact {
+    let unconfirmed = member.entry.unconfirmed_until().is_some_and(|until| now < until);
+    Fact { unconfirmed, held: doubts.hold(&member.entry, alert, now), ..Fact::of(alert, member.hash, now) }
 }
 
 /// One notification, ready to be sent.
@@ -60,7 +78,7 @@ pub(super) struct Content {
     pub seen: Option<Arc<LogEntry>>,
     /// Resolved alerts were left out because of an orphaned request, and may be sent from this instant.
     pub ends_wait_until: Option<Instant>,
-    /// Expired alerts count as firing because peers did not answer. The first of them is notified as resolved at this
+    /// Expired alerts are held because peers did not answer. The first of them is notified as resolved at this
     /// time at the latest.
     pub held_until: Option<Time>,
     due: Time,
@@ -80,8 +98,8 @@ pub(super) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
 }
 
 /// Runs the mute stages over the group, and stores the result in each member.
-pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -> Evaluation {
-    let mut suppressed = Suppressed::default();
+pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, doubts: Doubts, now: Time) -> Evaluation {
+    let (mut suppressed, mut grace_until) = (Suppressed::default(), None::<Time>);
     let route = state.route.clone();
     let muting = route.intervals.muting(now);
     let interval = muting.as_ref().map(|(stage, _)| *stage);
@@ -92,31 +110,31 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, now: Time) -
     let fingerprints: Vec<Fingerprint> = state.members.iter().map(|member| member.entry.fingerprint()).collect();
     for (member, fingerprint) in state.members.iter_mut().zip(fingerprints) {
         let mute = stages.mute(fingerprint, member.entry.labels());
-        let mut fact = Fact::of(&member.entry.lock(), member.hash, now);
-        fact.muted = mute.is_some();
-        fact.unconfirmed = is_unconfirmed(&member.entry, now);
+        let fact = Fact { muted: mute.is_some(), ..fact_of(member, &member.entry.lock(), doubts, now) };
+        let waits_for = match &mute {
+            Some(Mute::Inhibited { source, .. }) => {
+                route.inhibitor.source(*source).and_then(|source| source.grace_until())
+            }
+            _ => member.entry.grace_until(),
+        };
+        grace_until = grace_until.into_iter().chain(waits_for.filter(|until| now < *until)).min();
         member.note(&fact, mute.as_ref().map(Mute::stage));
         if let Some(mute) = &mute {
             suppressed.add(mute);
         }
         facts.push(fact);
     }
-    Evaluation { now, facts, suppressed, muted_by }
-}
-
-fn is_unconfirmed(entry: &Entry, now: Time) -> bool {
-    entry.unconfirmed_until().is_some_and(|until| now < until)
+    Evaluation { now, facts, suppressed, muted_by, grace_until }
 }
 
 impl Batch {
     /// The current alerts, without those that the last [`evaluate`] found muted.
-    pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush) -> Self {
-        Self::collect(group, state, now, flush, Duration::ZERO, |member| member.muted)
+    pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush, own: Doubts) -> Self {
+        Self::collect(group, state, now, flush, Holds { own, for_peers: Duration::ZERO }, |member| member.muted)
     }
 
-    /// The current alerts, with the mute stages run again. `None` if the group was removed. An expired alert counts as
-    /// firing for `hold` after its end.
-    pub fn fresh(group: &Arc<Group>, silences: &Silences, now: Time, hold: Duration) -> Option<Self> {
+    /// The current alerts, with the mute stages run again. `None` if the group was removed.
+    pub fn fresh(group: &Arc<Group>, silences: &Silences, now: Time, holds: Holds) -> Option<Self> {
         let mut state = group.lock();
         if state.removed {
             return None;
@@ -126,7 +144,7 @@ impl Batch {
         let interval = route.intervals.muting(now).map(|(stage, _)| stage);
         let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
         let tick = flush_times::last_until(state.anchor, now, route.route.group_interval);
-        Some(Self::collect(group, &state, now, state.flush(tick), hold, |member| {
+        Some(Self::collect(group, &state, now, state.flush(tick), holds, |member| {
             stages.mute(member.entry.fingerprint(), member.entry.labels()).is_some()
         }))
     }
@@ -136,37 +154,52 @@ impl Batch {
         state: &GroupState,
         now: Time,
         flush: Flush,
-        hold: Duration,
-        muted: impl Fn(&super::members::Member) -> bool,
+        holds: Holds,
+        muted: impl Fn(&Member) -> bool,
     ) -> Self {
         let members: Vec<_> = state.members.iter().filter(|member| !muted(member)).collect();
         let fingerprints = members.iter().map(|member| member.entry.fingerprint()).collect();
         let mut alerts = Vec::with_capacity(members.len());
         let mut facts = Vec::with_capacity(members.len());
         for member in members {
-            let mut alert = member.entry.alert();
-            let mut fact = Fact::of(&alert, member.hash, now);
-            fact.unconfirmed = is_unconfirmed(&member.entry, now);
-            fact.held = fact.resolved && !fact.explicit && !alert.resolved_at(now - delta(hold));
-            fact.resolved &= !fact.held;
-            if !fact.resolved {
-                // It must not turn resolved while the message is rendered and sent.
-                alert.ends_at = None;
-            }
+            let alert = member.entry.alert();
+            let mut fact = fact_of(member, &alert, holds.own, now);
+            fact.held |= alert.has_expired(now) && !alert.resolved_at(now - delta(holds.for_peers));
             alerts.push(alert);
             facts.push(fact);
         }
-        Batch { group: group.clone(), route: state.route.clone(), now, flush, alerts, facts, fingerprints, hold }
+        Batch {
+            group: group.clone(),
+            route: state.route.clone(),
+            now,
+            flush,
+            alerts,
+            facts,
+            fingerprints,
+            hold: holds.for_peers,
+        }
     }
 
-    /// Removes the resolved alerts and returns their facts.
-    pub fn leave_out_ends(&mut self) -> Vec<Fact> {
-        let ends = self.facts.iter().filter(|fact| fact.resolved).copied().collect();
-        let fires: Vec<bool> = self.facts.iter().map(|fact| !fact.resolved).collect();
-        keep(&mut self.alerts, &fires);
-        keep(&mut self.fingerprints, &fires);
-        keep(&mut self.facts, &fires);
+    /// Removes the resolved alerts whose end would be notified, and returns their facts.
+    pub fn leave_out_ends(&mut self, seen: Option<&LogEntry>) -> Vec<Fact> {
+        let is_end =
+            |fact: &Fact| fact.resolved && !matches!(due::standing_in(seen, fact), Standing::Missed | Standing::Held);
+        let stays: Vec<bool> = self.facts.iter().map(|fact| !is_end(fact)).collect();
+        let ends = self.facts.iter().zip(&stays).filter(|(_, stays)| !**stays).map(|(fact, _)| *fact).collect();
+        keep(&mut self.alerts, &stays);
+        keep(&mut self.fingerprints, &stays);
+        keep(&mut self.facts, &stays);
         ends
+    }
+
+    /// The expiries that are held only for the peers' sake. This node has seen them, so what follows is another firing.
+    pub fn ends_held_for_peers(&self, own: Doubts) -> Vec<Fact> {
+        let is_seen = |fact: &&Fact| fact.held && own.since().is_none_or(|start| fact.updated_at >= start);
+        if self.hold.is_zero() {
+            Vec::new()
+        } else {
+            self.facts.iter().filter(is_seen).map(|fact| Fact { held: false, ..*fact }).collect()
+        }
     }
 
     pub fn facts_mut(&mut self) -> &mut [Fact] {
@@ -215,7 +248,9 @@ impl Batch {
         let entry = seen.filter(|_| !self.hold.is_zero())?;
         let held =
             self.facts.iter().filter(|fact| fact.held && matches!(entry.status(fact.hash), LastStatus::Fired(_)));
-        held.filter_map(|fact| fact.ends_at?.checked_add_signed(delta(self.hold))).min()
+        held.filter_map(|fact| fact.ends_at?.checked_add_signed(delta(self.hold)))
+            .filter(|until| *until > self.now)
+            .min()
     }
 
     /// Logs the inputs of the decision for each alert, for debugging.
@@ -258,6 +293,14 @@ impl Batch {
     }
 
     fn fill(mut self, content: &mut Content, terms: Terms) {
+        for (fact, alert) in self.facts.iter().zip(&mut self.alerts) {
+            let is_sent_as_firing =
+                || matches!(due::standing_in(content.seen.as_deref(), fact), Standing::Missed | Standing::Held);
+            if !fact.resolved || is_sent_as_firing() {
+                // It must not turn resolved while the message is rendered and sent.
+                (alert.ends_at, alert.explicit) = (None, false);
+            }
+        }
         if !self.route.route.labels.is_empty() {
             content.notification.route_labels = self.route_labels(&content.notification);
         }
@@ -302,13 +345,14 @@ impl Content {
     fn add(&mut self, fact: &Fact, alert: &mut Alert, terms: Terms) -> bool {
         let seen = self.seen.as_deref();
         let fact = due::with_known_end(seen, fact);
-        if due::standing_in(seen, &fact) == Standing::LeftOut {
+        let standing = due::standing_in(seen, &fact);
+        if standing == Standing::LeftOut {
             if let (true, true, Some(ends_at)) = (fact.resolved, fact.explicit, fact.end_for_log()) {
                 self.known.push(End { alert: fact.hash, period: fact.period, explicit: true, ends_at });
             }
             return false;
         }
-        if !fact.resolved {
+        if !fact.resolved || matches!(standing, Standing::Missed | Standing::Held) {
             self.firing.push((fact.hash, fact.period));
             return true;
         }

@@ -18,6 +18,7 @@ use super::{
     report::Reporter,
 };
 use crate::{
+    alert_store::Alerts,
     clock::{Clock, Time},
     nflog::{AlertHash, LogEntry, LogKey, Nflog},
     notify::due::{self, Fact, Flush},
@@ -33,6 +34,7 @@ const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
 
 pub(super) struct Flusher {
     clock: Clock,
+    alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
     silences: Arc<Silences>,
     external_url: Arc<str>,
@@ -57,6 +59,7 @@ impl Flusher {
     ) -> Self {
         Flusher {
             clock: parts.clock.clone(),
+            alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),
             silences: parts.silences.clone(),
             external_url: parts.external_url.clone(),
@@ -68,6 +71,7 @@ impl Flusher {
 
     /// Handles the group's timer that was set for `at`. Returns the attempts that the caller has to run.
     pub fn flush(&self, group: &Arc<Group>, at: Instant) -> Vec<Attempt> {
+        let doubts = self.alerts.doubts();
         let state = &mut *group.lock();
         if state.removed || state.wake != at {
             return Vec::new();
@@ -75,7 +79,7 @@ impl Flusher {
         let now = self.clock.now();
         state.members.sort();
         state.flushes += 1;
-        let found = content::evaluate(state, &self.silences, now);
+        let found = content::evaluate(state, &self.silences, doubts, now);
         self.reporter.evaluated(state, &found);
 
         let candidates = self.candidates(group, state, &found.facts);
@@ -94,6 +98,12 @@ impl Flusher {
         for candidate in not_due.iter().filter(|candidate| !candidate.integration.send_resolved) {
             log_notes::ends(&self.nflog, &candidate.key, candidate.entry.as_deref(), &found.facts);
         }
+        // What was posted once is an event, and the next post is another one, even while this expiry is held.
+        let is_event = |fact: &&Fact| fact.held && !fact.unconfirmed && fact.updated_at == fact.accepted_at;
+        let events: Vec<Fact> = found.facts.iter().filter(is_event).map(|fact| Fact { held: false, ..*fact }).collect();
+        for candidate in due.iter().chain(&not_due).filter(|_| !events.is_empty()) {
+            log_notes::ends(&self.nflog, &candidate.key, candidate.entry.as_deref(), &events);
+        }
         let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
         let span = self.reporter.flush(group, state, &found, tick, not_due);
         let attempts = self.submit(group, state, due, &found, flush, &span);
@@ -102,8 +112,8 @@ impl Flusher {
             self.remove_resolved(group, state, keep_after, now);
         }
         self.schedule_next(group, state, now);
-        if found.facts.iter().any(|fact| fact.unconfirmed) {
-            self.schedule_unconfirmed(group, state, now);
+        if let Some(until) = found.grace_until.filter(|until| *until < state.tick && !state.removed) {
+            self.groups.schedule(group, state, until);
         }
         attempts
     }
@@ -168,7 +178,10 @@ impl Flusher {
             }
         }
         if !attempts.is_empty() {
-            let batches = iter::repeat_n(Batch::as_evaluated(group, state, found.now, flush), attempts.len());
+            let batches = iter::repeat_n(
+                Batch::as_evaluated(group, state, found.now, flush, self.alerts.doubts()),
+                attempts.len(),
+            );
             for ((attempt, entry), batch) in attempts.iter_mut().zip(entries).zip(batches) {
                 let integration = &attempt.target.integration;
                 attempt.prepared = Some(batch.content(integration, entry, &self.silences, &self.external_url));
@@ -183,7 +196,7 @@ impl Flusher {
         let resolved = state.members.iter().filter(|member| member.entry.resolved_at(now)).count();
         if resolved > 0 {
             let any_firing = resolved < state.members.len();
-            let route = &state.route;
+            let (route, doubts) = (&state.route, self.alerts.doubts());
             let key = |integration: &Arc<IntegrationInfo>| integration.log_key(&group.key);
             let is_busy = self.deliveries.contains_any(route.integrations.iter().map(key));
             let log_of = |integration: &Arc<IntegrationInfo>| {
@@ -193,13 +206,14 @@ impl Flusher {
             let is_due =
                 |fact: &Fact| logs.iter().any(|(terms, entry)| due::keeps(entry.as_deref(), fact, *terms, any_firing));
             state.members.retain(|member| {
-                let mut fact = Fact::of(&member.entry.lock(), member.hash, now);
-                fact.muted = member.muted;
+                let fact = Fact { muted: member.muted, ..content::fact_of(member, &member.entry.lock(), doubts, now) };
                 if !fact.resolved || keep_after.is_some_and(|after| fact.ends_at > Some(after)) {
                     return true;
                 }
                 if is_busy || is_due(&fact) {
-                    if fact.ends_at.is_none_or(|end| now - end <= END_DUE_MAX) {
+                    // The end itself may be any old date, or stale from the disk.
+                    let known_since = fact.ends_at.max(Some(fact.updated_at)).max(doubts.since().filter(|_| fact.held));
+                    if known_since.is_none_or(|since| now - since <= END_DUE_MAX) {
                         return true;
                     }
                     self.reporter.end_given_up();
@@ -221,15 +235,6 @@ impl Flusher {
         let after = if state.tick - now > CLOCK_STEP { now } else { now.max(state.tick) };
         let tick = flush_times::next_after(state.anchor, after, state.route.route.group_interval);
         self.groups.schedule(group, state, tick);
-    }
-
-    /// Flushes early, when a restored alert that no sender has confirmed begins to count as firing.
-    fn schedule_unconfirmed(&self, group: &Arc<Group>, state: &mut GroupState, now: Time) {
-        let deadlines = state.members.iter().filter_map(|member| member.entry.unconfirmed_until());
-        let soonest = deadlines.filter(|until| *until > now).min();
-        if let Some(until) = soonest.filter(|until| *until < state.tick && !state.removed) {
-            self.groups.schedule(group, state, until);
-        }
     }
 }
 

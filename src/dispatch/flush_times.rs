@@ -31,7 +31,7 @@ pub fn first_tick(begin: &FirstFlush) -> Time {
     if begin.starts_at + delta(begin.group_wait) < begin.now {
         return begin.now;
     }
-    (begin.accepted_at + delta(begin.group_wait)).max(begin.now)
+    (begin.accepted_at.min(begin.now) + delta(begin.group_wait)).max(begin.now)
 }
 
 /// The first moment of the grid through `anchor` that lies after `now`; at most one interval away, also

@@ -15,7 +15,7 @@ use crate::{
     decision_log::{Group as Named, Run},
     nflog::LogEntry,
     notify::{
-        due::Flush,
+        due::{self, Fact, Flush},
         peer::{Life, Mark},
     },
 };
@@ -118,7 +118,9 @@ impl GroupState {
             // Notified as firing after its end: a peer may have a later firing under the same number. Peers send their
             // copy of an alert that has only expired.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
-            let is_doubtful = alert.explicit && fired() > alert.ends_at;
+            // The same holds for a copy that fires, and that the log has ended.
+            let is_ended = || due::with_known_end(logged, &Fact::of(&alert, member.hash, now)).explicit;
+            let is_doubtful = if alert.explicit { fired() > alert.ends_at } else { is_ended() };
             let state = if is_doubtful { Life::Expired } else { Life::of(alert.explicit, alert.ends_at, now) };
             Mark { alert: member.entry.fingerprint(), period: alert.period, state }
         };

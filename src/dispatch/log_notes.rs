@@ -13,7 +13,8 @@ pub(super) fn ends(nflog: &Nflog, key: &LogKey, seen: Option<&LogEntry>, facts: 
         let (alert, period, explicit) = (fact.hash, fact.period, fact.explicit);
         entry.note_of(End { alert, period, explicit, ends_at: fact.end_for_log()? })
     };
-    let notes: Vec<(AlertHash, Note)> = facts.iter().filter(|fact| fact.resolved).filter_map(end).collect();
+    let notes: Vec<(AlertHash, Note)> =
+        facts.iter().filter(|fact| fact.resolved && !fact.held).filter_map(end).collect();
     write(nflog, key, &notes);
 }
 

@@ -61,7 +61,7 @@ impl Member {
             // Time intervals mute the group, not the alert.
             Some(Suppression::ActiveTimeInterval | Suppression::MuteTimeInterval) | None => AlertState::Active,
         };
-        (self.seen_resolved, self.was_unconfirmed) = (fact.resolved, fact.unconfirmed);
+        (self.seen_resolved, self.was_unconfirmed) = (fact.resolved && !fact.held, fact.unconfirmed);
     }
 }
 
@@ -200,6 +200,7 @@ mod tests {
             period: 1,
             accepted_at: now,
             explicit: false,
+            zones: Default::default(),
             bounds: None,
         }))
     }

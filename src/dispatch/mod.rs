@@ -64,6 +64,7 @@ pub use self::{
 };
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
+    alert_store::Alerts,
     blocking,
     clock::{Clock, Time},
     config::Receiver,
@@ -74,7 +75,6 @@ use crate::{
     nflog::{LogEntry, LogKey, Nflog},
     notify::Peer,
     random::Random,
-    replication::Pauses,
     silence::Silences,
     trace::{self, Tracer},
 };
@@ -87,7 +87,9 @@ pub struct DispatcherParts {
     pub nflog: Arc<Nflog>,
     pub silences: Arc<Silences>,
     pub peer: Peer,
-    pub pauses: Pauses,
+    pub alerts: Arc<Alerts>,
+    /// The limit of file descriptors; `None`: there is none.
+    pub open_files_max: Option<u64>,
     pub decisions: Decisions,
     pub events: Events,
     pub tracer: Tracer,
@@ -160,7 +162,9 @@ impl Dispatcher {
         }
         let mut placed = 0u64;
         let mut span = trace::Span::default();
-        for (entry, change) in changes.iter().filter(|(_, change)| *change != Change::Refreshed) {
+        for (entry, change) in
+            changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended))
+        {
             if placed == 0 {
                 span = trace::child("dispatch.Dispatcher.routeAlert");
             }

@@ -1,7 +1,7 @@
 //! Adds alerts to their groups: one by one as they arrive, and all at once at the start and at a reload.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -21,15 +21,16 @@ use super::{
 use crate::{
     alert::{Alert, Change, Entry, text},
     clock::{Clock, Time},
-    nflog::{AlertHash, LastStatus, LogEntry, Nflog, Note},
+    nflog::{AlertHash, History, LastStatus, LogEntry, Nflog, Note},
     notify::{
         due::{self, Fact},
         lanes::Lane,
     },
 };
 
-/// Resolved alerts that are still due for an integration, and that a reload has taken out of their group.
-type PendingEnds = HashSet<(Lane, AlertHash)>;
+/// Resolved alerts that are still due for an integration, and that a reload has taken out of their group, each with
+/// the note that makes it due in another.
+type PendingEnds = HashMap<(Lane, AlertHash), Note>;
 
 /// Why an alert is being placed.
 #[derive(Clone, Copy)]
@@ -205,12 +206,11 @@ impl Placer {
             return;
         }
         let hash = AlertHash::of(entry.labels());
-        for integration in
-            route.integrations.iter().filter(|integration| pending.contains(&(integration.lane.clone(), hash)))
-        {
+        for integration in route.integrations.iter() {
+            let Some(note) = pending.get(&(integration.lane.clone(), hash)) else { continue };
             let key = integration.log_key(&group.key);
             if self.nflog.peek(&key).is_none_or(|log| log.history(hash).is_none()) {
-                self.nflog.note(&key, &[(hash, Note::Missed(self.clock.now()))]);
+                self.nflog.note(&key, &[(hash, *note)]);
             }
         }
     }
@@ -344,7 +344,13 @@ impl Placer {
             let leaving = state.members.iter().filter(|member| leaves(member));
             let facts = leaving.map(|member| Fact::of(&member.entry.lock(), member.hash, now));
             let ends = facts.filter(|fact| fact.resolved && due::keeps(Some(&log), fact, terms, false));
-            pending.extend(ends.map(|fact| (integration.lane.clone(), fact.hash)));
+            let note = |history: &History| match history.last_status() {
+                LastStatus::Fired(_) | LastStatus::Unsure => history.fired.map(Note::Moved),
+                LastStatus::None | LastStatus::Resolved(_) => Some(Note::Missed(now)),
+            };
+            pending.extend(
+                ends.filter_map(|fact| Some(((integration.lane.clone(), fact.hash), note(log.history(fact.hash)?)?))),
+            );
         }
     }
 }

@@ -4,7 +4,10 @@
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
+    time::Duration,
 };
+
+use parking_lot::Mutex;
 
 use super::tree::{RouteIndex, Router};
 use crate::{
@@ -12,7 +15,7 @@ use crate::{
     inhibit::Inhibitor,
     metrics::Metrics,
     nflog::LogKey,
-    notify::{Integration, Notifier, integration::Counters, lanes::Lane, mute::Intervals},
+    notify::{Integration, Notifier, integration::Counters, lanes::Lane, mute::Intervals, retry::Pace},
     template::Templates,
     timeinterval::TimeInterval,
 };
@@ -74,6 +77,9 @@ pub(super) struct RouteInfo {
 pub(super) struct IntegrationInfo {
     pub notifier: Arc<dyn Notifier>,
     pub send_resolved: bool,
+    /// Zero if it has none.
+    pub timeout: Duration,
+    pub pace: Mutex<Pace>,
     pub counters: Counters,
     pub lane: Lane,
     kind: Arc<str>,
@@ -159,6 +165,8 @@ impl IntegrationInfo {
             kind: Arc::from(kind),
             notifier: integration.notifier.clone(),
             send_resolved: integration.send_resolved,
+            timeout: integration.timeout.unwrap_or_default(),
+            pace: Mutex::default(),
         }
     }
 

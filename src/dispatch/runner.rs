@@ -16,14 +16,13 @@ use super::{
     send::Sender,
     timers::{Next, Timer, Timers},
 };
-use crate::{clock::Clock, replication::Pauses};
+use crate::clock::Clock;
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
 
 pub(super) struct Runner {
     clock: Clock,
-    pauses: Pauses,
     timers: Arc<Timers>,
     flusher: Flusher,
     deliveries: Arc<Deliveries>,
@@ -41,7 +40,6 @@ impl Runner {
     ) -> Self {
         Runner {
             clock: parts.clock.clone(),
-            pauses: parts.pauses.clone(),
             timers,
             flusher: Flusher::new(parts, groups, deliveries.clone(), reporter.clone()),
             sender: Sender::new(parts, deliveries.clone(), reporter.clone()),
@@ -54,7 +52,6 @@ impl Runner {
     pub async fn run(self: Arc<Self>, epoch: Arc<RwLock<Epoch>>) {
         let mut in_a_row = 0;
         loop {
-            self.pauses.notice();
             match self.timers.next(self.clock.monotonic()) {
                 Next::Expired(at, timer) => {
                     self.handle(timer, at, &epoch);
@@ -98,9 +95,11 @@ impl Runner {
                     self.spawn(attempt);
                 }
             }
-            Timer::Probe => {
-                self.deliveries.probe(at);
-                self.start_queued();
+            Timer::Lanes => self.start_queued(),
+            Timer::Floor(key) => {
+                if let Some(attempt) = self.deliveries.force(&key) {
+                    self.spawn(attempt);
+                }
             }
         }
     }
@@ -124,7 +123,7 @@ impl Runner {
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
         let outcome = span.enter(self.sender.run(attempt)).await;
-        let follow_up = self.deliveries.finish(&attempt.target, &outcome);
+        let follow_up = self.deliveries.finish(attempt, &outcome);
         let record = Record { attempt, outcome, follow_up };
         self.reporter.attempt(&record, &span);
         // After the report, because the shutdown only waits for slots.

@@ -76,6 +76,9 @@ impl Sender {
             Verdict::Wait(wait) => return Outcome::Wait(wait),
         };
         let (target, notification) = (&attempt.target, &content.notification);
+        if attempt.is_forced && !content.log_only {
+            self.reporter.forced(target);
+        }
         let Some((cancel, episode)) = self.deliveries.begin_request(target, notification.now) else {
             return Outcome::NotDue(NotDue::default());
         };
@@ -90,7 +93,10 @@ impl Sender {
         }
         let call = || self.call(target, &content, permit, &cancel, (sent, began));
         match self.reporter.request(target, request, &content, call).await {
-            Response::Accepted(receipt) => self.delivered(target, content, (sent, self.clock.now()), receipt),
+            Response::Accepted(receipt) => {
+                target.integration.pace.lock().add(self.clock.monotonic() - began);
+                self.delivered(target, content, (sent, self.clock.now()), receipt)
+            }
             Response::Failed(failure) => {
                 self.not_delivered(target, &content, failure.error.progress);
                 Outcome::Failed(failure)
@@ -123,11 +129,17 @@ impl Sender {
         let mut in_time = timeout_at(began + SLOW_REQUEST.min(permit.limit()), &mut answer).await;
         if in_time.is_err() {
             log_notes::missed(&self.nflog, &target.key, content.firing(), sent);
-            in_time = timeout_at(began + permit.limit(), &mut answer).await;
         }
-        if in_time.is_err() && permit.limit() < retry::ATTEMPT_LIMIT_MAX && notification.handed_over.is_set() {
-            permit.extend(target, retry::ATTEMPT_LIMIT_MAX);
-            in_time = timeout_at(began + permit.limit(), answer).await;
+        // The peers may believe the request for less than its limit, so it is looked at every second.
+        while in_time.is_err() {
+            if notification.handed_over.is_set() {
+                permit.extend(target, retry::ATTEMPT_LIMIT_MAX);
+            }
+            let now = self.clock.monotonic();
+            if now >= began + permit.limit() {
+                break;
+            }
+            in_time = timeout_at((began + permit.limit()).min(now + SLOW_REQUEST), &mut answer).await;
         }
         match in_time.ok().flatten() {
             Some(Ok(receipt)) => Response::Accepted(receipt),

@@ -25,8 +25,10 @@ pub(super) enum Timer {
     Flush(Arc<Group>),
     /// A delivery's back-off, or its wait for peers, is over.
     Resume(Box<LogKey>),
-    /// One delivery may test whether a receiver that was down is back.
-    Probe,
+    /// A delivery may have waited in its lane for long enough.
+    Lanes,
+    /// A delivery that waits in its lane has reached its floor.
+    Floor(Box<LogKey>),
 }
 
 /// What the timer task does next.

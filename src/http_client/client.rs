@@ -22,7 +22,7 @@ use http::{
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body as _, Incoming};
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
+    sync::Semaphore,
     time::{Instant, timeout, timeout_at},
 };
 
@@ -41,8 +41,8 @@ use super::{
 };
 use crate::{clock::Clock, settings::HttpConfig, trace};
 
-/// Concurrent requests of one client; further ones wait.
-const IN_FLIGHT_MAX: usize = 64;
+/// Unread bodies that one client reads at once in the background, to keep their connections.
+const DRAINS_MAX: usize = 64;
 /// Length of a redirect chain including the first request, as in Go.
 pub(super) const REQUESTS_MAX: usize = 10;
 /// Default limit of a response body.
@@ -67,7 +67,7 @@ struct Inner {
     proxies: Proxies,
     connector: Connector,
     pool: Arc<Pool>,
-    slots: Arc<Semaphore>,
+    drains: Arc<Semaphore>,
     follow_redirects: bool,
     dry_run: Option<DryRun>,
 }
@@ -104,7 +104,6 @@ struct UnreadResponse {
     response: http::Response<Incoming>,
     sent_secrets: Vec<HeaderValue>,
     lease: Lease,
-    permit: OwnedSemaphorePermit,
     /// Set if a redirect dropped the request body.
     lost: Option<DroppedBody>,
 }
@@ -140,7 +139,7 @@ impl Client {
             proxies: Proxies::new(&config.proxy, &options.proxy_environment)?,
             connector,
             pool: Pool::new(options.clock.clone()),
-            slots: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
+            drains: Arc::new(Semaphore::new(DRAINS_MAX)),
             follow_redirects: config.follow_redirects,
             dry_run: options.dry_run.clone(),
         })))
@@ -237,8 +236,6 @@ impl Inner {
         body: Bytes,
         sent: &AtomicBool,
     ) -> Result<UnreadResponse, Failure> {
-        let closed = |_| Failure::new(ErrorKind::Exchange, "the client is closed");
-        let mut permit = Arc::clone(&self.slots).acquire_owned().await.map_err(closed)?;
         let target = Target::parse(url)?;
         let mut origin = None;
         let mut current_url = Cow::Borrowed(url);
@@ -250,7 +247,7 @@ impl Inner {
                 host: hop.target.host.clone(),
                 is_elsewhere: !body_sent_to.is_same_server(&hop.target) && !is_script_output(&hop.target.host),
             });
-            let unread = UnreadResponse { response, sent_secrets, lease, permit, lost };
+            let unread = UnreadResponse { response, sent_secrets, lease, lost };
             let location = unread.response.headers().get(LOCATION).filter(|_| self.follow_redirects);
             let status = unread.response.status().as_u16();
             if !matches!(status, 301..=303 | 307 | 308) {
@@ -271,7 +268,6 @@ impl Inner {
             }
             hop = hop.follow(next, keeps_body, origin);
             self.discard(unread);
-            permit = Arc::clone(&self.slots).acquire_owned().await.map_err(closed)?;
         }
         Err(Failure::new(ErrorKind::Redirect, format!("stopped after {REQUESTS_MAX} redirects")))
     }
@@ -390,7 +386,7 @@ impl Inner {
             let (status, body) = (status.as_u16(), Bytes::new());
             return Response { status, headers, body, body_complete, sent_secrets, lost_at };
         }
-        let UnreadResponse { response, sent_secrets, lease, permit, .. } = unread;
+        let UnreadResponse { response, sent_secrets, lease, .. } = unread;
         let (parts, mut incoming) = response.into_parts();
         let mut body = BytesMut::new();
         let whole = timeout_at(until, read_up_to(&mut incoming, bytes_max, &mut body)).await;
@@ -404,7 +400,7 @@ impl Inner {
         if body_complete {
             self.pool.give_back(lease);
         } else if incoming.size_hint().upper().is_some_and(|left| left <= DRAIN_BYTES_MAX as u64) {
-            self.drain(incoming, lease, permit);
+            self.drain(incoming, lease);
         }
         let lost_at = lost.filter(|lost| lost.is_elsewhere || asks_for_login(&body)).map(|lost| lost.host);
         let (status, body) = (status.as_u16(), body.freeze());
@@ -417,12 +413,13 @@ impl Inner {
         if body.is_end_stream() {
             self.pool.give_back(unread.lease);
         } else {
-            self.drain(body, unread.lease, unread.permit);
+            self.drain(body, unread.lease);
         }
     }
 
     /// Reads the rest of the body in the background. Closes the connection if the body is too long or too slow.
-    fn drain(&self, mut body: Incoming, lease: Lease, permit: OwnedSemaphorePermit) {
+    fn drain(&self, mut body: Incoming, lease: Lease) {
+        let Ok(permit) = Arc::clone(&self.drains).try_acquire_owned() else { return };
         let pool = Arc::downgrade(&self.pool);
         tokio::spawn(async move {
             let mut left = DRAIN_BYTES_MAX;

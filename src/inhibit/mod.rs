@@ -206,7 +206,7 @@ impl Inhibitor {
             |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
         let mut both_sides = None;
         for ((_, fingerprint), source) in slot.range((index, Fingerprint(0))..=(index, Fingerprint(u64::MAX))) {
-            if source.entry.resolved_at(now) {
+            if !source.entry.may_fire(now) {
                 if is_stale(&source.entry, now) {
                     stale.push(*fingerprint);
                 }
@@ -279,7 +279,7 @@ impl Sources {
 }
 
 fn is_stale(entry: &Entry, now: Time) -> bool {
-    entry.resolved_at(now - delta(DROP_AFTER))
+    !entry.may_fire(now - delta(DROP_AFTER))
 }
 
 #[cfg(test)]

@@ -41,6 +41,7 @@ fn alert(text: &str, ends: i64) -> Arc<Entry> {
         period: 1,
         accepted_at: at(0),
         explicit: false,
+        zones: Default::default(),
         bounds: None,
     }))
 }

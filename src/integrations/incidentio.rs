@@ -72,12 +72,16 @@ impl Settings for IncidentIoConfig {
         Ok(())
     }
 
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let source = self.alert_source_token.or_file(&self.alert_source_token_file);
         let token = source.map(|source| secret_at_build("alert_source_token_file", &source)).transpose()?;
         let header = |token: &String| secret_header("alert_source_token", &format!("Bearer {token}"));
         let sender = Sender::new("incidentio", self.http_config.as_deref(), context)?
-            .with_timeout(self.timeout.positive())
+            .with_timeout(self.timeout())
             .requiring(&["metadata"]);
         Ok(Box::new(IncidentIo {
             sender,

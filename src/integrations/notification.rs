@@ -260,10 +260,16 @@ pub trait Notifier: Send + Sync {
     }
 
     /// Reserves room for the notification in the next message. `nodes` nodes share the receiver's rate limit.
+    /// First attempts go before retries.
     ///
     /// # Errors
     /// There is no room now. The instant is when to ask again.
-    fn admit<'a>(&'a self, _notification: &'a Notification, _nodes: usize) -> BoxFuture<'a, Result<(), Instant>> {
+    fn admit<'a>(
+        &'a self,
+        _notification: &'a Notification,
+        _nodes: usize,
+        _is_retry: bool,
+    ) -> BoxFuture<'a, Result<(), Instant>> {
         Box::pin(async { Ok(()) })
     }
 }

@@ -134,9 +134,13 @@ impl Settings for PagerDutyConfig {
         inherit_url(&mut self.url, &global.pagerduty_url, "no global PagerDuty URL set")
     }
 
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let sender = Sender::new("pagerduty", self.http_config.as_deref(), context)?
-            .with_timeout(self.timeout.positive())
+            .with_timeout(self.timeout())
             .with_subject("description");
         Ok(Box::new(PagerDuty { sender, config: self.clone() }))
     }

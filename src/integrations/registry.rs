@@ -33,6 +33,11 @@ pub trait Settings: Any + Debug + Send + Sync {
     /// Certificates, keys or proxies that cannot be used.
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError>;
 
+    /// The configured limit of a request, which the integration applies itself.
+    fn timeout(&self) -> Option<std::time::Duration> {
+        None
+    }
+
     /// What to change, if the vendor has retired the configured service or has announced to.
     fn deprecation(&self) -> Option<&'static str> {
         None

@@ -249,9 +249,13 @@ impl Settings for SlackConfig {
         Ok(())
     }
 
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let sender = Sender::new("slack", self.http_config.as_deref(), context)?
-            .with_timeout(self.timeout.positive())
+            .with_timeout(self.timeout())
             .escaping_markup()
             .requiring(&["channel"]);
         Ok(Box::new(Slack {

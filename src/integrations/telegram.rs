@@ -101,9 +101,13 @@ impl Settings for TelegramConfig {
         inherit_url(&mut self.api_url, &global.telegram_api_url, "no global Telegram URL set")
     }
 
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let sender = Sender::new("telegram", self.http_config.as_deref(), context)?
-            .with_timeout(self.timeout.positive())
+            .with_timeout(self.timeout())
             .escaping_markup();
         Ok(Box::new(Telegram {
             sender,

@@ -38,6 +38,7 @@ impl Trial<'_> {
             period: 1,
             accepted_at: now,
             explicit: self.is_resolved,
+            zones: Default::default(),
             bounds: None,
         };
         Notification {

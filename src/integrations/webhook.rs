@@ -64,9 +64,13 @@ impl Settings for WebhookConfig {
         Ok(())
     }
 
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let sender = Sender::new("webhook", self.http_config.as_deref(), context)?
-            .with_timeout(self.timeout.positive())
+            .with_timeout(self.timeout())
             .requiring(&["payload"]);
         Ok(Box::new(Webhook { sender, config: self.clone() }))
     }
@@ -140,6 +144,7 @@ mod tests {
             period: 1,
             accepted_at: time("2024-05-06T07:08:09Z"),
             explicit: false,
+            zones: Default::default(),
             bounds: None,
         }
     }

@@ -143,6 +143,9 @@ metrics! { |options|
     /// Attempts that had to wait because too many were in flight.
     notifications_in_flight_limit_reached_total: IntCounter =
         counter("Attempts that waited because too many were under way.");
+    notifications_forced_total: IntCounter =
+        counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
+    foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");
     /// Requests, bodies or connections refused at a limit; label `limit`.
     http_limit_reached_total: IntCounterVec =
         counters(&["limit"], "Requests and connections refused at a limit of the server.");

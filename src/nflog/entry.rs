@@ -12,11 +12,11 @@ use super::notified::Histories;
 pub use crate::integrations::{Memory, MemoryValue};
 use crate::{
     alert::{Alert, Labels},
-    clock::{Time, delta},
+    clock::{self, Time, delta},
 };
 
 /// Notifications of different nodes that are closer than this have no certain order.
-const ORDER_UNCERTAINTY_MS: i64 = 1_000;
+const ORDER_UNCERTAINTY: chrono::TimeDelta = clock::TOLERANCE.checked_mul(4).unwrap();
 
 /// The period assumed for entries of Alertmanager, which has no periods.
 pub const LOWEST_PERIOD: u64 = 1;
@@ -230,7 +230,7 @@ fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
         return LastStatus::Resolved(resolved);
     }
     let gap = (resolved.sent - fired.done).max(fired.sent - resolved.done);
-    if !fired_knew && fired.writer != resolved.writer && gap.num_milliseconds() <= ORDER_UNCERTAINTY_MS {
+    if !fired_knew && fired.writer != resolved.writer && gap <= ORDER_UNCERTAINTY {
         return LastStatus::Unsure;
     }
     // One writer, or far apart: the clock decides, and "firing" is the safer of two equals.
@@ -400,6 +400,41 @@ impl LogEntry {
         })
     }
 
+    /// Whether a clock that was far ahead wrote to it.
+    #[must_use]
+    pub fn is_from_the_future(&self, now: Time) -> bool {
+        self.notified_at.max(self.due_at) - now > clock::WRONG
+    }
+
+    /// The same last statuses, notified no later than `now`, so that what happens from now on comes after them.
+    #[must_use]
+    pub fn dated_back(&self, now: Time) -> LogEntry {
+        let (past, cap) = (now - clock::TOLERANCE, |at: Time| at.min(now - clock::TOLERANCE));
+        let back = |history: &History| {
+            let is_resolved = matches!(history.last_status(), LastStatus::Resolved(_));
+            History {
+                fired: history.fired.filter(|_| !is_resolved).map(|old| Fired {
+                    done: cap(old.done),
+                    sent: cap(old.sent),
+                    saw: None,
+                    ..old
+                }),
+                resolved: history.resolved.filter(|_| is_resolved).map(|old| Resolved {
+                    done: cap(old.done),
+                    sent: cap(old.sent),
+                    ends_at: cap(old.ends_at),
+                    saw: None,
+                    ..old
+                }),
+                known: history.known.filter(|known| known.ends_at <= past),
+                missed: history.undelivered_since().map(|_| now),
+            }
+        };
+        let history = self.history.iter().map(|(hash, history)| (hash, back(history))).collect();
+        let memory = (self.memory.clone(), cap(self.memory_at));
+        LogEntry::of(self.log_count, cap(self.notified_at), self.expires_at, memory, history)
+    }
+
     /// Drops histories from a peer's entry that are older than `retention` and not in `mine`.
     pub fn trim_to(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
         let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return };
@@ -547,12 +582,15 @@ pub enum Note {
     Missed(Time),
     /// A flush has seen this end without notifying it.
     Ended(Known),
+    /// The receiver was notified that it fires under the name of another group, before a reload.
+    Moved(Fired),
 }
 
 impl Note {
     fn history(self) -> History {
         match self {
             Note::Missed(at) => History { missed: Some(clamp(at)), ..History::default() },
+            Note::Moved(fired) => History { fired: Some(fired), ..History::default() },
             Note::Ended(end) => {
                 History { known: Some(Known { ends_at: clamp(end.ends_at), ..end }), ..History::default() }
             }

@@ -144,7 +144,13 @@ impl Nflog {
     /// Like [`Nflog::entry`], but not counted in metrics.
     #[must_use]
     pub fn peek(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
-        self.entries.near(key).get(key).cloned()
+        let mut entries = self.entries.near(key);
+        let (entry, now) = (entries.get(key)?, self.clock.now());
+        if !entry.is_from_the_future(now) {
+            return Some(Arc::clone(entry));
+        }
+        let entry = entry.dated_back(now);
+        Some(self.put(&mut entries, key, entry).0)
     }
 
     /// Logs a notification. It is visible at once, and durable when the future resolves.
@@ -194,7 +200,8 @@ impl Nflog {
         // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
-        if before.is_none() && joined.expires_at <= now {
+        // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at worst.
+        if joined.is_from_the_future(now) || (before.is_none() && joined.expires_at <= now) {
             return Ok(None);
         }
         if let Some(before) = before {

@@ -1,24 +1,22 @@
 //! Decides whether a flush has to notify an integration, and why. A notification is due when the status that the
 //! receiver got last differs from the status at this flush (docs/notifying.md).
 //!
-//! An undelivered firing notification stays due after the alert has ended. An end that a flush has seen counts even
+//! An undelivered firing stays due as a firing after the alert has ended. An end that a flush has seen counts even
 //! with `send_resolved: false`, so the next firing is notified.
 //!
 //! Pure: facts and a log entry in, a reason out.
 
 use std::time::Duration;
 
-use super::Reason;
+use super::{Reason, mixed};
 use crate::{
     alert::Alert,
     clock::{Time, delta},
-    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved, Writer},
+    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved},
 };
 
 /// A notification sent within this time after its flush is on time. Covers questions and the wait for the position.
 const ON_TIME: Duration = Duration::from_secs(5);
-/// An Alertmanager sends alerts as they were before it waited for its position, which takes less than this.
-const ALERTMANAGER_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// The state of one alert at one flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +32,7 @@ pub struct Fact {
     pub explicit: bool,
     /// Evaluated once for the whole flush.
     pub resolved: bool,
-    /// It has expired but counts as firing for now, because a peer that may have newer posts did not answer.
+    /// It is resolved, but only by an expiry that is in doubt: this node or an unreachable peer may have later posts.
     pub held: bool,
     /// Inhibited, silenced, or its route is muted by a time interval now.
     pub muted: bool,
@@ -96,6 +94,10 @@ pub struct Flush {
 pub enum Standing {
     /// It makes a notification due.
     Due,
+    /// It is over, but its firing was due and not delivered. It is due as firing; its end follows.
+    Missed,
+    /// Its end is in doubt. It is due for nothing, and is included as the receiver knows it: firing.
+    Held,
     /// It is included if a notification is sent for another reason.
     Current,
     /// It is left out: its resolution was notified, or this copy is stale.
@@ -110,19 +112,23 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
     if is_stale(fact, history) {
         return Standing::LeftOut;
     }
+    if let Some(standing) = mixed::standing(fact, history) {
+        return standing;
+    }
     match (history.last_status(), fact.resolved) {
         // The receiver may have "resolved" already, and a guess must not undo that. The end is due after the hold.
-        (LastStatus::Unsure, false) if fact.held && history.resolved.is_some_and(|end| !is_newer(fact, &end)) => {
+        (LastStatus::Unsure, true) if fact.held && history.resolved.is_some_and(|end| !is_newer(fact, &end)) => {
             Standing::LeftOut
         }
-        (LastStatus::Fired(status), true) if is_refired_by_alertmanager(fact, status) => Standing::LeftOut,
+        (LastStatus::Unsure | LastStatus::Fired(_), true) if fact.held => Standing::Held,
         (LastStatus::Unsure, _) | (LastStatus::Fired(_), true) => Standing::Due,
         (LastStatus::None | LastStatus::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
         (LastStatus::None, false) => Standing::Due,
         (LastStatus::Fired(status), false) => after_fired(fact, status, history.known.as_ref()),
-        (LastStatus::Resolved(status), false) if is_ended_by_alertmanager(fact, status, history) => Standing::LeftOut,
         (LastStatus::Resolved(status), false) => after_resolved(fact, status),
-        (LastStatus::None, true) => if_missed(fact, history, Standing::Current),
+        (LastStatus::None, true) => {
+            if_missed(fact, history, if fact.held { Standing::LeftOut } else { Standing::Current })
+        }
         (LastStatus::Resolved(status), true)
             if is_newer(fact, status) && fact.end_for_log() != Some(status.ends_at) =>
         {
@@ -132,50 +138,31 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
     }
 }
 
-/// For a resolved alert that the receiver does not know as firing: due only if its firing was due and not delivered.
+/// For a resolved alert that the receiver does not know as firing.
 fn if_missed(fact: &Fact, history: &History, otherwise: Standing) -> Standing {
     let missed = fact.was_due || history.undelivered_since().is_some();
-    if missed && !fact.muted { Standing::Due } else { otherwise }
+    if missed && !fact.muted { Standing::Missed } else { otherwise }
 }
 
 /// For a firing alert that was notified as firing: due only if a flush has seen an end in between.
 fn after_fired(fact: &Fact, status: &Fired, known: Option<&Known>) -> Standing {
     let began_since = |end: &Known| status.sent < end.ends_at && end.ends_at < fact.newest_start.max(fact.accepted_at);
-    // Alertmanager's notifications are not counted in the log, so they do not clear `was_over`.
-    let is_notified = status.writer == Writer::UNKNOWN && status.sent >= fact.newest_start;
-    let is_another = (fact.was_over && !is_notified) || known.is_some_and(began_since);
+    let is_another = (fact.was_over && !mixed::has_notified(fact, status)) || known.is_some_and(began_since);
     if is_another && !fact.unconfirmed { Standing::Due } else { Standing::Current }
 }
 
 fn after_resolved(fact: &Fact, status: &Resolved) -> Standing {
-    // An expiry is undone by a later end, unless that end has passed too.
-    let revived = !status.explicit && !fact.held && fact.ends_at.is_none_or(|end| end > status.ends_at);
+    // An expiry is undone by a later end.
+    let revived = !status.explicit && fact.ends_at.is_none_or(|end| end > status.ends_at);
     if is_newer(fact, status) || revived { Standing::Due } else { Standing::LeftOut }
-}
-
-/// Whether an Alertmanager has notified a later firing, which began while this node was down.
-fn is_refired_by_alertmanager(fact: &Fact, status: &Fired) -> bool {
-    status.writer == Writer::UNKNOWN && fact.explicit && plus(fact.updated_at, ALERTMANAGER_WAIT_MAX) < status.sent
-}
-
-/// Whether this copy has missed an end that an Alertmanager has notified. Its entry does not say which firing ended, or
-/// why, so only a later post shows that the alert still fires.
-fn is_ended_by_alertmanager(fact: &Fact, status: &Resolved, history: &History) -> bool {
-    let was_notified = history.fired.is_some_and(|fired| fired.sent >= fact.newest_start);
-    // Posts that waited during a pause are dated to its start, and an end among them may be taken for a firing.
-    let began_in_pause = fact.updated_at < fact.newest_start && fact.newest_start < status.sent;
-    status.writer == Writer::UNKNOWN && fact.updated_at <= status.sent && (was_notified || began_in_pause)
 }
 
 /// Whether this is a later firing than the one notified as resolved. The period alone is not enough: a node that had
 /// forgotten the alert restarts the numbering, and one that missed the end keeps the old number.
 fn is_newer(fact: &Fact, status: &Resolved) -> bool {
-    if status.writer == Writer::UNKNOWN {
-        // Alertmanager has no periods.
-        return fact.newest_start > status.sent;
-    }
     let began_since = fact.period == status.period && fact.newest_start > status.ends_at;
-    fact.period > status.period || fact.accepted_at > status.done || began_since
+    mixed::is_newer(fact, status)
+        .unwrap_or(fact.period > status.period || fact.accepted_at > status.done || began_since)
 }
 
 /// Whether the log has a later firing than this copy. A lower period that was accepted later is not stale, because a
@@ -196,8 +183,8 @@ pub fn with_known_end(entry: Option<&LogEntry>, fact: &Fact) -> Fact {
 
 fn after_known_end(history: Option<&History>, fact: &Fact) -> Fact {
     match history.and_then(|history| history.known.as_ref()) {
-        Some(known) if !fact.resolved && is_ended_by(known, fact) => {
-            Fact { resolved: true, explicit: true, ends_at: Some(known.ends_at), ..*fact }
+        Some(known) if (!fact.resolved || fact.held) && is_ended_by(known, fact) => {
+            Fact { resolved: true, held: false, explicit: true, ends_at: Some(known.ends_at), ..*fact }
         }
         _ => *fact,
     }
@@ -228,20 +215,29 @@ pub fn due(
     flush: Flush,
     lifted: Option<&dyn Fn(usize, Time) -> bool>,
 ) -> Option<Reason> {
-    if entry.is_some_and(|entry| was_notified_at(entry, flush, terms.group_interval)) {
-        return None;
+    if let Some(entry) = entry.filter(|entry| was_notified_at(entry, flush, terms.group_interval)) {
+        // That notification covers only what its node had. One with another configuration takes no alerts from this one.
+        let was_passed_over = |fact: &Fact| {
+            let is_new = !(fact.resolved || fact.muted || fact.unconfirmed)
+                && entry.history(fact.hash).is_none_or(|h| h.fired.is_none());
+            is_new
+                && plus(fact.accepted_at, terms.group_interval) < entry.due_at
+                && standing_in(Some(entry), fact) == Standing::Due
+        };
+        return facts.iter().any(was_passed_over).then_some(Reason::NewAlertsAdded);
     }
     let mut sum = Sum::default();
     for fact in facts.iter().filter(|fact| !fact.muted) {
         // One look-up per alert: this is the hot path of idle groups.
         let history = entry.and_then(|entry| entry.history(fact.hash));
         let fact = &after_known_end(history, fact);
-        sum.add(fact, standing(fact, history), entry);
+        sum.add(fact, standing(fact, history));
     }
     if sum.firing_due {
-        let first = entry.is_none_or(|entry| !says_firing(entry));
+        // An entry that has only notes is of a group that was never notified.
+        let first = entry.is_none_or(|entry| entry.notified_at == Time::UNIX_EPOCH || !says_firing(entry));
         Some(if first { Reason::FirstNotification } else { Reason::NewAlertsAdded })
-    } else if !sum.firing && (if terms.send_resolved { sum.resolved_due } else { sum.ended }) {
+    } else if !sum.firing && sum.resolved_due {
         Some(Reason::AllAlertsResolved)
     } else if sum.firing && sum.resolved_due && terms.send_resolved {
         Some(Reason::SomeAlertsResolved)
@@ -300,21 +296,23 @@ struct Sum {
     /// A firing alert is confirmed.
     repeatable: bool,
     firing_due: bool,
-    resolved_due: bool,
     /// An alert was notified as firing and is resolved now.
-    ended: bool,
+    resolved_due: bool,
 }
 
 impl Sum {
-    fn add(&mut self, fact: &Fact, standing: Standing, entry: Option<&LogEntry>) {
-        let is_due = standing == Standing::Due;
-        if !fact.resolved {
-            self.firing |= standing != Standing::LeftOut;
-            self.repeatable |= standing != Standing::LeftOut && !fact.unconfirmed;
-            self.firing_due |= is_due;
-        } else if is_due {
-            self.resolved_due = true;
-            self.ended |= was_notified_firing(entry, fact);
+    fn add(&mut self, fact: &Fact, standing: Standing) {
+        match standing {
+            Standing::LeftOut => {}
+            Standing::Held => self.firing = true,
+            Standing::Missed => (self.firing, self.firing_due) = (true, true),
+            Standing::Due | Standing::Current if !fact.resolved => {
+                self.firing = true;
+                self.repeatable |= !fact.unconfirmed;
+                self.firing_due |= standing == Standing::Due;
+            }
+            Standing::Due => self.resolved_due = true,
+            Standing::Current => {}
         }
     }
 }
@@ -353,18 +351,15 @@ fn sendings(history: &History) -> impl Iterator<Item = (Time, Time)> {
     fired.into_iter().chain(resolved)
 }
 
-/// Whether a resolved alert has to stay in its group because its resolution is due, now or after a mute. Without
+/// Whether a resolved alert has to stay in its group because something about it is due, now or later. Without
 /// `send_resolved`, resolutions are logged when the last alert of the group ends.
 #[must_use]
 pub fn keeps(entry: Option<&LogEntry>, fact: &Fact, terms: Terms, any_firing: bool) -> bool {
-    if standing_in(entry, fact) != Standing::Due {
-        return false;
+    match standing_in(entry, fact) {
+        Standing::Missed | Standing::Held => true,
+        Standing::Due => terms.send_resolved || !any_firing,
+        Standing::Current | Standing::LeftOut => false,
     }
-    terms.send_resolved || (!any_firing && was_notified_firing(entry, fact))
-}
-
-fn was_notified_firing(entry: Option<&LogEntry>, fact: &Fact) -> bool {
-    entry.is_some_and(|entry| matches!(entry.status(fact.hash), LastStatus::Fired(_) | LastStatus::Unsure))
 }
 
 #[cfg(test)]

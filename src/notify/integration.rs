@@ -1,6 +1,6 @@
 //! One configured integration of one receiver, ready to deliver, with the counters it moves.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use prometheus::{Histogram, IntCounter};
 
@@ -15,6 +15,8 @@ pub struct Integration {
     /// Within the list of its kind in the receiver, from 0.
     pub index: usize,
     pub send_resolved: bool,
+    /// Its own limit of a request.
+    pub timeout: Option<Duration>,
     pub notifier: Arc<dyn Notifier>,
 }
 

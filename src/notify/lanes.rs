@@ -1,14 +1,11 @@
-//! Limits concurrent attempts and queues the rest fairly. Pure.
+//! Limits concurrent attempts. Pure.
 //!
-//! Each integration of each receiver is a lane: a FIFO queue with its own limit, so that a slow receiver fills only its
-//! lane. Under the limit for all lanes they are served round-robin. An idle lane may always start one job, however many
-//! other receivers hang.
-//!
-//! A lane is down when two of its jobs have failed since the last success. Then the jobs probe it one at a time, and
-//! the first success releases all. Untried jobs go first, because a refusal may be specific to one message.
+//! Each integration of each receiver is a lane, which runs a few dozen attempts at once so that a burst reuses its
+//! connections. That is an economy and no right of way: a job that has waited for [`WAIT_MAX`] starts beside the others, so
+//! groups that hang or fail delay no other. The only hard limit is that of the file descriptors.
 
 use std::{
-    collections::{HashMap, VecDeque, hash_map},
+    collections::{HashMap, HashSet, VecDeque},
     hash::Hash,
     sync::Arc,
     time::Duration,
@@ -16,17 +13,17 @@ use std::{
 
 use tokio::time::Instant;
 
-/// Concurrent attempts over all lanes. An idle lane may start one beyond it.
-const RUNNING_MAX: usize = 256;
-/// Concurrent attempts for one integration.
-const RUNNING_PER_LANE_MAX: usize = 64;
-/// While a lane is down, the wait between a failure and an untried job.
-const PAUSE: Duration = Duration::from_secs(1);
-/// The shortest wait before a failed job probes. The wait is a third of the outage so far, which approximates the
-/// back-off.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// A probe that is unanswered for this long no longer delays the next one.
-const UNANSWERED: Duration = Duration::from_secs(10);
+/// Concurrent attempts for one integration, while none has to wait for long.
+const RUNNING_PER_LANE: usize = 64;
+/// How long a job waits for one of those.
+pub const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Concurrent attempts in all, if the descriptors allow it.
+const RUNNING_MAX: usize = 4096;
+/// Further attempts that only the floor may start.
+const RESERVE: usize = 64;
+
+/// The time between the retries of jobs that share probes.
+const PROBE_GAP: Duration = Duration::from_millis(500);
 
 /// Which integration of which receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -38,89 +35,58 @@ pub struct Lane {
 
 #[derive(Debug)]
 struct LaneState<J> {
-    /// Queued jobs that have not failed.
-    new: VecDeque<J>,
-    retries: VecDeque<J>,
+    /// The waiting jobs with their arrival: first attempts, then retries.
+    queues: [VecDeque<(J, Instant)>; 2],
     running: usize,
-    in_rotation: bool,
     /// Jobs whose last attempt failed, and whether another job's success has already triggered their retry. If they
     /// fail after that, the message is at fault and not the receiver.
     failing: HashMap<J, bool>,
-    /// The first that failed since the last success.
-    first: Option<J>,
-    outage: Option<Outage>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Outage {
-    since: Instant,
-    /// When the last attempt began.
-    tried_at: Instant,
-    /// The earliest start of a job that has failed.
-    next_at: Instant,
-    /// The earliest start of an untried job.
-    new_at: Instant,
+    /// Those of them that share probes, and the last turn that was given out.
+    probing: HashSet<J>,
+    last_probe: Option<Instant>,
 }
 
 /// Jobs that run or wait. `J` is whatever the caller needs to start one.
 #[derive(Debug)]
 pub struct Lanes<J> {
     states: HashMap<Lane, LaneState<J>>,
-    /// Lanes with queued jobs, each once, in round-robin order.
+    /// Lanes with waiting jobs, each once, in round-robin order.
     rotation: VecDeque<Lane>,
+    /// The jobs in the queues that still wait.
+    waiting: HashSet<J>,
     running: usize,
     running_max: usize,
-    per_lane_max: usize,
-}
-
-impl<J> Default for Lanes<J> {
-    fn default() -> Self {
-        Self::with_limits(RUNNING_MAX, RUNNING_PER_LANE_MAX)
-    }
 }
 
 impl<J> Default for LaneState<J> {
     fn default() -> Self {
         LaneState {
-            new: VecDeque::new(),
-            retries: VecDeque::new(),
+            queues: Default::default(),
             running: 0,
-            in_rotation: false,
             failing: HashMap::new(),
-            first: None,
-            outage: None,
+            probing: HashSet::new(),
+            last_probe: None,
         }
     }
 }
 
 impl<J> LaneState<J> {
-    fn has_waiting(&self) -> bool {
-        !self.new.is_empty() || !self.retries.is_empty()
-    }
-
-    /// When the next waiting job may start, as far as an outage is concerned; `None`: at once, or there is none.
-    fn waits_until(&self) -> Option<Instant> {
-        let outage = self.outage.filter(|_| self.has_waiting())?;
-        let due = if self.new.is_empty() { outage.next_at } else { outage.new_at.min(outage.next_at) };
-        let answered = if self.running == 0 { due } else { outage.tried_at + UNANSWERED };
-        Some(due.max(answered))
+    fn has_queue(&self) -> bool {
+        self.queues.iter().any(|queue| !queue.is_empty())
     }
 
     fn is_idle(&self) -> bool {
-        self.running == 0 && !self.has_waiting() && self.failing.is_empty()
+        self.running == 0 && !self.has_queue() && self.failing.is_empty()
     }
 }
 
-impl<J> Lanes<J> {
+impl<J: Clone + Eq + Hash> Lanes<J> {
+    /// Attempts get a third of the descriptors: the web server may take half.
     #[must_use]
-    pub fn with_limits(running_max: usize, per_lane_max: usize) -> Self {
-        Lanes {
-            states: HashMap::new(),
-            rotation: VecDeque::new(),
-            running: 0,
-            running_max,
-            per_lane_max: per_lane_max.max(1),
-        }
+    pub fn new(open_files_max: Option<u64>) -> Self {
+        let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
+        let (states, rotation, waiting) = Default::default();
+        Lanes { states, rotation, waiting, running: 0, running_max: third.min(RUNNING_MAX) }
     }
 
     /// The number of running attempts.
@@ -128,31 +94,37 @@ impl<J> Lanes<J> {
     pub fn running(&self) -> usize {
         self.running
     }
-}
 
-impl<J: Clone + Eq + Hash> Lanes<J> {
-    /// Returns `job` if it may start at once; otherwise queues it.
-    pub fn enter(&mut self, lane: &Lane, job: J) -> Option<J> {
-        let state = match self.states.entry(lane.clone()) {
-            hash_map::Entry::Occupied(known) => known.into_mut(),
-            hash_map::Entry::Vacant(free) => free.insert(LaneState::default()),
-        };
-        let allowed = state.running < self.per_lane_max && (self.running < self.running_max || state.running == 0);
-        if allowed && !state.has_waiting() && state.outage.is_none() {
+    /// Retries leave half of all slots to first attempts.
+    fn has_room(&self, is_retry: bool) -> bool {
+        self.running < if is_retry { self.running_max / 2 } else { self.running_max }
+    }
+
+    /// Returns whether `job` may start at once; otherwise queues it.
+    pub fn enter(&mut self, lane: &Lane, job: &J, now: Instant) -> bool {
+        let room = [false, true].map(|is_retry| self.has_room(is_retry));
+        let state = self.states.entry(lane.clone()).or_default();
+        let queue = usize::from(state.failing.contains_key(job));
+        if room[queue] && state.running < RUNNING_PER_LANE && state.queues[..=queue].iter().all(VecDeque::is_empty) {
             state.running += 1;
             self.running += 1;
-            return Some(job);
+            return true;
         }
-        if state.failing.contains_key(&job) {
-            state.retries.push_back(job);
-        } else {
-            state.new.push_back(job);
-        }
-        if !state.in_rotation {
-            state.in_rotation = true;
+        if !state.has_queue() {
             self.rotation.push_back(lane.clone());
         }
-        None
+        state.queues[queue].push_back((job.clone(), now));
+        self.waiting.insert(job.clone());
+        false
+    }
+
+    /// Starts a waiting job out of turn. Returns `false` if even the reserve is used up; an idle lane may always run one.
+    pub fn force(&mut self, lane: &Lane, job: &J) -> bool {
+        let state = self.states.entry(lane.clone()).or_default();
+        let starts = (self.running < self.running_max + RESERVE || state.running == 0) && self.waiting.remove(job);
+        state.running += usize::from(starts);
+        self.running += usize::from(starts);
+        starts
     }
 
     /// A job of this lane has ended.
@@ -168,87 +140,82 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
 
     /// The next waiting job that may start now, and its lane; it counts as running from here on.
     pub fn start_next(&mut self, now: Instant) -> Option<(Lane, J)> {
+        let room = [false, true].map(|is_retry| self.has_room(is_retry));
         for _ in 0..self.rotation.len() {
             let lane = self.rotation.pop_front()?;
             let Some(state) = self.states.get_mut(&lane) else { continue };
-            let allowed = state.running < self.per_lane_max && (self.running < self.running_max || state.running == 0);
-            let is_time = state.waits_until().is_none_or(|until| until <= now);
-            let job =
-                if allowed && is_time { state.new.pop_front().or_else(|| state.retries.pop_front()) } else { None };
-            if job.is_some() {
-                state.running += 1;
-                self.running += 1;
-                if let Some(outage) = &mut state.outage {
-                    outage.tried_at = now;
-                }
+            let (has_slot, mut job) = (state.running < RUNNING_PER_LANE, None);
+            for (queue, has_room) in state.queues.iter_mut().zip(room) {
+                while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
+                job =
+                    job.or_else(|| queue.pop_front_if(|(_, since)| has_room && (has_slot || *since + WAIT_MAX <= now)));
             }
-            state.in_rotation = state.has_waiting();
-            if state.in_rotation {
+            if state.has_queue() {
                 self.rotation.push_back(lane.clone());
             }
-            if let Some(job) = job {
+            if let Some((job, _)) = job {
+                self.waiting.remove(&job);
+                state.running += 1;
+                self.running += 1;
                 return Some((lane, job));
             }
         }
         None
     }
 
-    /// The earliest time at which a lane that is down and has queued jobs may probe.
-    #[must_use]
-    pub fn next_try(&self) -> Option<Instant> {
-        self.rotation.iter().filter_map(|lane| self.states.get(lane)?.waits_until()).min()
+    /// Records a retryable failure.
+    pub fn failed(&mut self, lane: &Lane, job: &J) {
+        self.states.entry(lane.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// Records a retryable failure. A lane that is down waits at most `longest` between probes.
-    pub fn failed(&mut self, lane: &Lane, job: &J, now: Instant, longest: Duration) {
+    /// The turn of a failed job that can wait, from `at` on. However many there are, a receiver that is dead for days gets
+    /// few requests, and the first that succeeds releases all.
+    pub fn share_probe(&mut self, lane: &Lane, job: &J, at: Instant) -> Instant {
         let state = self.states.entry(lane.clone()).or_default();
-        state.failing.entry(job.clone()).or_insert(false);
-        let is_another = state.first.get_or_insert_with(|| job.clone()) != job;
-        if !is_another && state.outage.is_none() {
-            return;
-        }
-        let before = state.outage.unwrap_or(Outage { since: now, tried_at: now, next_at: now, new_at: now });
-        let pause = (now.saturating_duration_since(before.since) / 3).max(PAUSE_MIN).min(longest);
-        state.outage = Some(Outage { next_at: now + pause, new_at: now + PAUSE, ..before });
+        let last = state.last_probe.filter(|_| !state.probing.is_empty());
+        state.probing.insert(job.clone());
+        *state.last_probe.insert(last.map_or(at, |last| at.max(last + PROBE_GAP)))
+    }
+
+    /// Returns whether the job shared probes.
+    pub fn stop_sharing(&mut self, lane: &Lane, job: &J) -> bool {
+        self.states.get_mut(lane).is_some_and(|state| state.probing.remove(job))
     }
 
     /// Records a success. Returns the jobs that failed before and should be retried at once.
     pub fn succeeded(&mut self, lane: &Lane, job: &J) -> Vec<J> {
-        let Some(state) = self.states.get_mut(lane) else { return Vec::new() };
-        (state.first, state.outage) = (None, None);
-        if state.failing.is_empty() {
+        let Some(state) = self.states.get_mut(lane).filter(|state| !state.failing.is_empty()) else {
             return Vec::new();
-        }
+        };
         state.failing.remove(job);
-        let woken = state.failing.iter_mut().filter(|(_, was_retried)| !**was_retried);
-        let woken = woken.map(|(job, was_retried)| {
-            *was_retried = true;
-            job.clone()
-        });
-        woken.collect()
+        let is_probe = state.probing.remove(job);
+        let mut woken = Vec::new();
+        for (job, was_retried) in &mut state.failing {
+            if !std::mem::replace(was_retried, true) || (is_probe && state.probing.contains(job)) {
+                state.probing.remove(job);
+                woken.push(job.clone());
+            }
+        }
+        state.last_probe = state.last_probe.filter(|_| woken.is_empty());
+        woken
     }
 
     /// Forgets the failure of a job that will not be retried.
     pub fn forget(&mut self, lane: &Lane, job: &J) {
         if let Some(state) = self.states.get_mut(lane) {
             state.failing.remove(job);
+            state.probing.remove(job);
             if state.is_idle() {
                 self.states.remove(lane);
             }
         }
     }
 
-    /// Whether the lane is in an outage.
-    #[must_use]
-    pub fn is_down(&self, lane: &Lane) -> bool {
-        self.states.get(lane).is_some_and(|state| state.outage.is_some())
-    }
-
-    /// Forgets all failures and outages.
+    /// Forgets all failures.
     pub fn reset(&mut self) {
         for state in self.states.values_mut() {
-            (state.first, state.outage) = (None, None);
             state.failing.clear();
+            state.probing.clear();
         }
     }
 }
@@ -265,127 +232,52 @@ mod tests {
         crate::clock::Clock::system().monotonic()
     }
 
-    fn seconds(seconds: u64) -> Duration {
-        Duration::from_secs(seconds)
+    /// How many of the jobs start at once.
+    fn enter(lanes: &mut Lanes<usize>, name: &str, jobs: std::ops::Range<usize>, at: Instant) -> usize {
+        jobs.filter(|job| lanes.enter(&lane(name), job, at)).count()
     }
 
-    /// Jobs of the lane `a` that start at this moment.
-    fn started(lanes: &mut Lanes<i32>, at: Instant) -> Vec<i32> {
+    fn started(lanes: &mut Lanes<usize>, at: Instant) -> Vec<usize> {
         std::iter::from_fn(|| lanes.start_next(at)).map(|(_, job)| job).collect()
     }
 
-    fn fail(lanes: &mut Lanes<i32>, job: i32, at: Instant) {
-        lanes.failed(&lane("a"), &job, at, seconds(30));
+    #[test]
+    fn a_full_lane_stops_no_other_and_its_own_jobs_only_briefly() {
+        let (mut lanes, at) = (Lanes::new(None), now());
+        assert_eq!((enter(&mut lanes, "a", 0..67, at), enter(&mut lanes, "b", 100..101, at)), (64, 1));
         lanes.leave(&lane("a"));
+        assert_eq!(started(&mut lanes, at), [64]);
+        assert_eq!(started(&mut lanes, at + WAIT_MAX), [65, 66]);
     }
 
     #[test]
-    fn while_a_receiver_is_down_its_jobs_probe_it_one_at_a_time() {
-        let (mut lanes, start) = (Lanes::default(), now());
-        for job in [1, 2, 3] {
-            assert_eq!(lanes.enter(&lane("a"), job), Some(job));
-        }
-        for job in [1, 2, 3] {
-            fail(&mut lanes, job, start);
-        }
-        for job in [1, 2, 3] {
-            assert_eq!(lanes.enter(&lane("a"), job), None);
-        }
-        assert_eq!(lanes.next_try(), Some(start + PAUSE_MIN));
-        assert!(started(&mut lanes, start + PAUSE_MIN / 2).is_empty());
-        assert_eq!(started(&mut lanes, start + seconds(9)), [1]);
-        fail(&mut lanes, 1, start + seconds(9));
-        assert_eq!(lanes.enter(&lane("a"), 1), None);
-        assert!(started(&mut lanes, start + seconds(11)).is_empty());
-        assert_eq!(started(&mut lanes, start + seconds(12)), [2]);
-        assert_eq!(lanes.succeeded(&lane("a"), &2).len(), 2);
+    fn at_the_limit_of_descriptors_lanes_take_turns_and_retries_wait() {
+        let (mut lanes, at) = (Lanes::new(Some(12)), now());
+        lanes.failed(&lane("a"), &9);
+        assert_eq!(enter(&mut lanes, "a", 0..4, at), 4);
+        assert_eq!(enter(&mut lanes, "a", 9..12, at) + enter(&mut lanes, "b", 20..22, at), 0);
+        assert!(started(&mut lanes, at + WAIT_MAX).is_empty());
+        (0..4).for_each(|_| lanes.leave(&lane("a")));
+        assert_eq!(started(&mut lanes, at), [10, 20, 11, 21]);
+        ["a", "b", "b"].into_iter().for_each(|name| lanes.leave(&lane(name)));
+        assert_eq!(started(&mut lanes, at), [9]);
+    }
+
+    #[test]
+    fn the_floor_has_a_reserve_and_starts_a_job_once() {
+        let (mut lanes, at) = (Lanes::new(Some(0)), now());
+        assert_eq!(enter(&mut lanes, "a", 0..100, at), 0);
+        assert_eq!((0..100).filter(|job| lanes.force(&lane("a"), job)).count(), RESERVE);
         lanes.leave(&lane("a"));
-        assert_eq!(started(&mut lanes, start + seconds(12)), [3, 1], "the first success lets all go on");
+        assert!(!lanes.force(&lane("a"), &0) && lanes.force(&lane("a"), &99));
     }
 
     #[test]
-    fn what_was_never_tried_does_not_wait_for_what_is_refused() {
-        let (mut lanes, start) = (Lanes::default(), now());
-        for job in [1, 2] {
-            lanes.enter(&lane("a"), job);
-        }
-        for job in [1, 2] {
-            fail(&mut lanes, job, start);
-        }
-        assert_eq!(lanes.enter(&lane("a"), 1), None);
-        assert_eq!(started(&mut lanes, start + seconds(60)), [1]);
-        fail(&mut lanes, 1, start + seconds(60));
-        let start = start + seconds(60);
-        for job in [1, 2, 9] {
-            assert_eq!(lanes.enter(&lane("a"), job), None);
-        }
-        assert_eq!(started(&mut lanes, start + PAUSE), [9]);
-        assert_eq!(lanes.succeeded(&lane("a"), &9).len(), 2);
-        assert_eq!(started(&mut lanes, start + PAUSE), [1, 2]);
-        for job in [1, 2] {
-            fail(&mut lanes, job, start + PAUSE);
-        }
-        assert!(lanes.succeeded(&lane("a"), &9).is_empty(), "the receiver takes others, and refuses these");
-    }
-
-    #[test]
-    fn an_attempt_that_is_never_answered_does_not_hold_up_the_next() {
-        let (mut lanes, start) = (Lanes::default(), now());
-        for job in [1, 2] {
-            lanes.enter(&lane("a"), job);
-        }
-        for job in [1, 2] {
-            fail(&mut lanes, job, start);
-        }
-        for job in [1, 2] {
-            lanes.enter(&lane("a"), job);
-        }
-        assert_eq!(started(&mut lanes, start + seconds(1)), [1]);
-        assert!(started(&mut lanes, start + seconds(10)).is_empty());
-        assert_eq!(started(&mut lanes, start + seconds(11)), [2]);
-    }
-
-    #[test]
-    fn a_full_lane_does_not_stop_another() {
-        let mut lanes = Lanes::with_limits(100, 2);
-        let slow: Vec<_> = (0..5).filter_map(|job| lanes.enter(&lane("slow"), job)).collect();
-        assert_eq!(slow, [0, 1]);
-        assert_eq!(lanes.enter(&lane("good"), 10), Some(10));
-        assert_eq!(lanes.running(), 3);
-    }
-
-    #[test]
-    fn with_everything_taken_each_idle_lane_may_still_run_one() {
-        let mut lanes = Lanes::with_limits(2, 2);
-        assert_eq!((lanes.enter(&lane("a"), 1), lanes.enter(&lane("a"), 2)), (Some(1), Some(2)));
-        assert_eq!((lanes.enter(&lane("b"), 3), lanes.enter(&lane("b"), 4)), (Some(3), None));
-        assert_eq!(lanes.start_next(now()), None);
-        lanes.leave(&lane("b"));
-        assert_eq!(lanes.start_next(now()), Some((lane("b"), 4)));
-    }
-
-    #[test]
-    fn lanes_take_turns_and_each_is_served_in_order() {
-        let mut lanes = Lanes::with_limits(2, 2);
-        for (name, job) in [("a", 1), ("a", 2), ("a", 3), ("a", 4), ("b", 5), ("b", 6)] {
-            lanes.enter(&lane(name), job);
-        }
-        // a runs 1 and 2, b runs 5.
-        let mut order = Vec::new();
-        for done in ["a", "b", "a", "a", "a"] {
-            lanes.leave(&lane(done));
-            order.extend(std::iter::from_fn(|| lanes.start_next(now())).map(|(_, job)| job));
-        }
-        assert_eq!(order.len(), 3);
-        assert!(order.iter().position(|j| *j == 3) < order.iter().position(|j| *j == 4));
-        assert!(order.contains(&6));
-    }
-
-    #[test]
-    fn a_lane_that_nobody_uses_is_forgotten() {
-        let mut lanes = Lanes::with_limits(2, 2);
-        lanes.enter(&lane("a"), 1);
-        lanes.leave(&lane("a"));
-        assert!(lanes.states.is_empty() && lanes.running() == 0);
+    fn a_success_wakes_the_failed_jobs_once_and_an_unused_lane_is_forgotten() {
+        let (mut lanes, a) = (Lanes::new(None), lane("a"));
+        lanes.failed(&a, &1);
+        assert_eq!((lanes.succeeded(&a, &2), lanes.succeeded(&a, &3)), (vec![1], vec![]));
+        lanes.forget(&a, &1);
+        assert!(lanes.states.is_empty());
     }
 }

@@ -6,16 +6,20 @@
 //! * [`mute`]: inhibition, active time, mute time and silences;
 //! * [`due`]: the difference, and the notification's reason;
 //! * [`decide`](mod@decide): skip, wait, ask the peers, or send;
+//! * [`floor`]: when it is sent whatever else says wait;
 //! * [`retry`]: back-off, time limits and the counting of failures;
-//! * [`lanes`]: how many attempts may run at once.
+//! * [`lanes`]: how many attempts may run at once;
+//! * `mixed`: how to read the entries of Alertmanagers.
 //!
 //! [`peer`] is the interface to the cluster. `dispatch` owns the groups and their timers, and applies these rules.
 //! Nothing here knows gossip, HTTP routes or disks.
 
 pub mod decide;
 pub mod due;
+pub mod floor;
 pub mod integration;
 pub mod lanes;
+mod mixed;
 pub mod mute;
 pub mod peer;
 pub mod retry;

@@ -1,7 +1,7 @@
 //! How failures of one key are followed up: back-off, the limit of one attempt, and the accounting of an
 //! episode. Counted for the key, not for each flush (docs/notifying.md, docs/alertmanager/pipeline.md).
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
 use tokio::time::Instant;
 
@@ -14,17 +14,40 @@ const GROWTH: f64 = 1.5;
 const SPREAD: f64 = 0.5;
 /// The shortest wait between two attempts: the receiver may still be handling the previous request.
 const PAUSE: Duration = Duration::from_millis(100);
-/// An answer's `Retry-After` is honoured up to here: maintenance that is over sooner than announced must not delay a page.
+/// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]: maintenance is
+/// often over sooner than announced.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 /// Bounds of the longest wait between attempts. It is a fraction of `group_interval`, so that a recovered receiver is
 /// notified no later than with a back-off that restarts at each flush.
 const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
 
-const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
+/// The limit of a first attempt.
+pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
 /// The longest limit of an attempt. It applies at once when the receiver has the whole message.
 pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
 /// An episode is at least this long, however short the group interval is.
 const EPISODE_MIN: Duration = Duration::from_secs(10);
+
+/// So many answers show how long a receiver usually takes.
+const ANSWERS_MIN: usize = 3;
+const ANSWERS_KEPT: usize = 32;
+
+/// How long the last accepted requests of one integration took on this node.
+#[derive(Debug, Default)]
+pub struct Pace(VecDeque<Duration>);
+
+impl Pace {
+    pub fn add(&mut self, took: Duration) {
+        self.0.truncate(ANSWERS_KEPT - 1);
+        self.0.push_front(took);
+    }
+
+    /// How long a request may plausibly take; `None` if there is too little to go by.
+    #[must_use]
+    pub fn plausible(&self) -> Option<Duration> {
+        self.0.iter().max().filter(|_| self.0.len() >= ANSWERS_MIN).map(|longest| *longest * 4)
+    }
+}
 
 /// The wait after the attempt number `failures` (from 1) has failed; `random` is uniform in [0, 1).
 #[must_use]
@@ -65,7 +88,8 @@ impl Failures {
     pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, longest: Duration, random: f64) {
         self.count = self.count.saturating_add(1);
         let back_off = back_off(self.count.saturating_add(elsewhere), random).min(longest);
-        let asked_for = error.retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
+        let believed = if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
+        let asked_for = error.retry_after.unwrap_or_default().min(believed);
         self.retry_at = Some(now + back_off.max(asked_for));
         if self.last_text.as_deref() != Some(error.message.as_str()) {
             self.last_text = Some(error.message.clone());
@@ -186,15 +210,15 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_is_honoured_up_to_a_minute() {
+    fn retry_after_is_honoured_up_to_a_minute_of_a_rate_limit_and_briefly_otherwise() {
         let mut failures = Failures::default();
         let failed_at = now();
-        let mut after = |asked| {
-            failures.add(&error("x", Some(asked)), failed_at, 0, LONGEST_WAIT.start, 0.5);
-            failures.retry_at
+        let mut after = |asked, reason| {
+            failures.add(&NotifyError { reason, ..error("x", Some(asked)) }, failed_at, 0, LONGEST_WAIT.start, 0.5);
+            failures.retry_at.map(|at| (at - failed_at).as_secs())
         };
-        assert_eq!(after(30), Some(failed_at + Duration::from_secs(30)));
-        assert_eq!(after(600), Some(failed_at + Duration::from_secs(60)));
+        assert_eq!([30, 600].map(|asked| after(asked, FailureReason::RateLimited)), [Some(30), Some(60)]);
+        assert_eq!(after(600, FailureReason::from_status(503)), Some(8));
     }
 
     #[test]

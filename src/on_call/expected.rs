@@ -9,7 +9,7 @@ use chrono::TimeDelta;
 
 use super::routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT};
 use crate::{
-    alert::{Alert, Entry, Labels, Posted, text::label_set},
+    alert::{Alert, Entry, Labels, Posted, Zones, text::label_set},
     alert_store::{Alerts, GRACE_MAX},
     clock::Time,
     config::Config,
@@ -93,7 +93,13 @@ impl Heartbeat {
             if alert.name() != MISSING_ALERT {
                 heartbeat.sources.push(Source { entry, alert });
             } else if alert.resolved_at(now) || is_raised_by_sweep(&alert) {
-                heartbeat.alarm = Some(alert);
+                // It may have run out only because no sweep could refresh it.
+                let ends_at = if alert.explicit {
+                    alert.ends_at
+                } else {
+                    alert.ends_at.max(entry.grace_until().filter(|until| now < *until))
+                };
+                heartbeat.alarm = Some(Alert { ends_at, ..alert });
             }
         }
         all.into_values().collect()
@@ -114,7 +120,7 @@ impl Heartbeat {
             let is_due = end(alarm) - now <= ALARM_LIFE - ALARM_REFRESH;
             return is_due.then(|| Action::Refresh(post(now + ALARM_LIFE)));
         }
-        let source = self.latest().filter(|source| source.alert.resolved_at(now))?;
+        let source = self.latest().filter(|_| !self.sources.iter().any(|source| source.entry.may_fire(now)))?;
         let resolved = self.alarm.as_ref().filter(|alarm| alarm.explicit);
         if now - end(&source.alert) >= retention || resolved.is_some_and(|alarm| !source.has_fired_since(alarm)) {
             return None;
@@ -132,7 +138,7 @@ impl Heartbeat {
         self.sources.iter().max_by_key(|source| (end(&source.alert), source.entry.fingerprint()))
     }
 
-    /// That the expected alert fires is not enough: it may be in the grace period after a start or a pause.
+    /// That the expected alert fires is not enough: a restored copy may be from before the alarm.
     fn is_back(&self, alarm: &Alert, now: Time) -> bool {
         self.sources.iter().any(|source| {
             source.outlasts_grace(now) || (!source.alert.resolved_at(now) && source.last_post() >= alarm.starts_at)
@@ -151,13 +157,14 @@ impl Heartbeat {
             ends_at,
             timeout: false,
             start_given: true,
+            zones: Zones::default(),
         }
     }
 
     fn shown(&self, now: Time) -> Option<ExpectedAlert> {
         let state = match (self.firing_alarm(now), self.latest()) {
             (Some(alarm), _) if !self.is_back(alarm, now) => ExpectedState::Missing { since: alarm.starts_at },
-            (_, Some(Source { alert, .. })) if alert.resolved_at(now) => ExpectedState::Missing { since: end(alert) },
+            (_, Some(Source { alert, entry })) if !entry.may_fire(now) => ExpectedState::Missing { since: end(alert) },
             (_, source) => ExpectedState::Received { at: source?.last_post() },
         };
         let labels = self.labels.restricted(|name| !["alertname", EXPECTED_LABEL, "severity"].contains(&name));
@@ -166,7 +173,7 @@ impl Heartbeat {
 }
 
 impl Source {
-    /// Whether it fires for longer than a grace period can last, so that its end is certain to be the sender's.
+    /// Whether it fires for longer than a grace period can last.
     pub fn outlasts_grace(&self, now: Time) -> bool {
         !self.alert.explicit && end(&self.alert) - now > GRACE_MAX
     }
@@ -178,9 +185,7 @@ impl Source {
 
     /// Whether its end is another one than the end that this resolved alarm was raised for.
     fn has_fired_since(&self, alarm: &Alert) -> bool {
-        let end_ms = end(&self.alert).timestamp_millis();
-        let is_end_of_grace = self.entry.unconfirmed_until().is_some_and(|until| until.timestamp_millis() == end_ms);
-        self.last_post() > alarm.newest_start() || (end(&self.alert) > end(alarm) && !is_end_of_grace)
+        self.last_post() > alarm.newest_start() || end(&self.alert) > end(alarm)
     }
 
     fn annotations(&self) -> Labels {

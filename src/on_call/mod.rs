@@ -27,7 +27,6 @@ use crate::{
     api::Api,
     clock::{Time, delta},
     notify::Peer,
-    replication::Pauses,
 };
 
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -38,7 +37,6 @@ const NEVER_RECEIVED_AFTER: Duration = Duration::from_secs(15 * 60);
 pub struct SweeperParts {
     pub api: Arc<Api>,
     pub peer: Peer,
-    pub pauses: Pauses,
     /// `--data.retention`: the longest time for which `ExpectedAlertMissing` fires.
     pub retention: Duration,
 }
@@ -71,10 +69,11 @@ impl Sweeper {
 
     /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
     pub async fn run(self: Arc<Self>) {
-        let SweeperParts { api, peer, pauses, .. } = &self.parts;
+        let SweeperParts { api, peer, .. } = &self.parts;
         loop {
             peer.settle().await;
-            pauses.notice();
+            // Begins the grace periods after a pause.
+            let _ = api.alerts.doubts();
             let now = api.clock.now();
             self.watch_expected(now);
             api.silences.renew(now, || self.firing(now));
@@ -103,7 +102,7 @@ impl Sweeper {
 
     fn firing(&self, now: Time) -> Vec<Labels> {
         let entries = self.parts.api.alerts.snapshot();
-        entries.iter().filter(|entry| !entry.resolved_at(now)).map(|entry| entry.labels().clone()).collect()
+        entries.iter().filter(|entry| entry.may_fire(now)).map(|entry| entry.labels().clone()).collect()
     }
 
     fn watch_expected(&self, now: Time) {
@@ -183,7 +182,8 @@ impl State {
         let alarm = heartbeat.alarm.iter().filter(|alarm| {
             sources().all(|source| !source.resolved_at(now) && source.updated_at > alarm.newest_start())
         });
-        let resolved = sources().chain(alarm).filter(|alert| alert.resolved_at(now));
+        let over = heartbeat.sources.iter().filter(|source| !source.entry.may_fire(now)).map(|source| &source.alert);
+        let resolved = over.chain(alarm).filter(|alert| alert.resolved_at(now));
         self.released.extend(resolved.map(|alert| (alert.fingerprint(), alert.ends_at)));
     }
 }

@@ -3,24 +3,18 @@
 //! Silences and log entries report every change. Alerts do not report refreshes, which are frequent and leave the
 //! digest as it is; they are rechecked when they would expire.
 
-use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
 
-use super::{Kind, OVER_SHARED};
+use super::{Kind, shared_until};
 use crate::{
     alert::{Entry, Fingerprint},
     alert_store::Alerts,
-    clock::{Time, delta},
+    clock::Time,
     cluster::{Digest, Tally},
 };
 
-/// Recheck interval for alerts posted without an end, whose end can move earlier without a reported change.
-const RECHECK: TimeDelta = TimeDelta::seconds(30);
 /// If the queue of changed alerts exceeds the number of alerts by this much, the digest is rebuilt instead.
 const NOTED_MAX: usize = 4096;
-
-/// Whether the alert with this fingerprint and end is in a grace period, and so not replicated.
-pub type IsGuess<'a> = &'a dyn Fn(Fingerprint, Option<Time>) -> bool;
 
 /// One digest per kind of record.
 #[derive(Debug, Default)]
@@ -78,33 +72,33 @@ impl Digests {
     }
 
     /// The digest of the replicated alerts.
-    pub fn alerts_digest(&self, alerts: &Alerts, now: Time, is_guess: IsGuess<'_>) -> Digest {
-        self.tallies().alerts_at(alerts, now, is_guess).digest()
+    pub fn alerts_digest(&self, alerts: &Alerts, now: Time) -> Digest {
+        self.tallies().alerts_at(alerts, now).digest()
     }
 
     /// Fingerprints of the alerts that a peer with the digest `theirs` may lack.
-    pub fn alerts_lacking(&self, alerts: &Alerts, now: Time, is_guess: IsGuess<'_>, theirs: &Digest) -> Vec<u64> {
+    pub fn alerts_lacking(&self, alerts: &Alerts, now: Time, theirs: &Digest) -> Vec<u64> {
         let mut tallies = self.tallies();
-        let tally = tallies.alerts_at(alerts, now, is_guess);
+        let tally = tallies.alerts_at(alerts, now);
         let differs = tally.digest().differs_from(theirs);
         tally.keys().filter(|key| differs(*key)).collect()
     }
 }
 
 impl Tallies {
-    fn alerts_at(&mut self, alerts: &Alerts, now: Time, is_guess: IsGuess<'_>) -> &Tally {
+    fn alerts_at(&mut self, alerts: &Alerts, now: Time) -> &Tally {
         let mut tally = self.alerts.take().unwrap_or_else(|| {
             self.noted.clear();
             let mut tally = Tally::default();
             for entry in alerts.snapshot() {
-                recount(&mut tally, &entry, now, is_guess);
+                recount(&mut tally, &entry, now);
             }
             tally
         });
         let due = tally.take_due(now.timestamp_millis());
         for key in self.noted.drain(..).chain(due) {
             match alerts.get(Fingerprint(key)) {
-                Some(entry) => recount(&mut tally, &entry, now, is_guess),
+                Some(entry) => recount(&mut tally, &entry, now),
                 None => tally.remove(key),
             }
         }
@@ -113,23 +107,18 @@ impl Tallies {
     }
 }
 
-fn recount(tally: &mut Tally, entry: &Entry, now: Time, is_guess: IsGuess<'_>) {
+fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
     let key = entry.fingerprint().0;
-    let (ends_at, period, explicit, timeout) = {
+    let (ends_at, period, explicit, shared_until) = {
         let alert = entry.lock();
-        (alert.ends_at, alert.period, alert.explicit, alert.timeout)
+        (alert.ends_at, alert.period, alert.explicit, shared_until(&alert))
     };
     let millis = |at: Time| at.timestamp_millis();
-    if is_guess(entry.fingerprint(), ends_at) {
-        // Recheck at the next digest, since a grace period can end at any time.
-        return tally.put(key, None, millis(now).saturating_add(1));
-    }
     let (state, recheck_at) = match ends_at {
         None => (1, i64::MAX),
-        Some(end) if end > now && timeout => (1, millis(end).min(millis(now + RECHECK))),
         Some(end) if end > now => (1, millis(end)),
-        Some(end) if end < now - delta(OVER_SHARED) => return tally.remove(key),
-        Some(end) => (if explicit { 2 } else { 0 }, millis(end + delta(OVER_SHARED)).saturating_add(1)),
+        Some(_) if shared_until < now => return tally.remove(key),
+        Some(_) => (if explicit { 2 } else { 0 }, millis(shared_until).saturating_add(1)),
     };
     tally.put(key, Some(period.saturating_mul(4).saturating_add(state)), recheck_at);
 }
@@ -137,6 +126,8 @@ fn recount(tally: &mut Tally, entry: &Entry, now: Time, is_guess: IsGuess<'_>) {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+
+    use chrono::TimeDelta;
 
     use super::*;
     use crate::{
@@ -162,12 +153,16 @@ mod tests {
             period,
             accepted_at: at(0),
             explicit: ends_in <= 0,
+            zones: Default::default(),
             bounds: None,
         }
     }
 
     fn alerts() -> Alerts {
-        Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: std::time::Duration::from_secs(3600) })
+        Alerts::new(
+            AlertsConfig { per_alertname_limit: 0, retention: std::time::Duration::from_secs(3600) },
+            &crate::clock::Clock::system(),
+        )
     }
 
     #[test]
@@ -194,24 +189,11 @@ mod tests {
                     alerts.gc(at(now), &|_| false).into_iter().for_each(|gone| held.note(gone));
                 }
                 if step % 3 == 0 {
-                    let is_guess = |alert: Fingerprint, _| alert.0.is_multiple_of(11);
-                    let followed = held.alerts_digest(&alerts, at(now), &is_guess);
-                    assert_eq!(
-                        followed,
-                        Digests::default().alerts_digest(&alerts, at(now), &is_guess),
-                        "seed {seed}, {now}"
-                    );
+                    let followed = held.alerts_digest(&alerts, at(now));
+                    assert_eq!(followed, Digests::default().alerts_digest(&alerts, at(now)), "seed {seed}, {now}");
                 }
             }
         }
-    }
-
-    #[test]
-    fn an_alert_counts_as_soon_as_its_grace_period_ends() {
-        let (alerts, held, random) = (alerts(), Digests::default(), Random::seeded(1));
-        alerts.insert(&alert(1, 0, 500, 1, &random), at(0)).unwrap();
-        assert!(held.alerts_digest(&alerts, at(1), &|_, _| true).is_empty());
-        assert!(!held.alerts_digest(&alerts, at(2), &|_, _| false).is_empty());
     }
 
     #[test]
@@ -229,12 +211,12 @@ mod tests {
     #[test]
     fn too_many_changes_rebuild_the_digest() {
         let (alerts, held, random) = (alerts(), Digests::default(), Random::seeded(1));
-        held.alerts_digest(&alerts, at(0), &|_, _| false);
+        held.alerts_digest(&alerts, at(0));
         let entries: Vec<Arc<Entry>> = (0..5000)
             .filter_map(|name| alerts.insert(&alert(name, 0, 500, 1, &random), at(0)).map(|(entry, _)| entry))
             .collect();
         entries.iter().for_each(|entry| held.note(entry.fingerprint()));
         assert!(held.tallies().alerts.is_none());
-        assert_eq!(held.alerts_lacking(&alerts, at(1), &|_, _| false, &Digest::default()).len(), 5000);
+        assert_eq!(held.alerts_lacking(&alerts, at(1), &Digest::default()).len(), 5000);
     }
 }

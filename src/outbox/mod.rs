@@ -2,20 +2,23 @@
 
 mod digests;
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc};
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use self::digests::Digests;
-pub use self::digests::IsGuess;
 use crate::{
-    alert::{Entry, Fingerprint},
-    clock::Time,
+    alert::{Alert, Entry, Fingerprint},
+    alert_store::{HOLD, copies_fire_until},
+    clock::{Time, delta},
 };
 
-/// How long resolved alerts are still replicated.
-pub(crate) const OVER_SHARED: Duration = Duration::from_secs(15 * 60);
+/// Until when an alert is replicated: for as long as a peer may hold back its expiry, or have a copy that fires.
+pub(crate) fn shared_until(alert: &Alert) -> Time {
+    let end = alert.ends_at.and_then(|end| end.checked_add_signed(delta(HOLD)));
+    end.unwrap_or(Time::MAX_UTC).max(copies_fire_until(alert).unwrap_or(Time::MIN_UTC))
+}
 
 /// The kinds of replicated records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,27 +1,27 @@
 //! Writes alerts to disk and to the outbox, and loads them at the start.
 //!
-//! An alert is written when it changes, not when it is refreshed. Its end on disk is therefore stale, and after a
-//! restart an alert that seems to have expired gets a grace period to be posted again (see [`Alerts::restore`]).
+//! An alert is written when it changes, and when the end of a long life has moved far. The end of a short life is stale on
+//! disk, which is why a start does not take an expiry for an end (see `alert_store::Doubts`).
 //!
 //! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
 //! pages. With fingerprints as keys it would touch one page for each alert.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Weak},
-};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
 use super::decode_alert;
 use crate::{
     alert::{Alert, Change, Entry, Fingerprint, FingerprintMap},
-    alert_store::Alerts,
+    alert_store::{Alerts, GRACE_MAX},
     clock::Time,
-    nflog::{AlertHash, Nflog, Resolved, Writer},
+    nflog::{AlertHash, Nflog},
     outbox::Outbox,
-    storage::{OpenError, Record, Store, Table, Value},
+    storage::{OpenError, Record, SmallFiles, Store, Table, Value},
 };
+
+/// When expired alerts last got a grace period, in seconds since 1970.
+const GRACE_FILE: &str = "carillon.grace";
 
 /// The keys of alerts in the store.
 #[derive(Default)]
@@ -56,7 +56,7 @@ pub struct AlertKeeper {
 }
 
 impl AlertKeeper {
-    /// For the alerts of this store. Call [`AlertKeeper::load`] before anything is written.
+    /// For the alerts of this store. Call [`AlertKeeper::restore`] before anything is written.
     #[must_use]
     pub fn new(store: Store, outbox: Outbox, alerts: &Arc<Alerts>) -> Self {
         let numbers = Arc::new(Mutex::new(Keys::default()));
@@ -123,12 +123,20 @@ impl AlertKeeper {
         }
     }
 
-    /// The alerts on disk, for [`Alerts::restore`].
+    /// Puts the alerts on disk into the store.
     ///
     /// # Errors
     /// When the file is damaged. A single record that cannot be read is left out and logged.
-    pub fn load(&self, nflog: &Nflog, now: Time) -> Result<Vec<Alert>, OpenError> {
-        let ends = nflog.notified_ends();
+    pub fn restore(&self, alerts: &Alerts, nflog: &Nflog, files: &dyn SmallFiles, now: Time) -> Result<(), OpenError> {
+        let (ends, mut from) = (nflog.notified_ends(), None);
+        alerts.restore(self.load()?, now, |expired| {
+            let is_notified = ends.get(&AlertHash::of(&expired.labels)).is_some_and(|end| end.is_end_of(expired));
+            (!is_notified).then(|| *from.get_or_insert_with(|| grace_begins(files, now)))
+        });
+        Ok(())
+    }
+
+    fn load(&self) -> Result<Vec<Alert>, OpenError> {
         let mut alerts = Vec::new();
         let mut keys = self.numbers.lock();
         for (key, bytes) in self.store.load(Table::Alerts)? {
@@ -137,7 +145,7 @@ impl AlertKeeper {
             match decode_alert(&bytes) {
                 Ok(alert) => {
                     keys.by_alert.insert(alert.fingerprint(), number);
-                    alerts.push(with_notified_end(alert, &ends, now));
+                    alerts.push(alert);
                 }
                 Err(error) => tracing::error!(%error, "skipping an unreadable alert on disk"),
             }
@@ -146,14 +154,16 @@ impl AlertKeeper {
     }
 }
 
-/// Makes an expired alert's end explicit if a receiver was notified of it. Otherwise the grace period would make the
-/// alert fire again.
-pub(super) fn with_notified_end(alert: Alert, ends: &HashMap<AlertHash, Resolved>, now: Time) -> Alert {
-    // An Alertmanager may have sent the previous end after this firing began.
-    let is_certain = |end: &Resolved| end.writer != Writer::UNKNOWN || alert.resolved_at(end.sent);
-    let is_notified =
-        || ends.get(&AlertHash::of(&alert.labels)).is_some_and(|end| end.is_end_of(&alert) && is_certain(end));
-    if alert.resolved_at(now) && is_notified() { Alert { explicit: true, ..alert } } else { alert }
+/// From when the grace period of expired alerts counts. In a restart loop that stays the first start, or dead sources would
+/// inhibit for ever.
+fn grace_begins(files: &dyn SmallFiles, now: Time) -> Time {
+    let text = files.read(GRACE_FILE).ok().flatten().and_then(|bytes| String::from_utf8(bytes).ok());
+    let last = text.and_then(|text| Time::from_timestamp(text.trim_end().parse().ok()?, 0));
+    last.filter(|last| *last <= now && now - *last < GRACE_MAX * 5).unwrap_or_else(|| {
+        // Without the file, each start has its grace period. The store reports a disk that fails.
+        let _ = files.replace(GRACE_FILE, &mut |out| writeln!(out, "{}", now.timestamp()));
+        now
+    })
 }
 
 #[cfg(test)]
@@ -161,6 +171,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::nflog::Writer;
     use crate::{
         alert_store::AlertsConfig,
         clock::Clock,
@@ -184,9 +195,12 @@ mod tests {
         let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task).unwrap();
         let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
         let nflog = Nflog::open(config, store.clone(), Outbox::none(), Clock::simulated(at(now)), metrics).unwrap();
-        let alerts = Arc::new(Alerts::new(AlertsConfig { per_alertname_limit: 0, retention: RETENTION }));
+        let alerts = Arc::new(Alerts::new(
+            AlertsConfig { per_alertname_limit: 0, retention: RETENTION },
+            &Clock::simulated(at(now)),
+        ));
         let keeper = AlertKeeper::new(store.clone(), Outbox::none(), &alerts);
-        alerts.restore(keeper.load(&nflog, at(now)).unwrap(), at(now));
+        keeper.restore(&alerts, &nflog, disk, at(now)).unwrap();
         Node { store, nflog, alerts, keeper }
     }
 
@@ -201,7 +215,7 @@ mod tests {
         fn states(&self, now: i64) -> Vec<(String, bool)> {
             let entries = self.alerts.snapshot();
             let mut states: Vec<_> =
-                entries.iter().map(|entry| (entry.alert().name().to_owned(), entry.resolved_at(at(now)))).collect();
+                entries.iter().map(|entry| (entry.alert().name().to_owned(), !entry.may_fire(at(now)))).collect();
             states.sort();
             states
         }
@@ -259,6 +273,17 @@ mod tests {
         drop(node);
         let node = start(&disk, 100);
         assert_eq!(node.states(101), [("sent".to_owned(), true), ("silent".to_owned(), false)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_restart_loop_does_not_renew_the_grace_period() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        node.insert(&alert("a", 50));
+        node.store.close().await.unwrap();
+        drop(node);
+        let is_over = [100, 105, 300, 600].map(|now| start(&disk, now).states(now + 1)[0].1);
+        assert_eq!(is_over, [false, false, true, true]);
     }
 
     #[tokio::test(start_paused = true)]

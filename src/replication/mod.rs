@@ -2,28 +2,30 @@
 //!
 //! Each kind of record has an encoding, and a merge whose result does not depend on the order of arrival. Local changes
 //! go to the outbox, which also keeps the digests current; records of peers go to [`Replica::merge`]. [`AlertKeeper`]
-//! keeps alerts on disk. [`Pauses`] extends alerts that expired while the process was paused. This module knows nothing
+//! keeps alerts on disk. This module knows nothing
 //! of members, packets or timeouts.
 
 mod keeper;
-mod pauses;
 mod wire;
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
 
 use bytes::Bytes;
 
 pub use keeper::AlertKeeper;
-pub use pauses::Pauses;
 pub use wire::{decode_alert, encode_alert};
+use wire::{decode_shared, encode_shared};
 
 use crate::{
-    alert::{Alert, Change, Entry, Fingerprint},
+    alert::{Change, Entry, Fingerprint},
     alert_store::Alerts,
-    clock::{Time, delta},
+    clock::{self, Time},
     cluster::Digest,
     nflog::{LogKey, Nflog},
-    outbox::{IsGuess, Kind, OVER_SHARED},
+    outbox::{Kind, shared_until},
     silence::Silences,
     storage::snapshot::SnapshotError,
 };
@@ -39,6 +41,8 @@ pub enum Merged {
     Log(LogKey),
     /// An alert changed: inhibitor and dispatcher have to observe it.
     Alert(Arc<Entry>, Change),
+    /// An unknown alert of a node with another configuration, where the same receiver may be somebody else. It is not taken.
+    Foreign,
 }
 
 /// The state of this node as peers see it.
@@ -47,6 +51,8 @@ pub struct Replica {
     pub nflog: Arc<Nflog>,
     pub alerts: Arc<Alerts>,
     pub keeper: AlertKeeper,
+    /// The hash of the configuration in force; 0 before there is one.
+    pub config_hash: Arc<AtomicU64>,
 }
 
 impl Replica {
@@ -61,9 +67,16 @@ impl Replica {
             Kind::Silence => self.silences.merge(bytes).map(silence),
             Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
             Kind::Alert => {
-                let alert = decode_alert(bytes)?;
-                if self.was_collected(&alert, now) {
+                let (alert, config_hash) = decode_shared(bytes)?;
+                let is_known = self.alerts.get(alert.fingerprint()).is_some();
+                // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
+                // A node whose clock is far ahead takes every post for an end.
+                if (!is_known && shared_until(&alert) < now) || alert.updated_at - now > clock::WRONG {
                     return Ok(Merged::Known);
+                }
+                // Older releases do not say which configuration they have.
+                if !is_known && ![0, self.config_hash.load(Ordering::Relaxed)].contains(&config_hash) {
+                    return Ok(Merged::Foreign);
                 }
                 let Some((entry, change)) = self.alerts.insert(&alert, now) else { return Ok(Merged::Known) };
                 self.keeper.persist_merged(&entry, change);
@@ -72,44 +85,43 @@ impl Replica {
         }
     }
 
-    /// Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
-    fn was_collected(&self, alert: &Alert, now: Time) -> bool {
-        alert.ends_at.is_some_and(|end| end < now - delta(OVER_SHARED))
-            && self.alerts.get(alert.fingerprint()).is_none()
+    /// The record of an alert, for peers.
+    #[must_use]
+    pub fn share(&self, entry: &Entry) -> Vec<u8> {
+        encode_shared(&entry.alert(), self.config_hash.load(Ordering::Relaxed))
     }
 
-    /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts. Alerts
-    /// that fire only because of a local grace period are left out.
+    /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
     #[must_use]
-    pub fn digest(&self, kind: Kind, now: Time, is_guess: IsGuess<'_>) -> Digest {
+    pub fn digest(&self, kind: Kind, now: Time) -> Digest {
         let Some(held) = self.keeper.outbox().held() else { return Digest::default() };
         match kind {
             Kind::Silence | Kind::Log => held.digest(kind, now),
-            Kind::Alert => held.alerts_digest(&self.alerts, now, is_guess),
+            Kind::Alert => held.alerts_digest(&self.alerts, now),
         }
     }
 
     /// The records of a kind that the holder of `theirs` lacks, or may lack.
     #[must_use]
-    pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time, is_guess: IsGuess<'_>) -> Vec<Bytes> {
+    pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time) -> Vec<Bytes> {
         match kind {
             Kind::Silence => {
-                let differs = self.digest(kind, now, is_guess).differs_from(theirs);
+                let differs = self.digest(kind, now).differs_from(theirs);
                 let silences = self.silences.all().into_iter().filter(|silence| silence.expires_at > now);
                 let differing = silences.filter(|silence| differs(Digest::hash(silence.id.as_str().as_bytes())));
                 differing.map(|silence| Silences::encode(&silence).into()).collect()
             }
             Kind::Log => {
-                let differs = self.digest(kind, now, is_guess).differs_from(theirs);
+                let differs = self.digest(kind, now).differs_from(theirs);
                 let entries = self.nflog.all().into_iter().filter(|(_, entry)| entry.expires_at > now);
                 let differing = entries.filter(|(key, _)| differs(Digest::hash(&Nflog::record_key(key))));
                 differing.map(|(key, entry)| Nflog::encode(&key, &entry).into()).collect()
             }
             Kind::Alert => {
                 let Some(held) = self.keeper.outbox().held() else { return Vec::new() };
-                let lacking = held.alerts_lacking(&self.alerts, now, is_guess, theirs);
+                let lacking = held.alerts_lacking(&self.alerts, now, theirs);
                 let entries = lacking.into_iter().filter_map(|key| self.alerts.get(Fingerprint(key)));
-                entries.map(|entry| encode_alert(&entry.alert()).into()).collect()
+                entries.map(|entry| self.share(&entry).into()).collect()
             }
         }
     }

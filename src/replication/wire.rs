@@ -6,7 +6,7 @@ use prost::Message;
 use prost_types::Timestamp;
 
 use crate::{
-    alert::{Alert, Bounds, Entry, Labels},
+    alert::{Alert, Bounds, Entry, Labels, Zone, Zones},
     storage::{
         Record,
         snapshot::SnapshotError,
@@ -47,6 +47,14 @@ struct AlertMessage {
     ended_through: Option<Timestamp>,
     #[prost(message, optional, tag = "13")]
     fires_until: Option<Timestamp>,
+    /// Minutes east of UTC.
+    #[prost(sint32, tag = "14")]
+    start_zone: i32,
+    #[prost(sint32, tag = "15")]
+    end_zone: i32,
+    /// Only between nodes: the hash of the sending node's configuration.
+    #[prost(fixed64, tag = "16")]
+    config_hash: u64,
 }
 
 impl AlertMessage {
@@ -68,6 +76,9 @@ impl AlertMessage {
             newest_start: bounds.and_then(|bounds| bounds.newest_start).map(from_time),
             ended_through: bounds.and_then(|bounds| bounds.ended_through).map(from_time),
             fires_until: bounds.and_then(|bounds| bounds.fires_until).map(from_time),
+            start_zone: alert.zones.start.0.into(),
+            end_zone: alert.zones.end.0.into(),
+            config_hash: 0,
         }
     }
 }
@@ -81,23 +92,28 @@ fn refill(mut texts: Vec<String>, labels: &Labels) -> Vec<String> {
     texts
 }
 
-fn append(alert: &Alert, out: &mut Vec<u8>) {
+fn append(alert: &Alert, config_hash: u64, out: &mut Vec<u8>) {
     thread_local! {
         /// Allocating a string for every name and value would double the cost of encoding.
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
-    let (message, start) = (REUSED.take().refilled(alert), out.len());
+    let (message, start) = (AlertMessage { config_hash, ..REUSED.take().refilled(alert) }, out.len());
     message.encode_raw(out);
     if out.len() - start <= REUSED_BYTES_MAX {
         REUSED.set(message);
     }
 }
 
-/// The record of an alert, for the store and for peers.
+/// The record of an alert, as it is stored.
 #[must_use]
 pub fn encode_alert(alert: &Alert) -> Vec<u8> {
+    encode_shared(alert, 0)
+}
+
+/// The same for peers.
+pub(super) fn encode_shared(alert: &Alert, config_hash: u64) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
-    append(alert, &mut out);
+    append(alert, config_hash, &mut out);
     out
 }
 
@@ -106,6 +122,11 @@ pub fn encode_alert(alert: &Alert) -> Vec<u8> {
 /// # Errors
 /// The bytes are not a valid record.
 pub fn decode_alert(bytes: &[u8]) -> Result<Alert, SnapshotError> {
+    decode_shared(bytes).map(|(alert, _)| alert)
+}
+
+/// The same, with the hash of the sending node's configuration.
+pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, u64), SnapshotError> {
     let message = AlertMessage::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
     let labels = pairs(&message.labels);
     if labels.is_empty() {
@@ -128,10 +149,16 @@ pub fn decode_alert(bytes: &[u8]) -> Result<Alert, SnapshotError> {
         period: message.period.max(1),
         accepted_at: to_time(message.accepted_at.as_ref()),
         explicit: message.explicit,
+        zones: Zones { start: zone(message.start_zone), end: zone(message.end_zone) },
         bounds: Bounds::boxed(bounds),
     };
     alert.normalize_bounds();
-    Ok(alert)
+    Ok((alert, message.config_hash))
+}
+
+fn zone(minutes: i32) -> Zone {
+    let zone = i16::try_from(minutes).map(Zone).unwrap_or_default();
+    if zone == Zone::LOCAL || minutes.unsigned_abs() < 24 * 60 { zone } else { Zone::default() }
 }
 
 fn pairs(texts: &[String]) -> Labels {
@@ -142,7 +169,7 @@ fn pairs(texts: &[String]) -> Labels {
 /// An entry is encoded in the state it has when the writer reaches it.
 impl Record for Entry {
     fn encode(&self, out: &mut Vec<u8>) {
-        append(&self.lock(), out);
+        append(&self.lock(), 0, out);
     }
 }
 
@@ -170,6 +197,7 @@ pub(super) mod tests {
             period: 1,
             accepted_at: at(0),
             explicit: false,
+            zones: Default::default(),
             bounds: None,
         }
     }
@@ -200,6 +228,7 @@ pub(super) mod tests {
                 period,
                 accepted_at: time(times[3]),
                 explicit,
+                zones: Zones { start: Zone((times[0] % 1440) as i16), end: Zone::LOCAL },
                 bounds,
             };
             alert.normalize_bounds();

@@ -496,19 +496,21 @@ impl Silences {
         self.metrics.silences_queries_total.inc();
         let now = self.clock.now();
         let ledger = self.ledger();
-        let silence = ledger.get(id).filter(|silence| silence.is_usable())?;
+        let silence = ledger
+            .get(id)
+            .filter(|silence| silence.is_usable() && !silence.is_tombstone(self.config.retention, now))?;
         Some((Arc::clone(silence), silence.state(now)))
     }
 
     /// The silences that a query asks for, in the order of lists.
     #[must_use]
     pub fn query(&self, query: &Query) -> Vec<(Arc<Silence>, State)> {
-        let began = self.clock.monotonic();
-        let list = model::list(self.all(), self.clock.now(), |silence, state| {
+        let (began, now) = (self.clock.monotonic(), self.clock.now());
+        let list = model::list(self.all(), now, |silence, state| {
             let wanted = match state {
                 State::Active => query.active,
                 State::Pending => query.pending,
-                State::Expired => query.expired,
+                State::Expired => query.expired && !silence.is_tombstone(self.config.retention, now),
             };
             wanted && silence.has_all(&query.filters)
         });
@@ -590,7 +592,10 @@ impl Silences {
         }
         self.note_broken(&silence, "index");
         self.metrics.silences_gossip_messages_propagated_total.inc();
+        let old = ledger.get(silence.id.as_str());
+        let void = old.map(|old| renewal::void_successors(old, &silence, ledger.all(), self.config.retention, now));
         drop(self.commit(&mut ledger, vec![silence], now));
+        self.commit_renewed(&mut ledger, void.unwrap_or_default(), now);
         Ok(true)
     }
 

@@ -142,7 +142,7 @@ impl Silence {
     pub fn state(&self, now: Time) -> State {
         if !self.has_begun(now) {
             State::Pending
-        } else if now < self.ends_at {
+        } else if now < self.ends_at && !self.was_ended() {
             State::Active
         } else {
             State::Expired
@@ -155,9 +155,21 @@ impl Silence {
         self.state(now) == State::Active
     }
 
-    /// A silence that was active when created is active on every node, even one whose clock is behind.
+    /// A silence that was active when created is active on every node, even one whose clock is somewhat behind. One that
+    /// was expired by hand is over on every node.
     pub(super) fn has_begun(&self, now: Time) -> bool {
-        self.starts_at <= now || self.starts_at <= self.updated_at
+        let is_near = || self.updated_at - now <= crate::clock::WRONG || self.was_ended();
+        self.starts_at <= now || (self.starts_at <= self.updated_at && is_near())
+    }
+
+    /// Whether it is past the retention, and kept only to outlast an older record. Nobody is shown it.
+    pub(super) fn is_tombstone(&self, retention: Duration, now: Time) -> bool {
+        let due = end_of_life(self.ends_at, retention);
+        due <= now && due < self.expires_at
+    }
+
+    fn was_ended(&self) -> bool {
+        self.ends_at <= self.updated_at
     }
 
     /// Whether it was active for at least `least` between the notification at `notified` and its end.
@@ -208,10 +220,17 @@ impl Silence {
         edit(&mut silence);
         silence.updated_at =
             now.max(self.updated_at.checked_add_signed(TimeDelta::nanoseconds(1)).unwrap_or(Time::MAX_UTC));
-        silence.expires_at = end_of_life(silence.ends_at, retention);
+        // A node that is away, or a backup, has the old record. This one has to outlast its effect: that of a recurring
+        // silence lasts for its whole life, since it can continue the series until then.
+        let old_effect = if self.schedule().is_some() { self.expires_at } else { self.ends_at };
+        let outlasts = old_effect.min(silence.updated_at.checked_add_signed(CHANGE_KEPT_MAX).unwrap_or(old_effect));
+        silence.expires_at = end_of_life(silence.ends_at, retention).max(outlasts);
         silence
     }
 }
+
+/// The longest time for which a silence is kept because an older record of it would still silence.
+const CHANGE_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 /// When a silence that ends at `ends_at` may be removed.
 pub(super) fn end_of_life(ends_at: Time, retention: Duration) -> Time {

@@ -142,6 +142,35 @@ pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> O
     Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
 }
 
+/// The ends of the silences that were derived from `old`, if `changed` shows that a person changed the recurring silence
+/// without knowing that it had begun. Their windows are those of the old schedule.
+pub(super) fn void_successors<'a>(
+    old: &Silence,
+    changed: &Silence,
+    all: impl Iterator<Item = &'a Arc<Silence>>,
+    retention: Duration,
+    now: Time,
+) -> Vec<Silence> {
+    let was_continued = changed.schedule().is_some()
+        && !old.is_renewable()
+        && Schedule::parse(&format!("{EVERY_PREFIX} {}", old.comment)).is_ok_and(|found| found.is_some());
+    if !was_continued {
+        return Vec::new();
+    }
+    // Each generation is a nanosecond newer.
+    let is_derived = |silence: &&Arc<Silence>| {
+        let age = silence.updated_at - old.updated_at;
+        silence.id != old.id
+            && silence.matcher_sets == old.matcher_sets
+            && age >= TimeDelta::zero()
+            && age < TimeDelta::microseconds(10)
+    };
+    all.filter(is_derived)
+        .filter(|silence| silence.state(now) != State::Expired)
+        .map(|silence| silence.expired(now, retention))
+        .collect()
+}
+
 /// A UUID from the content, so that nodes agree even if one of them has missed a window. Nodes of different releases
 /// must compute the same.
 fn next_id(silence: &Silence, starts_at: Time) -> SilenceId {

@@ -163,8 +163,10 @@ impl AlertData {
             status: Arc::from(if alert.resolved_at(now) { "resolved" } else { "firing" }),
             labels: alert.labels.clone(),
             annotations: alert.annotations.clone(),
-            starts_at: Moment::utc(alert.starts_at),
-            ends_at: Moment::utc(alert.ends_at.unwrap_or_else(gotime::zero_time)),
+            starts_at: Moment::posted(alert.starts_at, alert.zones.start),
+            ends_at: alert
+                .ends_at
+                .map_or_else(|| Moment::utc(gotime::zero_time()), |end| Moment::posted(end, alert.zones.end)),
             generator_url: Arc::clone(&alert.generator_url),
             fingerprint: Arc::from(alert.fingerprint().to_string()),
         }

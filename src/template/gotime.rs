@@ -80,6 +80,17 @@ impl Moment {
         Moment { at, zone: Zone::Utc }
     }
 
+    /// A time of an alert. As in Go, an offset that the machine's zone has then is that zone, with its abbreviation.
+    pub fn posted(at: Time, zone: crate::alert::Zone) -> Self {
+        let zone = match zone.seconds() {
+            Some(0) => Zone::Utc,
+            Some(seconds) if seconds != time_zones::local_seconds(at) => Zone::Fixed(seconds, String::new()),
+            None if time_zones::local_seconds(at) == 0 => Zone::Utc,
+            _ => Zone::local(),
+        };
+        Moment { at, zone }
+    }
+
     /// Keeps the offset. As in Go, an offset other than UTC has no abbreviation.
     pub fn from_offset(at: DateTime<FixedOffset>) -> Self {
         let seconds = at.offset().local_minus_utc();

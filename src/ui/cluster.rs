@@ -78,6 +78,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     });
     let mut verdict = verdict(&cluster, &request.time);
     verdict.texts.extend(mixed_note(&cluster));
+    verdict.texts.extend(foreign_note(&cluster));
     let page = ClusterPage {
         layout: cx.layout(Tab::Cluster, "Cluster"),
         verdict,
@@ -90,6 +91,18 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
         is_alone: cluster.members.len() <= 1,
     };
     render(StatusCode::OK, &page)
+}
+
+fn foreign_note(cluster: &ClusterStatus) -> Option<Html> {
+    let names: Vec<String> =
+        cluster.foreign.iter().take(NAMED_MAX).map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+    (!names.is_empty()).then(|| {
+        Html(format!(
+            "<b>The configuration differs from that of {}.</b> Until all have the same file, each node notifies only the \
+             alerts that are posted to it.",
+            names.join(", ")
+        ))
+    })
 }
 
 /// For each integration of the group, the order in which the nodes notify.

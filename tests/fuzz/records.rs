@@ -83,13 +83,12 @@ impl Target for Records {
             let again = replica.merge(kind, &case.bytes, now).expect("it was read before");
             assert!(matches!(again, Merged::Known), "{kind:?}: what was merged is known");
             if self.merged.is_multiple_of(50) {
-                let is_guess = |_, _| false;
-                for record in replica.missing(kind, &Digest::default(), now, &is_guess) {
+                for record in replica.missing(kind, &Digest::default(), now) {
                     let known = replica.merge(kind, &record, now).expect("our own records are read");
                     assert!(matches!(known, Merged::Known), "{kind:?}: our own record is known");
                 }
-                let own = replica.digest(kind, now, &is_guess);
-                assert!(replica.missing(kind, &own, now, &is_guess).is_empty(), "{kind:?}: nothing is missing to us");
+                let own = replica.digest(kind, now);
+                assert!(replica.missing(kind, &own, now).is_empty(), "{kind:?}: nothing is missing to us");
                 replica.silences.maintain(now).expect("memory does not fail");
                 replica.nflog.maintain(now, &|_| false).expect("memory does not fail");
                 replica.alerts.gc(now, &|_| false);

@@ -552,6 +552,7 @@ pub fn notification() -> Notification {
         period: 1,
         accepted_at: time("2024-05-06T07:08:10Z"),
         explicit: true,
+        zones: Default::default(),
         bounds: None,
     };
     Notification {

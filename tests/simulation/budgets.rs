@@ -6,10 +6,10 @@ use crate::table::Line;
 /// three standard errors. Lower it when the product gets better.
 const BUDGETS: &[(&str, u64, u64)] = &[
     ("ambiguous", 200, 8),
-    ("bad-gateway+slow", 40, 4),
-    ("bridge+slow", 40, 4),
-    ("denied+slow", 40, 4),
-    ("hang", 180, 10),
+    ("bad-gateway+slow", 70, 4),
+    ("bridge+slow", 70, 4),
+    ("denied+slow", 90, 4),
+    ("hang", 530, 34),
     ("kill-all", 40, 4),
     ("kill-sender", 220, 10),
     ("lag", 20, 4),
@@ -22,16 +22,17 @@ const BUDGETS: &[(&str, u64, u64)] = &[
     ("mixed+lb+skew", 720, 34),
     ("one-way", 180, 16),
     ("pause", 20, 4),
-    ("quick+slow", 90, 6),
-    ("rolling+slow", 130, 10),
+    ("quick+slow", 210, 10),
+    ("rolling+slow", 160, 10),
     ("silence+split", 2310, 114),
     ("skew", 20, 4),
     ("skew+split", 1620, 54),
-    ("slow", 40, 4),
-    ("slow+kill", 90, 8),
+    ("slow", 130, 6),
+    ("slow+kill", 150, 8),
+    ("slow+loss", 40, 4),
     ("slow+pause", 180, 10),
     ("split", 1610, 66),
-    ("swallowed+slow", 60, 6),
+    ("swallowed+slow", 110, 6),
 ];
 /// For a class that had none when it was measured.
 const RARE: (u64, u64) = (10, 3);

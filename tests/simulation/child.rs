@@ -19,7 +19,9 @@ const REAL_TIME_MAX: Duration = Duration::from_secs(240);
 /// Runs an ignored test of this program. Returns its result, if it got that far, and all that it printed.
 pub fn run(test: &str, variables: &[(&str, String)]) -> (Option<String>, String) {
     let (mut pipe, writer) = std::io::pipe().expect("a pipe");
-    let mut child = Command::new(std::env::current_exe().expect("it runs"))
+    let program =
+        std::env::var_os("CARILLON_BUILD").map_or_else(|| std::env::current_exe().expect("it runs"), Into::into);
+    let mut child = Command::new(program)
         .args(["--exact", test, "--ignored", "--nocapture", "--test-threads=1"])
         .envs(variables.iter().cloned())
         .stdin(Stdio::null())

@@ -8,7 +8,7 @@ use crate::{
     knowledge::Knowledge,
     losses, on_call,
     paths::MARGIN,
-    receiver::{Request, Status},
+    receiver::{End, Request, Status},
     scenario::{Ms, SECOND, Scenario},
     senders::Facts,
 };
@@ -338,6 +338,15 @@ impl Judge<'_> {
                 return false;
             }
             let is_overtaken = *by > id && self.overtakes(*by, id);
+            // A firing that was missed is sent although it is over.
+            let is_told = |request: &Request| {
+                request.integration == message.integration
+                    && request.end() == Some(End::Ok)
+                    && request.statuses.iter().any(|told| (told.alert, told.period) == (status.alert, status.period))
+            };
+            if is_overtaken && status.firing && !self.requests[..id].iter().any(is_told) {
+                return false;
+            }
             self.knowledge.of_each_other(id, *by) && !is_overtaken || self.knowledge.of_newer_status(message, status)
         };
         let known: Vec<String> =
@@ -359,7 +368,10 @@ impl Judge<'_> {
                 Standing::News | Standing::Stale(_) => return None,
             }
         }
-        let is_known = earlier.iter().all(|by| self.knowledge.of_each_other(id, *by)) && !self.settles(id, &earlier);
+        let has_run_out = |(status, standing): &(&Status, Standing)| matches!(standing, Standing::Repeated(by) if self.knowledge.has_run_out(&self.requests[id], status, self.requests[*by].sent));
+        let is_known = earlier.iter().all(|by| self.knowledge.of_each_other(id, *by))
+            && !standings.iter().any(has_run_out)
+            && !self.settles(id, &earlier);
         if is_known {
             self.verdict.duplicates += 1;
             let text = if earlier.is_empty() { "tells ends of what was not told".into() } else { list(&earlier) };

@@ -16,6 +16,7 @@ use crate::{
 
 /// For this long after a pause, a node cannot distinguish new posts from its backlog.
 const BACKLOG: Ms = 5_000;
+const QUESTION_MAX: Ms = 1_100;
 
 #[derive(Clone, Copy)]
 pub struct Knowledge<'a> {
@@ -52,8 +53,39 @@ impl Knowledge<'_> {
             // What has just ended was under way when the later sender had to ask.
             Some((at, End::Ok)) => self.reaches(decider, earlier.process(), at) || could_ask(),
             Some(_) => false,
-            None => could_ask(),
+            None => could_ask() && !self.is_unusually_slow(earlier, decider.sent),
         }
+    }
+
+    /// Whether a request with a new firing has been unanswered for the peer timeout, and for four times as long as its
+    /// sender's last three. It may hang, and an Alertmanager would send by now.
+    fn is_unusually_slow(&self, request: &Request, now: Ms) -> bool {
+        // Its age counts from the question before it.
+        let age = now - request.sent + QUESTION_MAX;
+        let is_alike =
+            |other: &&Request| (other.process(), other.integration) == (request.process(), request.integration);
+        let answers = self.requests.iter().filter(is_alike).filter_map(|other| {
+            other
+                .ended
+                .filter(|(at, end)| *end == End::Ok && *at + QUESTION_MAX <= request.sent)
+                .map(|(at, _)| at - other.sent)
+        });
+        let lately: Vec<Ms> = answers.rev().take(3).collect();
+        matches!(request.reason, "first notification" | "new alerts added")
+            && age >= self.scenario.peer_timeout()
+            && lately.len() == 3
+            && lately.iter().all(|took| 4 * took <= age)
+    }
+
+    /// Whether the sender's copy of the alert has run out since `since` for lack of posts, and was then posted again. It
+    /// cannot tell that from a new firing.
+    pub fn has_run_out(&self, decider: &Request, status: &Status, since: Ms) -> bool {
+        let posts = &self.facts.alerts[status.alert].periods[status.period as usize].accepted;
+        posts.iter().filter(|post| (since..decider.sent).contains(&post.at)).any(|again| {
+            let then = Request { sent: again.at, ..decider.clone() };
+            let valid = posts.iter().filter(|post| post.at < again.at && again.at < post.ends_at);
+            status.firing && !self.of_posts(&then, valid)
+        })
     }
 
     pub fn is_alertmanager(&self, request: &Request) -> bool {

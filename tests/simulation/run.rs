@@ -409,6 +409,7 @@ impl Run {
         let Some(life) = &self.nodes[node].life else { return };
         let posts: Vec<Posted<'static>> = posted.iter().map(|posted| to_post(posted, &self.truth.facts())).collect();
         if let Some(program) = self.nodes[node].program() {
+            life.inside(|| program.api.alerts.note_post());
             life.inside(|| program.api.ingest(&posts, program.api.clock.now()));
         } else if let Some(alertmanager) = self.nodes[node].alertmanager() {
             for (posted, post) in posted.iter().zip(&posts) {
@@ -578,5 +579,6 @@ fn to_post(posted: &PostedAlert, facts: &Facts) -> Posted<'static> {
         ends_at: wall(posted.ends_at),
         timeout: false,
         start_given: true,
+        zones: Default::default(),
     }
 }

@@ -6,7 +6,7 @@ use carillon::{
     coordination::Coordinator,
     nflog::{LogKey, Writer},
     notify::peer::{
-        Answers, End, Neighbours, Others, Question,
+        Answers, End, Neighbours, Others, Position, Question,
         claims::{Name, Phase},
     },
 };
@@ -62,7 +62,7 @@ impl Lacking {
     }
 
     /// Place in the order of names.
-    fn position(&self) -> u32 {
+    fn place(&self) -> u32 {
         self.coordinator.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX))
     }
 }
@@ -85,7 +85,7 @@ impl Neighbours for Lacking {
     fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
         let others = self.whole.others(key, log_count, base);
         match self.without {
-            Without::Questions => Others { claim_until: None, turn: base + self.peer_timeout * self.position() },
+            Without::Questions => Others { claim_until: None, turn: base + self.peer_timeout * self.place() },
             Without::Claims => Others { claim_until: None, ..others },
             _ => others,
         }
@@ -108,6 +108,18 @@ impl Neighbours for Lacking {
 
     fn limit(&self, key: &LogKey) -> Option<Duration> {
         self.whole.limit(key)
+    }
+
+    fn force(&self, key: &LogKey, log_count: u64, limit: Duration) {
+        self.whole.force(key, log_count, limit);
+    }
+
+    fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant> {
+        self.whole.in_flight_until(key, log_count)
+    }
+
+    fn position(&self) -> Position {
+        self.whole.position()
     }
 
     fn extend(&self, key: &LogKey, limit: Duration) {

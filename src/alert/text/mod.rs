@@ -11,4 +11,6 @@ pub use duration::{
     parse_prometheus_duration,
 };
 pub use quote::{UnquoteError, is_printable, label_set, push_quoted, quote, unquote};
-pub use time::{TimeError, format_api_time, is_go_zero, parse_time, push_rfc3339_nano};
+pub use time::{
+    TimeError, format_api_time, is_go_zero, parse_time, parse_zoned_time, push_rfc3339_nano, push_rfc3339_nano_at,
+};

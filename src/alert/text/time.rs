@@ -16,13 +16,18 @@ pub struct TimeError(pub String);
 /// `…T15:04:05` with `Z` or an offset, whose colon may be missing. Seconds may have a fraction, of
 /// which nine digits count.
 pub fn parse_time(text: &str) -> Result<Time, TimeError> {
+    parse_zoned_time(text).map(|(time, _)| time)
+}
+
+/// The same, with the offset that the text has, in minutes east of UTC.
+pub fn parse_zoned_time(text: &str) -> Result<(Time, i16), TimeError> {
     if text.is_empty() {
-        return Ok(DateTime::UNIX_EPOCH);
+        return Ok((DateTime::UNIX_EPOCH, 0));
     }
     read_time(text).ok_or_else(|| TimeError(text.to_owned()))
 }
 
-fn read_time(text: &str) -> Option<Time> {
+fn read_time(text: &str) -> Option<(Time, i16)> {
     let mut input = Input(text.as_bytes());
     let year = i32::try_from(input.digits(4)?).ok()?;
     input.byte(b'-')?;
@@ -30,7 +35,7 @@ fn read_time(text: &str) -> Option<Time> {
     input.byte(b'-')?;
     let date = NaiveDate::from_ymd_opt(year, month, input.digits(2)?)?;
     if input.is_done() {
-        return Some(date.and_time(NaiveTime::MIN).and_utc());
+        return Some((date.and_time(NaiveTime::MIN).and_utc(), 0));
     }
     let spaced = input.byte(b' ').is_some();
     if !spaced {
@@ -52,7 +57,8 @@ fn read_time(text: &str) -> Option<Time> {
         }
     };
     input.is_done().then_some(())?;
-    Some(NaiveDateTime::checked_sub_signed(local, TimeDelta::seconds(offset))?.and_utc())
+    let minutes = i16::try_from(offset / 60).ok().filter(|minutes| minutes.abs() < 24 * 60).unwrap_or(0);
+    Some((NaiveDateTime::checked_sub_signed(local, TimeDelta::seconds(offset))?.and_utc(), minutes))
 }
 
 /// What is left of the text.
@@ -140,6 +146,19 @@ pub fn push_rfc3339_nano(out: &mut String, time: Time) {
         out.truncate(out.trim_end_matches('0').len());
     }
     out.push('Z');
+}
+
+/// The same in a zone that is so many seconds east of UTC.
+pub fn push_rfc3339_nano_at(out: &mut String, time: Time, offset: i32) {
+    let local = time.checked_add_signed(TimeDelta::seconds(offset.into())).filter(|_| offset != 0);
+    push_rfc3339_nano(out, local.unwrap_or(time));
+    if local.is_some() {
+        out.pop();
+        out.push(if offset < 0 { '-' } else { '+' });
+        push_padded(out, offset.unsigned_abs() / 3600, 2);
+        out.push(':');
+        push_padded(out, offset.unsigned_abs() / 60 % 60, 2);
+    }
 }
 
 /// `2024-05-06T07:08:09`. By hand, since alerts are written by the hundred thousand.

@@ -238,7 +238,7 @@ impl Found {
             let groups: Vec<String> = hashes.values().map(list).collect();
             self.add(
                 format!("the nodes have different configurations ({})", groups.join(" / ")),
-                "Give all nodes the same file, byte for byte, and reload. Until then notifications depend on the node that sends them.",
+                "Give all nodes the same file, byte for byte, and reload. Until then each node notifies only the alerts that are posted to it.",
             );
         }
     }

@@ -54,8 +54,6 @@ const COMMANDS_MAX: usize = 65_536;
 const COMMANDS_STEP: usize = 512;
 const EVENTS_STEP: usize = 64;
 const SWIM_STEP: usize = 64;
-/// After a pause this long the node may have missed changes, and settles again.
-const PAUSE: Duration = Duration::from_secs(1);
 /// How long a leaving node waits for acknowledgements of its last deltas, and then for `Leaving` to be written.
 const LEAVE_ACK_TIMEOUT: Duration = Duration::from_secs(2);
 const LEAVE_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -238,7 +236,7 @@ impl Node {
         if self.timers.on_wake_up(delay) {
             self.swim.postpone(delay);
         }
-        if delay >= PAUSE {
+        if delay >= crate::pauses::GAP {
             self.comparisons.on_activity(now);
             self.questions.cancel_all();
             self.peers.request_exchange_with_all();

@@ -75,9 +75,14 @@ impl Questions {
         self.outgoing.answered(answer.nonce, &answer.from, answer.payload.map(|Blob(payload)| payload));
     }
 
+    /// A peer's address may lead back to this node, which must not take its own claims for another's.
+    fn is_own(&self, from: &str) -> bool {
+        from == self.env.config.name
+    }
+
     pub fn on_notice(&mut self, notice: wire::Notice, now: Instant) {
         let wire::Notice { from, nonce, payload: Blob(payload) } = notice;
-        if self.incoming.receive(&from, nonce, now) == Seen::New {
+        if !self.is_own(&from) && self.incoming.receive(&from, nonce, now) == Seen::New {
             self.incoming.answered(&from, nonce, None);
             self.env.handler.notice(&from, payload);
         }
@@ -85,6 +90,9 @@ impl Questions {
 
     pub fn on_call(&mut self, call: Call, reply_to: ReplyTo, peers: &Peers, transport: &mut Transport, now: Instant) {
         let Call { from, nonce, payload: Blob(payload) } = call;
+        if self.is_own(&from) {
+            return;
+        }
         match self.incoming.receive(&from, nonce, now) {
             Seen::New => {}
             Seen::Running => return,

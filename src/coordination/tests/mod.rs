@@ -244,9 +244,11 @@ impl World {
             ends_at,
             timeout: false,
             start_given: true,
+            zones: Default::default(),
         };
         for index in indexes {
             let Some(node) = &self.nodes[*index] else { continue };
+            node.alerts.note_post();
             node.whole.api.ingest(std::slice::from_ref(&posted), node.clock.now());
         }
     }

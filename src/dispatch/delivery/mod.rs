@@ -29,6 +29,8 @@ use super::{
     content::{Content, Evaluation},
     group::Group,
     groups::Groups,
+    log_notes,
+    plan::IntegrationInfo,
     timers::{Timer, Timers},
     views::DeliveryStatus,
 };
@@ -39,13 +41,17 @@ use crate::{
     notify::{
         Peer, Progress,
         due::Fact,
-        lanes::{Lane, Lanes},
+        floor::{ALERTMANAGER_SETTLES, Floor},
+        lanes::{self, Lane, Lanes},
         peer::{End, Failing},
         retry::{self, Failures},
     },
     random::Random,
     trace::Span,
 };
+
+/// After so many failures, a group in which nothing fires any more shares probes with others of its kind.
+const FAILURES_UNTIL_SHARED: u32 = 3;
 
 pub(super) struct Deliveries {
     clock: Clock,
@@ -54,18 +60,16 @@ pub(super) struct Deliveries {
     nflog: Arc<Nflog>,
     peer: Peer,
     timers: Arc<Timers>,
+    started: Instant,
     table: Mutex<Table>,
     /// Signalled when the last slot is released.
     idle: Notify,
 }
 
-#[derive(Default)]
 struct Table {
     lanes: Lanes<LogKey>,
     by_key: HashMap<LogKey, Delivery>,
     refusals: Refusals,
-    /// The earliest [`Timer::Probe`] that is set.
-    probe_at: Option<Instant>,
     stopped: bool,
 }
 
@@ -78,7 +82,13 @@ impl Deliveries {
             nflog: parts.nflog.clone(),
             peer: parts.peer.clone(),
             timers,
-            table: Mutex::default(),
+            started: parts.clock.monotonic(),
+            table: Mutex::new(Table {
+                lanes: Lanes::new(parts.open_files_max),
+                by_key: HashMap::new(),
+                refusals: Refusals::default(),
+                stopped: false,
+            }),
             idle: Notify::new(),
         }
     }
@@ -92,10 +102,20 @@ impl Deliveries {
             delivery.group = target.group;
             delivery.backlog.add_facts(found.now, count, &found.facts);
             delivery.cut_off_for_new_alerts(&found.facts, target.route.route.group_interval, now);
+            delivery.is_over = found.facts.iter().all(|fact| fact.resolved || fact.muted);
+            if !delivery.is_over && table.lanes.stop_sharing(&target.integration.lane, &target.key) {
+                table.by_key.get_mut(&target.key)?.floor = self.floor_from(now, &target.integration);
+                self.retry_now(&mut table, vec![target.key.clone()]);
+            }
+            drop(table);
+            // The delivery may end with a request that is in flight already, and lacks these.
+            let firing = found.facts.iter().filter(|fact| !(fact.muted || fact.resolved || fact.unconfirmed));
+            log_notes::missed(&self.nflog, &target.key, firing.map(|fact| fact.hash), found.now);
             return None;
         }
-        let has_slot = self.take_slot(&mut table, &target);
-        let delivery = Delivery::new(target.group.clone(), now, flush_span.context().cloned());
+        let floor = self.floor_from(now, &target.integration);
+        let has_slot = self.take_slot(&mut table, &target, floor);
+        let delivery = Delivery::new(target.group.clone(), now, floor, flush_span.context().cloned());
         let delivery = table.by_key.entry(target.key.clone()).or_insert(delivery);
         if !has_slot {
             delivery.backlog.add_facts(found.now, count, &found.facts);
@@ -114,15 +134,29 @@ impl Deliveries {
             return None;
         };
         let mut table = self.table.lock();
-        let has_slot = self.take_slot(&mut table, &target);
+        let floor = table.by_key.get(key)?.floor;
+        let has_slot = self.take_slot(&mut table, &target, floor);
         let delivery = table.by_key.get_mut(key)?;
         delivery.stage = Stage::Queued;
         has_slot.then(|| delivery.begin_attempt(target))
     }
 
-    /// Handles the [`Timer::Probe`] that was set for `at`. [`Deliveries::next_queued`] then returns the probe.
-    pub fn probe(&self, at: Instant) {
-        self.table.lock().probe_at.take_if(|set| *set == at);
+    /// Handles a [`Timer::Floor`]: starts the delivery if it still waits in its lane.
+    pub fn force(&self, key: &LogKey) -> Option<Attempt> {
+        let now = self.clock.monotonic();
+        let is_overdue = |delivery: &&Delivery| delivery.stage == Stage::Queued && delivery.floor.at() <= now;
+        let group = self.table.lock().by_key.get(key).filter(is_overdue)?.group.clone();
+        let target = Target::find(group, key)?;
+        let mut table = self.table.lock();
+        if table.stopped || table.by_key.get(key)?.stage != Stage::Queued {
+            return None;
+        }
+        if !table.lanes.force(&target.integration.lane, key) {
+            self.timers.set(now + lanes::WAIT_MAX, Timer::Floor(Box::new(key.clone())));
+            return None;
+        }
+        self.count_running(&table);
+        Some(Attempt { is_forced: true, ..table.by_key.get_mut(key)?.begin_attempt(target) })
     }
 
     /// The next queued delivery that the limits allow to start.
@@ -132,14 +166,7 @@ impl Deliveries {
             if table.stopped {
                 return None;
             }
-            let now = self.clock.monotonic();
-            let Some((lane, key)) = table.lanes.start_next(now) else {
-                // A probe that is overdue waits for a slot, not for a timer.
-                if table.lanes.next_try().is_some_and(|at| at > now) {
-                    self.schedule_probe(&mut table);
-                }
-                return None;
-            };
+            let (lane, key) = table.lanes.start_next(self.clock.monotonic())?;
             self.count_running(&table);
             let group = table.by_key.get(&key).map(|delivery| delivery.group.clone());
             // A group must not be locked under the table's lock.
@@ -190,11 +217,15 @@ impl Deliveries {
     }
 
     /// Ends the delivery or schedules its next attempt, and ends this node's claim.
-    pub fn finish(&self, target: &Target, outcome: &Outcome) -> FollowUp {
+    pub fn finish(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
+        let target = &attempt.target;
         let (key, lane) = (&target.key, &target.integration.lane);
         // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
         let mut table = self.table.lock();
-        let mut follow_up = table.by_key.get_mut(key).map(|delivery| delivery.end_attempt(outcome)).unwrap_or_default();
+        let (mut follow_up, mut is_woken) = (FollowUp::default(), false);
+        if let Some(delivery) = table.by_key.get_mut(key) {
+            (delivery.floor, is_woken, follow_up) = (attempt.floor, delivery.is_woken, delivery.end_attempt(outcome));
+        }
         match outcome {
             Outcome::Notified { .. } => {
                 let failed_before = table.lanes.succeeded(lane, key);
@@ -208,7 +239,7 @@ impl Deliveries {
             }
             Outcome::Wait(wait) => {
                 self.peer.end(key, End::SteppedBack);
-                self.sleep(&mut table, key, wait.until);
+                self.sleep(&mut table, key, if is_woken { self.clock.monotonic() } else { wait.until });
             }
             Outcome::Failed(failure) => {
                 follow_up.failing = self.fail(&mut table, target, failure);
@@ -231,12 +262,13 @@ impl Deliveries {
         }
     }
 
-    /// Makes a sleeping delivery decide again. Its back-off still applies.
+    /// Makes a delivery that sleeps, or is about to, decide again. Its back-off still applies.
     pub fn wake(&self, key: &LogKey) {
         let mut table = self.table.lock();
         let now = self.clock.monotonic();
-        let sleeps = |delivery: &Delivery| matches!(delivery.stage, Stage::Asleep(until) if until > now);
-        if table.by_key.get(key).is_some_and(sleeps) && !table.stopped {
+        let Some(delivery) = table.by_key.get_mut(key) else { return };
+        delivery.is_woken = true;
+        if matches!(delivery.stage, Stage::Asleep(until) if until > now) && !table.stopped {
             self.sleep(&mut table, key, now);
         }
     }
@@ -251,7 +283,7 @@ impl Deliveries {
         }
     }
 
-    /// Resets all back-offs and outages, and retries at once.
+    /// Resets all back-offs, and retries at once.
     pub fn retry_all(&self) {
         let mut table = self.table.lock();
         table.lanes.reset();
@@ -330,34 +362,31 @@ impl Deliveries {
         }
     }
 
+    /// The floor of a notification that is due at `due`.
+    fn floor_from(&self, due: Instant, integration: &IntegrationInfo) -> Floor {
+        let settled = if self.peer.is_alone() { due } else { due.max(self.started + ALERTMANAGER_SETTLES) };
+        Floor::new(settled + self.peer.position().wait, integration.timeout)
+    }
+
     /// Takes a slot in the lane, or queues the key and returns `false`.
-    fn take_slot(&self, table: &mut Table, target: &Target) -> bool {
+    fn take_slot(&self, table: &mut Table, target: &Target, floor: Floor) -> bool {
         if table.stopped {
             return false;
         }
-        let lane = &target.integration.lane;
-        let has_slot = table.lanes.enter(lane, target.key.clone()).is_some();
+        let now = self.clock.monotonic();
+        let has_slot = table.lanes.enter(&target.integration.lane, &target.key, now);
         if has_slot {
             self.count_running(table);
-        } else if table.lanes.is_down(lane) {
-            self.schedule_probe(table);
         } else {
             self.metrics.notifications_in_flight_limit_reached_total.inc();
+            self.timers.set(now + lanes::WAIT_MAX, Timer::Lanes);
+            self.timers.set(floor.at().max(now + 2 * lanes::WAIT_MAX), Timer::Floor(Box::new(target.key.clone())));
         }
         has_slot
     }
 
     fn count_running(&self, table: &Table) {
         self.metrics.notifications_in_flight.set(i64::try_from(table.lanes.running()).unwrap_or(i64::MAX));
-    }
-
-    fn schedule_probe(&self, table: &mut Table) {
-        let Some(at) = table.lanes.next_try() else { return };
-        let at = at.max(self.clock.monotonic());
-        if table.probe_at.is_none_or(|set| at < set) {
-            table.probe_at = Some(at);
-            self.timers.set(at, Timer::Probe);
-        }
     }
 
     fn sleep(&self, table: &mut Table, key: &LogKey, until: Instant) {
@@ -384,7 +413,7 @@ impl Deliveries {
     fn fail(&self, table: &mut Table, target: &Target, failure: &Failure) -> Option<Failing> {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
         let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
-        let failures = &mut table.by_key.get_mut(key)?.failures;
+        let Delivery { failures, floor, is_over, .. } = table.by_key.get_mut(key)?;
         if failure.cut_off == Some(CutOff::AtLimit) {
             failures.double_limit();
         }
@@ -404,11 +433,14 @@ impl Deliveries {
         if given_up {
             failures.skip_back_off(now);
         }
-        let retry_at = failures.retry_at.unwrap_or(now);
-        // A paced integration spaces its requests itself, and probing with one group would keep it from merging.
-        if !target.integration.notifier.is_paced() {
-            table.lanes.failed(lane, key, now, longest);
+        let mut retry_at = failures.retry_at.unwrap_or(now);
+        if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
+            retry_at = *failures.retry_at.insert(table.lanes.share_probe(lane, key, retry_at));
         }
+        // Nodes that all fail share one back-off, and take turns.
+        let position = self.peer.position();
+        *floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
+        table.lanes.failed(lane, key);
         self.sleep(table, key, retry_at);
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
         Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, log_count })

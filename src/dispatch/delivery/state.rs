@@ -14,6 +14,7 @@ use crate::{
     },
     notify::{
         due::Fact,
+        floor::Floor,
         retry::{Episode, Failures},
     },
     trace::{self, Span},
@@ -28,6 +29,11 @@ pub(super) struct Delivery {
     pub group: Arc<Group>,
     pub stage: Stage,
     pub failures: Failures,
+    pub floor: Floor,
+    /// Something that it may be waiting for has changed during its attempt.
+    pub is_woken: bool,
+    /// Nothing in the group fired at its last flush.
+    pub is_over: bool,
     pub backlog: Backlog,
     /// Resolved alerts were left out of the last content because of an orphaned request.
     pub holds_ends: bool,
@@ -54,11 +60,14 @@ struct InFlight {
 }
 
 impl Delivery {
-    pub fn new(group: Arc<Group>, since: Instant, trace: Option<trace::Context>) -> Self {
+    pub fn new(group: Arc<Group>, since: Instant, floor: Floor, trace: Option<trace::Context>) -> Self {
         Delivery {
             group,
             stage: Stage::Queued,
             failures: Failures::default(),
+            floor,
+            is_woken: false,
+            is_over: false,
             backlog: Backlog::default(),
             holds_ends: false,
             since,
@@ -73,13 +82,15 @@ impl Delivery {
     }
 
     pub fn begin_attempt(&mut self, target: Target) -> Attempt {
-        self.stage = Stage::Running;
+        (self.stage, self.is_woken) = (Stage::Running, false);
         Attempt {
             target,
             since: self.since,
             failures: self.failures.count(),
             retry_at: self.failures.retry_at,
             limit: self.failures.attempt_limit,
+            floor: self.floor,
+            is_forced: false,
             trace: self.trace.clone(),
             flush_span: Span::default(),
             prepared: None,

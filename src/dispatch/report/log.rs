@@ -17,6 +17,7 @@ use crate::{
 pub(super) struct LogWriter {
     clock: Clock,
     failures: Mutex<Throttle>,
+    forced: Mutex<Throttle>,
     held_ends: Mutex<Option<HeldEnds>>,
 }
 
@@ -39,7 +40,7 @@ pub(super) fn flush(group: &Group, found: &Evaluation) {
 
 impl LogWriter {
     pub fn new(clock: Clock) -> Self {
-        LogWriter { clock, failures: Mutex::default(), held_ends: Mutex::default() }
+        LogWriter { clock, failures: Mutex::default(), forced: Mutex::default(), held_ends: Mutex::default() }
     }
 
     pub fn attempt(&self, record: &Record<'_>) {
@@ -67,6 +68,17 @@ impl LogWriter {
 
     pub fn sweep(&self) {
         self.failures.lock().sweep(self.clock.monotonic());
+        self.forced.lock().sweep(self.clock.monotonic());
+    }
+
+    pub fn forced(&self, target: &Target) {
+        let Some(count) = self.forced.lock().add(&target.integration.lane, self.clock.monotonic()) else { return };
+        log!(
+            warn,
+            target,
+            count,
+            "notification is overdue and is sent without waiting any longer; it may be a duplicate"
+        );
     }
 
     fn failure(&self, target: &Target, error: &NotifyError, attempts: u32) {

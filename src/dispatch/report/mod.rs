@@ -70,6 +70,12 @@ impl Reporter {
         self.metrics.limit_reached_total.with_label_values(&["untold_resolution_age"]).inc();
     }
 
+    /// The floor sends this notification.
+    pub fn forced(&self, target: &Target) {
+        self.metrics.notifications_forced_total.inc();
+        self.log.forced(target);
+    }
+
     /// The mute stages have run over a group.
     pub fn evaluated(&self, state: &GroupState, found: &Evaluation) {
         found.suppressed.count(&self.metrics);

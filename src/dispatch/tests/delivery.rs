@@ -131,12 +131,12 @@ async fn a_receiver_that_has_the_message_gets_ten_minutes_to_confirm_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn retry_after_is_honoured() {
+async fn the_retry_after_of_a_maintenance_page_is_honoured_briefly() {
     let w = World::new(Setup::new(0.0, 1.0, 3600.0));
     w.hook(0).script([Answer::RetryAfter(30)]);
     w.fire(&["a"]);
     w.at(40.0).await;
-    assert_eq!(w.hook(0).accepted(), ["30.0 first notification: a"]);
+    assert_eq!(w.hook(0).accepted(), ["8.0 first notification: a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,14 +153,16 @@ async fn a_retry_says_what_is_true_then() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_fired_and_ended_while_the_receiver_was_down_is_notified_afterwards() {
-    let w = World::new(Setup::new(0.0, 10.0, 3600.0));
-    w.hook(0).script([Answer::RetryAfter(28)]);
+async fn what_fired_and_ended_while_the_receiver_was_down_is_notified_as_firing_and_then_as_resolved() {
+    let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(0.0, 10.0, 3600.0) });
+    [0, 1].into_iter().for_each(|hook| w.hook(hook).script(std::iter::repeat_n(Answer::RetryAfter(8), 3)));
     w.fire(&["a"]);
     w.at(14.0).await;
     w.resolve(&["a"]);
     w.at(60.0).await;
-    assert_eq!(w.hook(0).accepted(), ["28.0 all alerts resolved:  / a"]);
+    let said = |hook| -> Vec<String> { w.hook(hook).accepted().iter().map(|line| line[5..].to_owned()).collect() };
+    assert_eq!(said(0), ["first notification: a", "all alerts resolved:  / a"]);
+    assert_eq!(said(1), ["first notification: a"]);
     assert_eq!(w.groups(), 0);
 }
 
@@ -173,8 +175,9 @@ async fn of_two_integrations_the_failing_one_does_not_touch_the_other() {
     w.resolve(&["a"]);
     w.at(120.0).await;
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "4.0 all alerts resolved:  / a"]);
-    assert_eq!(w.hook(1).requests().len(), 7);
-    assert!(w.hook(1).accepted()[0].ends_with("all alerts resolved:  / a"));
+    assert_eq!(w.hook(1).requests().len(), 8);
+    assert!(w.hook(1).accepted()[0].ends_with("first notification: a"));
+    assert!(w.hook(1).accepted()[1].ends_with("all alerts resolved:  / a"));
     assert_eq!(w.groups(), 0);
 }
 
@@ -205,7 +208,7 @@ async fn hanging_receivers_do_not_starve_another() {
     w.at(1.0).await;
     assert_eq!(w.hook_of("good", 0).accepted().len(), 200);
     assert!(w.hook_of("h0", 0).most_at_once() <= 64);
-    assert!(w.metric("notifications_in_flight") <= 257);
+    assert_eq!(w.metric("notifications_in_flight"), 6 * 64);
     assert!(w.metric("notifications_in_flight_limit_reached_total") > 0);
 }
 
@@ -267,7 +270,7 @@ async fn when_a_receiver_is_back_all_that_waits_for_it_goes() {
     w.fire(&names.iter().map(String::as_str).collect::<Vec<_>>());
     w.at(59.0).await;
     let tried = w.hook(0).requests().len();
-    assert!((22..60).contains(&tried), "one tries for all: {tried} attempts");
+    assert!((20 * 5..20 * 15).contains(&tried), "each backs off: {tried} attempts");
     w.at(91.0).await;
     let accepted: Vec<f64> =
         w.hook(0).requests().iter().filter(|received| received.accepted).map(|received| received.at).collect();
@@ -315,4 +318,24 @@ async fn a_slow_receiver_gets_through_in_spite_of_new_alerts() {
         w.at(10.0 * f64::from(number + 1) - 1.0).await;
     }
     assert!(!w.hook(0).accepted().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn groups_that_are_over_share_probes_until_one_succeeds_or_fires_again() {
+    let w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 10.0, 36000.0) });
+    w.hook(0).refuse_until(100.0);
+    let names: Vec<String> = (0..400).map(|n| format!("n{n}")).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    w.fire(&names);
+    w.at(1.0).await;
+    w.resolve(&names);
+    w.at(60.0).await;
+    w.fire(&["n7"]);
+    w.at(99.0).await;
+    let requests = w.hook(0).requests();
+    let tries = |from: f64, to: f64| requests.iter().filter(move |request| (from..to).contains(&request.at));
+    assert!((55..=61).contains(&tries(30.0, 60.0).count()), "{}", tries(30.0, 60.0).count());
+    assert!(tries(60.0, 99.0).filter(|request| request.firing == ["n7"]).count() >= 3);
+    w.at(101.0).await;
+    assert_eq!(w.hook(0).accepted().iter().filter(|line| line.contains("first notification")).count(), 400);
 }

@@ -31,8 +31,7 @@ async fn an_alert_that_ended_unnotified_before_a_restart_is_notified_after_it() 
     let w = w.restarted().await;
     w.hook(0).script([]);
     w.at(60.0).await;
-    assert_eq!(w.hook(0).accepted().len(), 1, "{:?}", w.hook(0).accepted());
-    assert!(w.hook(0).accepted()[0].ends_with("all alerts resolved:  / a"));
+    assert_eq!(w.hook(0).accepted(), ["21.0 first notification: a", "31.0 all alerts resolved:  / a"]);
     assert_eq!(w.groups(), 0);
 }
 
@@ -329,7 +328,7 @@ async fn the_same_holds_if_it_seems_to_have_expired_and_the_group_was_notified_b
 #[tokio::test(start_paused = true)]
 async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() {
     // Until when the disk says that it fires, and since when its sender says so.
-    for (until, since) in [(60.0, 0.5), (60.0, 1.0), (51.0, 52.0)] {
+    for (until, since, sent) in [(60.0, 0.5, "52.0"), (60.0, 1.0, "52.0"), (51.0, 52.0, "52.4")] {
         let w = World::new(Setup::new(0.4, 60.0, 36000.0));
         let post = |w: &World, name: &str, starts: f64, ends: f64| {
             w.put(&[w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(ends)))]);
@@ -342,7 +341,7 @@ async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() 
         post(&w, "old", 1.0, 9.0);
         post(&w, "b", since, 70.0);
         w.at(54.0).await;
-        assert_eq!(w.hook(0).accepted(), ["52.0 first notification: b / old"], "since {since}");
+        assert_eq!(w.hook(0).accepted(), [format!("{sent} first notification: b / old")], "since {since}");
     }
 }
 
@@ -409,7 +408,7 @@ async fn an_alert_that_has_moved_to_another_route_holds_up_nothing_in_its_old_gr
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_shutdown_has_cut_off_may_have_been_taken_and_its_end_is_notified() {
+async fn what_a_shutdown_has_cut_off_is_sent_again_and_its_end_follows() {
     let w = World::new(Setup::new(0.0, 1.0, 3600.0));
     w.hook(0).script([Answer::Hang]);
     w.fire(&["a"]);
@@ -419,8 +418,8 @@ async fn what_a_shutdown_has_cut_off_may_have_been_taken_and_its_end_is_notified
     w.at(7.0).await;
     w.resolve(&["a"]);
     w.at(10.0).await;
-    assert_eq!(w.hook(0).accepted().len(), 1);
-    assert!(w.hook(0).accepted()[0].ends_with("all alerts resolved:  / a"), "{:?}", w.hook(0).accepted());
+    let said: Vec<String> = w.hook(0).accepted().iter().map(|line| line[4..].to_owned()).collect();
+    assert_eq!(said, ["first notification: a", "all alerts resolved:  / a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -452,7 +451,7 @@ async fn the_same_holds_where_the_group_goes_on_without_the_alert() {
 
 /// A process that was stopped, and a machine that was suspended: its monotonic clock did not move.
 #[tokio::test(start_paused = true)]
-async fn what_seemed_to_expire_during_a_pause_fires_until_its_sender_can_have_repeated_it() {
+async fn what_expired_during_a_pause_is_held_until_its_sender_can_have_repeated_it() {
     let w = World::new(Setup { resolve_timeout: 20.0, ..Setup::new(1.0, 10.0, 3600.0) });
     w.fire(&["a", "b"]);
     w.at(5.0).await;
@@ -460,10 +459,10 @@ async fn what_seemed_to_expire_during_a_pause_fires_until_its_sender_can_have_re
     tokio::time::advance(Duration::from_secs(45)).await;
     w.at(52.0).await;
     w.fire(&["a"]);
-    w.at(61.0).await;
+    w.at(59.9).await;
     assert_eq!(w.hook(0).accepted(), ["1.0 first notification: a b"]);
     w.at(64.0).await;
     w.fire(&["a"]);
     w.at(75.0).await;
-    assert_eq!(w.hook(0).accepted()[1..], ["61.0 some alerts resolved: a / b"]);
+    assert_eq!(w.hook(0).accepted()[1..], ["60.0 some alerts resolved: a / b"]);
 }

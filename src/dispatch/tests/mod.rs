@@ -3,9 +3,11 @@
 mod convergence;
 mod delivery;
 mod fixtures;
+mod floor;
 mod lifecycle;
 mod orphaned;
 mod pacing;
+mod scripted_peers;
 mod timelines;
 mod traces;
 mod world;

@@ -27,6 +27,5 @@ async fn an_alert_that_resolves_while_it_waits_is_notified_after_a_restart() {
     world.resolve(&["a"]);
     let world = world.restarted().await;
     world.at(150.0).await;
-    let requests = world.hook(0).requests();
-    assert!(requests.len() == 1 && requests[0].resolved == ["a"], "{requests:?}");
+    assert_eq!(world.hook(0).accepted(), ["100.0 first notification: a", "110.0 all alerts resolved:  / a"]);
 }

@@ -117,7 +117,7 @@ impl Notifier for Hook {
         self.admits_from.lock().unwrap().is_some()
     }
 
-    fn admit<'a>(&'a self, _: &'a Notification, _: usize) -> BoxFuture<'a, Result<(), Instant>> {
+    fn admit<'a>(&'a self, _: &'a Notification, _: usize, _: bool) -> BoxFuture<'a, Result<(), Instant>> {
         let later = self.admits_from.lock().unwrap().filter(|from| *from > self.clock.monotonic());
         Box::pin(async move { later.map_or(Ok(()), Err) })
     }
@@ -209,6 +209,7 @@ pub struct Setup {
     pub others: Vec<&'static str>,
     pub tracer: Tracer,
     pub peer: Peer,
+    pub open_files_max: Option<u64>,
 }
 
 impl Setup {
@@ -227,6 +228,7 @@ impl Setup {
             others: vec![],
             tracer: Tracer::off(),
             peer: Peer::alone(),
+            open_files_max: None,
         }
     }
 
@@ -319,6 +321,7 @@ impl World {
             (outside.clone(), outside.clone(), setup.peer.clone());
         let machine = Machine {
             tracer: setup.tracer.clone(),
+            open_files_max: setup.open_files_max,
             notifiers: Arc::new(move |receiver, config, _| Ok(hooks.hook(receiver, config.index))),
             peer: Arc::new(move |_| peer.clone()),
             ..Machine::in_memory(clock.clone(), 1, disk, move || file.lock().unwrap().clone())
@@ -422,10 +425,12 @@ impl World {
             ends_at: ends.unwrap_or(now + delta(Duration::from_secs_f64(self.setup.resolve_timeout))),
             timeout: ends.is_none(),
             start_given: starts.is_some(),
+            zones: Default::default(),
         }
     }
 
     pub fn put(&self, posts: &[Posted<'_>]) {
+        self.alerts.note_post();
         self.node.api.ingest(posts, self.clock.now());
     }
 

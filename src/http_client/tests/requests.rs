@@ -193,11 +193,13 @@ async fn connections_are_counted_from_start_to_end() {
 }
 
 #[tokio::test]
-async fn more_requests_than_slots_wait_for_their_turn() {
-    let server = Server::start(|_| Answer { delay: Duration::from_millis(20), ..Answer::ok() }).await;
-    let client = client(&plain());
-    let all = (0..200).map(|_| client.send(post(server.url("/"))));
-    let outcomes = futures_util::future::join_all(all).await;
-    assert!(outcomes.iter().all(Result::is_ok));
-    assert!(server.connections() <= 64, "{}", server.connections());
+async fn requests_that_hang_do_not_delay_another() {
+    let hangs = Server::start(|_| Answer { delay: Duration::from_secs(600), ..Answer::ok() }).await;
+    let (works, client) = (Server::start(|_| Answer::ok()).await, client(&plain()));
+    let hanging = futures_util::future::join_all((0..100).map(|_| client.send(post(hangs.url("/")))));
+    tokio::select! {
+        biased;
+        _ = hanging => panic!("the server has answered"),
+        outcome = client.send(post(works.url("/"))) => assert!(outcome.is_ok()),
+    }
 }

@@ -114,10 +114,15 @@ impl Notifier for Arc<Chat> {
         true
     }
 
-    fn admit<'a>(&'a self, notification: &'a Notification, nodes: usize) -> BoxFuture<'a, Result<(), Instant>> {
+    fn admit<'a>(
+        &'a self,
+        notification: &'a Notification,
+        nodes: usize,
+        is_retry: bool,
+    ) -> BoxFuture<'a, Result<(), Instant>> {
         Box::pin(async move {
             let last_pacer = self.last_pacer.lock().clone();
-            last_pacer.map_or(Ok(()), |pacer| pacer.check_open())?;
+            last_pacer.map_or(Ok(()), |pacer| pacer.check_open(is_retry))?;
             // The attempt will report the error.
             let Ok(destination) = self.destination(notification).await else { return Ok(()) };
             let Some(pacer) = self.pacer(&destination) else { return Ok(()) };

@@ -130,9 +130,16 @@ impl Pacer {
         Pacer { clock: clock.clone(), messages_per_minute, state: Mutex::new(state) }
     }
 
-    /// Fails with the start of the next round, unless one is open or can start.
-    pub fn check_open(&self) -> Result<(), Instant> {
-        self.state.lock().current_round(self.clock.monotonic()).map(drop)
+    /// Fails with the moment to ask again, unless a round is open or can start. A retry starts one a little later than a
+    /// first attempt could, so that groups which keep failing do not use up the rate.
+    pub fn check_open(&self, is_retry: bool) -> Result<(), Instant> {
+        let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+        let from = state.next_round_at + if is_retry { ROUND / 2 } else { Duration::ZERO };
+        match state.current_round(now) {
+            Ok(Some(_)) => Ok(()),
+            _ if now < from => Err(from),
+            _ => Ok(()),
+        }
     }
 
     /// Reserves room in the next message, or fails with the start of the next round.

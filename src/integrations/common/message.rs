@@ -8,7 +8,7 @@ use super::{
     text::quote_meta,
 };
 use crate::{
-    alert::{Alert, Fingerprint, Labels, PREFETCH_BATCH, text::push_rfc3339_nano},
+    alert::{Alert, Fingerprint, Labels, PREFETCH_BATCH, Zone, Zones, text::push_rfc3339_nano_at},
     clock::Time,
     integrations::Notification,
 };
@@ -110,6 +110,7 @@ struct AlertWriter<'a> {
 
 /// The times and URL of the previous alert, and their range in the output.
 struct Origin<'a> {
+    zones: Zones,
     starts_at: Time,
     ends_at: Option<Time>,
     generator_url: &'a Arc<str>,
@@ -132,7 +133,8 @@ impl<'a> AlertWriter<'a> {
     fn push_origin(&mut self, out: &mut String, alert: &'a Alert, ends_at: Option<Time>) {
         let (starts_at, generator_url) = (alert.starts_at, &alert.generator_url);
         let is_same = |origin: &&Origin<'_>| {
-            origin.starts_at == starts_at
+            origin.zones == alert.zones
+                && origin.starts_at == starts_at
                 && origin.ends_at == ends_at
                 && Arc::ptr_eq(origin.generator_url, generator_url)
         };
@@ -142,13 +144,13 @@ impl<'a> AlertWriter<'a> {
         }
         let start = out.len();
         out.push_str(r#","startsAt":"#);
-        push_time(out, Some(starts_at));
+        push_time(out, Some(starts_at), alert.zones.start);
         out.push_str(r#","endsAt":"#);
-        push_time(out, ends_at);
+        push_time(out, ends_at, alert.zones.end);
         out.push_str(r#","generatorURL":"#);
         push_text(out, generator_url);
         out.push_str(r#","fingerprint":"#);
-        self.origin = Some(Origin { starts_at, ends_at, generator_url, written: start..out.len() });
+        self.origin = Some(Origin { zones: alert.zones, starts_at, ends_at, generator_url, written: start..out.len() });
     }
 }
 
@@ -191,11 +193,11 @@ fn head(place: usize, name: &str) -> String {
     head
 }
 
-fn push_time(out: &mut String, time: Option<Time>) {
+fn push_time(out: &mut String, time: Option<Time>, zone: Zone) {
     match time {
         Some(time) => {
             out.push('"');
-            push_rfc3339_nano(out, time);
+            push_rfc3339_nano_at(out, time, zone.seconds().unwrap_or_else(|| crate::time_zones::local_seconds(time)));
             out.push('"');
         }
         None => push_text(out, ZERO_TIME),
@@ -246,6 +248,7 @@ mod tests {
             period: 1,
             accepted_at: at("2024-05-06T07:08:09Z"),
             explicit: false,
+            zones: Default::default(),
             bounds: None,
         }
     }

@@ -1,5 +1,5 @@
 use super::*;
-use crate::nflog::{Delivered, ListedBatch, Note};
+use crate::nflog::{Delivered, ListedBatch, Note, Writer};
 
 const WAIT: Duration = Duration::from_secs(30);
 
@@ -229,10 +229,10 @@ fn an_end_that_was_only_concluded_is_taken_back_by_a_later_sign_of_life() {
 fn a_somewhat_later_end_that_has_passed_too_is_no_sign_of_life_though_somebody_did_not_answer() {
     let expired = Fact { explicit: false, ..fact(1, Some(50)) };
     let closed = history(&[(30, &[fact(1, None)]), (60, &[expired])]);
-    let held = Fact { ends_at: Some(at(51)), resolved: false, held: true, ..expired };
+    let held = Fact { ends_at: Some(at(51)), held: true, ..expired };
     assert_eq!(standing_in(Some(&closed), &held), Standing::LeftOut);
     let open = history(&[(30, &[fact(1, None)])]);
-    assert_eq!(standing_in(Some(&open), &held), Standing::Current, "and nothing is concluded from it");
+    assert_eq!(standing_in(Some(&open), &held), Standing::Held, "and nothing is concluded from it");
 }
 
 #[test]
@@ -242,9 +242,10 @@ fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_
     let writer = Writer::named("other");
     concurrent.fired = Some(Fired { done: at(60), writer, sent: at(60), period: 1, saw: None });
     assert_eq!(concurrent.last_status(), LastStatus::Unsure);
-    let held = Fact { resolved: false, held: true, ..expired };
+    let held = Fact { held: true, ..expired };
     assert_eq!(standing(&held, Some(&concurrent)), Standing::LeftOut);
-    for certain in [expired, fact(1, None), Fact { period: 2, ..held }] {
+    assert_eq!(standing(&Fact { period: 2, ..held }, Some(&concurrent)), Standing::Held);
+    for certain in [expired, fact(1, None)] {
         assert_eq!(standing(&certain, Some(&concurrent)), Standing::Due, "{certain:?}");
     }
 }
@@ -264,23 +265,23 @@ fn without_send_resolved_only_an_end_of_what_was_notified_is_kept_and_only_as_th
     assert!(keeps(Some(&notified_firing), &over, terms(false), false));
     assert!(!keeps(Some(&notified_firing), &over, terms(false), true));
     let missed = Fact { was_due: true, ..over };
-    assert!(!keeps(None, &missed, terms(false), false));
+    assert!(keeps(None, &missed, terms(false), true), "its firing is still due");
     assert!(keeps(None, &missed, terms(true), true));
 }
 
 #[test]
-fn an_end_is_due_only_if_the_receiver_had_to_hear_of_the_firing() {
+fn a_firing_that_is_over_stays_due_only_if_the_receiver_had_to_hear_of_it() {
     let over = fact(1, Some(500));
     assert_eq!(standing(&over, None), Standing::Current, "it fired between two flushes, or was muted");
-    assert_eq!(standing(&Fact { was_due: true, ..over }, None), Standing::Due);
+    assert_eq!(standing(&Fact { was_due: true, ..over }, None), Standing::Missed);
     assert_eq!(standing(&Fact { was_due: true, muted: true, ..over }, None), Standing::Current);
     let missed = |at| History { missed: Some(at), ..History::default() };
-    assert_eq!(standing(&over, Some(&missed(at(40)))), Standing::Due, "after a restart");
+    assert_eq!(standing(&over, Some(&missed(at(40)))), Standing::Missed, "after a restart");
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     let again = Fact { period: 2, accepted_at: at(70), newest_start: at(70), ..fact(1, Some(90)) };
     let noted = |at| LogEntry::noted(Some(&closed), &[(AlertHash(1), Note::Missed(at))], at, WAIT);
     assert_eq!(standing_in(Some(&closed), &again), Standing::LeftOut);
-    assert_eq!(standing_in(Some(&noted(at(80))), &again), Standing::Due);
+    assert_eq!(standing_in(Some(&noted(at(80))), &again), Standing::Missed);
     assert_eq!(standing_in(Some(&noted(at(20))), &again), Standing::LeftOut, "that was before the end was told");
 }
 

@@ -8,13 +8,16 @@ use std::{collections::HashMap, time::Duration};
 use tokio::time::Instant;
 
 pub use super::claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster};
+pub use super::key_state::OVERDUE;
 use super::{
     Failing, Others,
     claim::{SAME_ATTEMPT, millis, span},
-    key_state::{ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, Failed, KeyState, OVERDUE, OwnClaim, PeerClaim, Rank, turn_of},
+    key_state::{
+        ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, FAILURE_KEPT, Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of,
+    },
     orphaned_requests::Orphans,
 };
-use crate::nflog::LogKey;
+use crate::{nflog::LogKey, notify::retry::ATTEMPT_LIMIT};
 
 /// The wait before asking again after a "no" that no valid claim backs.
 const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
@@ -84,6 +87,21 @@ impl Claims {
         (own.phase, own.log_count, own.started) = (Phase::Sending, log_count, now);
         self.sending += 1;
         true
+    }
+
+    /// This node sends, whatever the peers have said. They learn it with the next renewal.
+    pub fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
+        let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
+        let own = OwnClaim { phase: Phase::Sending, started: now, log_count, limit, yielded: false, failing };
+        self.keys.entry(key).or_default().own = Some(own);
+        self.sending += 1;
+    }
+
+    /// Until when the valid claims of peers that are sending hold.
+    #[must_use]
+    pub fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
+        let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == Phase::Sending);
+        sending.filter_map(|remote| remote.valid_until(log_count, now)).max()
     }
 
     /// A lower bound of how often reachable peers have failed with this key.
@@ -272,17 +290,10 @@ impl Claims {
         }
     }
 
-    /// Invalidates the open question: this process was paused, so the answers are stale.
-    pub fn invalidate_question(&mut self, key: KeyId) {
+    /// Invalidates a question from before `woke_at`: this process was paused since, so the answers are stale.
+    pub fn invalidate_question(&mut self, key: KeyId, woke_at: Instant) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
-            own.yielded = true;
-        }
-    }
-
-    /// Invalidates all open questions after a pause of this process.
-    pub fn invalidate_questions(&mut self) {
-        for own in self.keys.values_mut().filter_map(|state| state.own.as_mut()) {
-            own.yielded |= own.phase == Phase::Asking;
+            own.yielded |= own.started < woke_at;
         }
     }
 
@@ -398,10 +409,16 @@ impl Claims {
         state.orphans.release(wrote);
     }
 
-    /// Until when an orphaned request may still reach the receiver.
+    /// Until when a request that nobody waits for may still reach the receiver: an orphaned one, or one that is overdue.
     #[must_use]
     pub fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
-        self.keys.get(&key)?.orphans.until(now)
+        let state = self.keys.get(&key)?;
+        let overdue = state
+            .others
+            .iter()
+            .filter(|remote| remote.phase == Phase::Sending && !remote.is_logged && remote.overdue_at() <= now);
+        let renewed = overdue.map(|remote| (remote.at + CLAIM_AGE_MAX).min(remote.started + ATTEMPT_LIMIT));
+        renewed.filter(|until| now < *until).chain(state.orphans.until(now)).max()
     }
 
     /// Takes the keys of all waiting deliveries, to wake them after a change of membership.
@@ -463,6 +480,10 @@ impl Claims {
     pub fn sweep(&mut self, now: Instant) {
         self.keys.retain(|_, state| {
             state.others.retain(|remote| remote.is_needed(now));
+            // After a permanent refusal no delivery is left to release it.
+            state.own.take_if(|own| {
+                own.phase == Phase::Failing && own.failing.is_some_and(|failed| failed.retry_at + FAILURE_KEPT <= now)
+            });
             state.refused_until = state.refused_until.filter(|until| *until > now);
             state.orphans.expire(now);
             let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();

@@ -15,10 +15,10 @@ use crate::nflog::LogKey;
 pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
 /// An unreachable peer is still asked while its claim is younger than this.
 pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
-/// How long a claim stays valid beyond the time limit of its attempt.
+/// How long a claim stays valid beyond its limit.
 pub const OVERDUE: Duration = Duration::from_secs(10);
-/// How long a peer's failure is kept beyond its retry time.
-const FAILURE_KEPT: Duration = Duration::from_secs(120);
+/// How long a failure is kept beyond its retry time.
+pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
 
 /// This node's claim.
 #[derive(Clone, Debug)]

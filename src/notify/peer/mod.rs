@@ -36,6 +36,9 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others;
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
     fn begin(&self, key: &LogKey, log_count: u64) -> bool;
+    fn force(&self, key: &LogKey, log_count: u64, limit: Duration);
+    fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant>;
+    fn position(&self) -> Position;
     fn limit(&self, key: &LogKey) -> Option<Duration>;
     fn extend(&self, key: &LogKey, limit: Duration);
     fn failures(&self, key: &LogKey, log_count: u64) -> u32;
@@ -58,6 +61,16 @@ pub struct Others {
     pub turn: Instant,
 }
 
+/// Where an Alertmanager would be in this node's place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// How long it would wait for the members before it.
+    pub wait: Duration,
+    pub peer_timeout: Duration,
+    /// The live members besides this node.
+    pub others: u32,
+}
+
 /// Asks a peer for permission to notify, and for any state of the group that this node lacks.
 #[derive(Clone, Debug)]
 pub struct Question {
@@ -68,7 +81,7 @@ pub struct Question {
     pub group: Fingerprint,
     pub seen: Option<Arc<LogEntry>>,
     pub alerts: Vec<Mark>,
-    /// How long the attempt may take.
+    /// How long the peers are to believe that the request is in flight.
     pub limit: Duration,
 }
 
@@ -103,8 +116,7 @@ impl Life {
 /// The result of asking. What the peers knew has been merged into the log, the alerts and the silences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answers {
-    /// How long after its end an expired alert still counts as firing, because a peer that may have a newer post did
-    /// not answer.
+    /// How long after its end an expired alert is held, because a peer that may have a newer post did not answer.
     pub hold: Duration,
 }
 
@@ -152,6 +164,11 @@ impl Peer {
         self.0.is_none()
     }
 
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.0.as_ref().is_none_or(|neighbours| neighbours.is_settled())
+    }
+
     /// Returns when this node has settled, and whether it had to wait for that.
     pub async fn settle(&self) -> bool {
         match &self.0 {
@@ -193,6 +210,24 @@ impl Peer {
     #[must_use]
     pub fn begin(&self, key: &LogKey, log_count: u64) -> bool {
         self.0.as_ref().is_none_or(|neighbours| neighbours.begin(key, log_count))
+    }
+
+    /// Claims the key for a request that is sent without the peers' consent.
+    pub fn force(&self, key: &LogKey, log_count: u64, limit: Duration) {
+        if let Some(neighbours) = &self.0 {
+            neighbours.force(key, log_count, limit);
+        }
+    }
+
+    /// Until when another process's word holds that its request is in flight.
+    #[must_use]
+    pub fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant> {
+        self.0.as_ref().and_then(|neighbours| neighbours.in_flight_until(key, log_count))
+    }
+
+    #[must_use]
+    pub fn position(&self) -> Position {
+        self.0.as_ref().map(|neighbours| neighbours.position()).unwrap_or_default()
     }
 
     /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request

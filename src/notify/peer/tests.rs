@@ -446,7 +446,7 @@ fn a_no_counts_even_if_its_claim_is_not_valid() {
 fn a_node_that_was_paused_while_asking_does_not_send() {
     let (now, mut three) = (now(), Three::new());
     three.ask(0, now);
-    three.0[0].1.invalidate_question(id());
+    three.0[0].1.invalidate_question(id(), now + secs(0.001));
     assert!(!three.begin(0, now));
 }
 

@@ -27,7 +27,7 @@ use crate::{
 /// Waits and retries as the pipeline does.
 async fn deliver(notifier: &dyn Notifier, notification: Notification, nodes: usize) -> Result<(), NotifyError> {
     for _ in 0..10 {
-        while let Err(until) = notifier.admit(&notification, nodes).await {
+        while let Err(until) = notifier.admit(&notification, nodes, false).await {
             sleep_until(until).await;
         }
         match notifier.notify(&notification).await {

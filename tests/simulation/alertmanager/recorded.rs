@@ -25,8 +25,8 @@ const TRIES: u64 = 200;
 
 /// What is left: races within a millisecond that no try hits, and sources that 0.33 overlooks when it inhibits (0.34.1 has
 /// mended that, and the model follows).
-const DIFFERING_LIVES_MAX: usize = 17;
-const UNMATCHED_MAX: usize = 112;
+const DIFFERING_LIVES_MAX: usize = 11;
+const UNMATCHED_MAX: usize = 98;
 
 #[derive(Deserialize)]
 struct Life {

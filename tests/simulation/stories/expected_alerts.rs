@@ -113,7 +113,7 @@ fn a_sender_that_stopped_before_a_restart_is_notified(nodes: usize) {
     site.until(600);
     site.start();
     site.until(1100);
-    assert_sent(&site, &[(750, MISSING)]);
+    assert_sent(&site, &[(721, MISSING)]);
 }
 
 fn a_restart_neither_resolves_nor_repeats_the_alarm(nodes: usize) {

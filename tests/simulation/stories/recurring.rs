@@ -86,7 +86,7 @@ fn expiring_the_active_one_ends_only_this_window(nodes: usize) {
     site.until(FIRST + 32 * MINUTE);
     site.assert_sent(&[(FIRST + 30 * MINUTE + 30, "Disk/a")]);
     site.skip_to(SECOND + MINUTE);
-    let [active, pending, _] = site.silences(["active", "pending", "expired"]);
+    let [active, pending] = site.silences(["active", "pending"]);
     assert_eq!((times(&active), times(&pending)), (window(SECOND), window(THIRD)));
     site.assert_silenced_by(&active["id"]);
 }
@@ -96,9 +96,11 @@ fn expiring_the_pending_one_ends_the_series(nodes: usize) {
     site.skip_to(FIRST + MINUTE);
     let [_, pending] = site.silences(["active", "pending"]);
     site.expire(&pending["id"]);
-    for at in [FIRST + DAY, SECOND + MINUTE, FIRST + 10 * DAY] {
+    site.skip_to(FIRST + DAY);
+    site.silences(["expired"; 2]);
+    for at in [SECOND + MINUTE, FIRST + 10 * DAY] {
         site.skip_to(at);
-        site.silences(["expired"; 2]);
+        site.silences([]);
     }
 }
 
@@ -111,7 +113,7 @@ fn a_series_that_was_ended_can_be_created_again(nodes: usize) {
         site.skip_to(again);
         site.silence(COMMENT, again + HOUR);
         site.skip_to(SECOND + MINUTE);
-        let [active, ..] = site.silences(["active", "pending", "expired", "expired"]);
+        let [active, _] = site.silences(["active", "pending"]);
         assert_eq!(times(&active), window(SECOND));
         site.fire("Disk/a");
         site.until(SECOND + 2 * MINUTE);
@@ -202,7 +204,7 @@ fn a_window_can_be_skipped_or_moved(nodes: usize) {
     let [_, pending] = site.silences(["active", "pending"]);
     move_to(&mut site, pending, THIRD - DAY);
     site.skip_to(THIRD - DAY + MINUTE);
-    let [active, pending, _] = site.silences(["active", "pending", "expired"]);
+    let [active, pending] = site.silences(["active", "pending"]);
     assert_eq!((times(&active), times(&pending)), (window(THIRD - DAY), window(THIRD)));
 }
 

@@ -25,6 +25,8 @@ pub struct Account {
     pub told: BTreeMap<Case, Ms>,
     /// When it heard, after that, that the firing is over.
     pub closed: BTreeMap<Case, Ms>,
+    /// When it heard "resolved", true or not.
+    pub ended: Vec<(Case, Ms)>,
     /// When untrue things were sent.
     pub untrue: BTreeMap<(Harm, Case), Vec<Ms>>,
     /// For each destination and group: the messages without news that are too early for a reminder.
@@ -78,6 +80,7 @@ impl Account {
         } else if harm.is_none() && !is_first {
             self.closed.entry(case(said.firing)).or_insert(delivery.at);
         }
+        self.ended.extend((!said.fires).then(|| (case(said.firing), delivery.at)));
         self.last.insert((url.clone(), said.alert), said);
     }
 

@@ -1,4 +1,4 @@
-//! Draws a life from a seed. Each ingredient has its own dice, and none is aimed at a known fault.
+//! Draws a life from a seed. Each ingredient has its own dice; a few that seldom meet are also drawn together.
 
 use super::life::{
     Advertised, DAY, Disk, Ends, Event, HOUR, Host, Life, MINUTE, NEVER, Problem, Resolves, Sender, Starts, Target,
@@ -45,6 +45,8 @@ pub fn life(seed: u64) -> Life {
     dice.problems();
     if dice.rng.chance(6) {
         dice.holidays();
+    } else if dice.busy < HOUR && dice.rng.chance(9) {
+        dice.coincidence();
     }
     dice.life.events.sort_by_key(|event| event.at);
     dice.life
@@ -343,6 +345,37 @@ impl Dice {
                 target,
                 spans,
             });
+        }
+    }
+
+    fn coincidence(&mut self) {
+        let (at, hosts) = (self.moment(), self.first_hosts());
+        let outage = |how, team, host| What::Outage { receiver: "pager".to_owned(), how, team, host };
+        match self.rng.below(3) {
+            // Many groups of one team, whose endpoint is in trouble for long.
+            0 => {
+                for file in &mut self.life.files {
+                    file.route.group_by = vec!["...".to_owned()];
+                    file.receivers.values_mut().flatten().for_each(|webhook| webhook.is_by_team = true);
+                }
+                self.life.problems[0].instances = 80;
+                let (how, team) =
+                    (self.rng.pick(&[Trouble::Status(500), Trouble::Hangs]), self.life.problems[0].team.clone());
+                self.event(WARM_UP, self.busy, outage(how, Some(team), None));
+            }
+            // A node is away for long, while alerts with far ends come and go and its peer restarts.
+            1 if hosts > 1 => {
+                let (host, lasts) = (self.rng.below(hosts), self.rng.between(20 * MINUTE, 40 * MINUTE));
+                let restart = |host| What::Restart { host, is_kill: false, disk: Disk::Kept };
+                self.event(at, lasts, restart(host));
+                (1..hosts).for_each(|next| {
+                    self.event(at + lasts - next as u64 * MINUTE, SECOND, restart((host + next) % hosts))
+                });
+                let (starts, ends, resolves) = (Starts::Truly, Ends::After(7 * DAY), Resolves::Now);
+                self.life.problems[0].sender = Sender::Script { repeats: None, starts, ends, resolves };
+            }
+            // The first node's path hangs from some moment on.
+            _ => self.event(at, self.busy, outage(Trouble::Hangs, None, Some(0))),
         }
     }
 

@@ -132,21 +132,27 @@ impl Judge<'_> {
             }
         }
         let at = by_file.values().map(|deadline| deadline.at).max().filter(|_| by_file.len() == files.len())?;
-        // A destination that was not told of the end of the firing before still has the alert as firing. That is enough
-        // if no flush had to see the gap.
-        if let Some(before) = (0..*number).rev().find(|before| firings[*before].from < firings[*before].to) {
-            let earlier = (url.clone(), *alert, before);
-            let is_believed = self.account.told.contains_key(&earlier)
-                && self.account.closed.get(&earlier).is_none_or(|closed| *closed > at);
-            let gap = (firings[before].said_over, firings[*number].from);
-            if is_believed && ways.iter().any(|way| !self.must_see(*alert, way, gap)) {
+        // A destination that was not told of the end of an earlier firing still has the alert as firing. That is enough
+        // if no flush had to see a gap since.
+        let earlier = |before: usize| (url.clone(), *alert, before);
+        if let Some(told) = (0..*number).rev().find(|before| self.account.told.contains_key(&earlier(*before))) {
+            let fired: Vec<_> = firings[told..=*number].iter().filter(|firing| firing.from < firing.to).collect();
+            let gaps = || fired.windows(2).map(|pair| (pair[0].said_over, pair[1].from));
+            let was_told_of_end = self.account.ended.iter().any(|(case, sent)| {
+                (&case.0, case.1) == (url, *alert)
+                    && (self.account.told[&earlier(told)]..=at.min(firings[*number].to)).contains(sent)
+            });
+            if !was_told_of_end && ways.iter().any(|way| !gaps().any(|gap| self.must_see(*alert, way, gap))) {
                 return None;
             }
         }
         let may_be_missed = by_file.values().any(|deadline| deadline.may_be_missed);
         match learned {
             Some(ours) if ours <= at || (may_be_missed && ours > firings[*number].to) => None,
-            Some(_) => Some(Finding::of(Harm::Late, case, at)),
+            Some(ours) => {
+                let trade = Trade::for_late_page(self.truth, &ways[0], (theirs, at), ours);
+                Some(Finding { trade, ..Finding::of(Harm::Late, case, at) })
+            }
             None => (!may_be_missed && at < self.end).then(|| Finding::of(Harm::Lost, case, at)),
         }
     }

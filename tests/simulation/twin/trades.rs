@@ -6,33 +6,46 @@ use super::{
     account::Case,
     destinations::AlertId,
     judge::{Harm, RETRY_PHASE, SLACK},
-    life::{Event, MINUTE, What},
+    life::{Disk, Event, MINUTE, Trouble, What},
     play::Heard,
-    truth::Truth,
+    truth::{Truth, Way},
 };
-use crate::scenario::Ms;
+use crate::scenario::{Ms, SECOND};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Trade {
+    SlowReceiver,
     LaterResolved,
     RemembersAlerts,
     ReminderAfterSilence,
     CopyAtFault,
+    CopyFromEachSide,
 }
 
 const LATER_RESOLVED_MAX: Ms = 17 * MINUTE;
+const FIRST_REQUEST_MAX: Ms = 70 * SECOND;
 
 impl Trade {
     /// What is worse, its bound, and what it buys.
     pub fn row(self) -> [&'static str; 3] {
         match self {
+            Trade::SlowReceiver => [
+                "a later page behind a request that gets no answer",
+                "70 s, or the integration's timeout",
+                "a slow receiver gets one copy",
+            ],
+            Trade::CopyFromEachSide => [
+                "a copy from each node that cannot ask the others, for a partition or a wrong address",
+                "one for each node and message",
+                "alerts are shared, so none dies with its node",
+            ],
             Trade::LaterResolved => [
-                "a later \"resolved\" after a fault of a node or of the network",
+                "after a fault, an expired alert is listed as firing for longer, and \"resolved\" comes later",
                 "17 minutes",
                 "no \"resolved\" for what fires on behind a partition, or while its sender restarts",
             ],
             Trade::RemembersAlerts => [
-                "a reminder of an alert whose end a node has missed",
+                "a reminder of an alert whose end a node, or a copy of its disk, has missed",
                 "until its last post runs out",
                 "a restart loses no alert",
             ],
@@ -49,18 +62,45 @@ impl Trade {
         }
     }
 
+    /// `theirs` is when the other program's page came, and `due` when this one's had to.
+    pub fn for_late_page(truth: &Truth<'_>, way: &Way<'_>, (theirs, due): (Ms, Ms), ours: Ms) -> Option<Trade> {
+        let hung = truth
+            .faults()
+            .any(|event| leaves_unanswered(event) && event.at < theirs && theirs < event.end() + FIRST_REQUEST_MAX);
+        (hung && ours <= due + way.timeout.unwrap_or(0).max(FIRST_REQUEST_MAX)).then_some(Trade::SlowReceiver)
+    }
+
     pub fn for_late_end(truth: &Truth<'_>, wait: Ms) -> Option<Trade> {
-        (wait <= LATER_RESOLVED_MAX && truth.faults().next().is_some()).then_some(Trade::LaterResolved)
+        (wait <= LATER_RESOLVED_MAX && (truth.faults().next().is_some() || truth.has_wrong_address()))
+            .then_some(Trade::LaterResolved)
     }
 
     pub fn for_untrue(truth: &Truth<'_>, harm: Harm, (_, alert, number): &Case, at: Ms) -> Option<Trade> {
         let firing = truth.firings(*alert)[*number];
-        let is_down =
-            |event: &Event| matches!(event.what, What::Restart { .. } | What::Reboot { .. } | What::RestartLoop { .. });
-        let was_down = truth.faults().any(|event| {
-            is_down(event) && event.at < firing.said_over + SLACK && firing.said_over < event.end() + SLACK
-        });
-        (harm == Harm::FalseFiring && was_down && at < firing.valid_until).then_some(Trade::RemembersAlerts)
+        let missed_the_end = |event: &Event| match event.what {
+            What::Restart { disk: Disk::Restored(made), .. } => made < firing.said_over + SLACK && event.at < at,
+            What::Add { copy_of: Some(_), .. } => event.at < firing.said_over + SLACK,
+            What::Restart { .. } | What::Reboot { .. } | What::RestartLoop { .. } => {
+                event.at < firing.said_over + SLACK && firing.said_over < event.end() + SLACK
+            }
+            _ => false,
+        };
+        let last_fault = truth.faults().filter(|event| event.at < at).map(Event::end).max();
+        let held_from = last_fault.or(truth.has_wrong_address().then_some(0)).map(|end| end.max(firing.valid_until));
+        let has_expired = firing.said_over >= firing.valid_until || truth.faults().any(missed_the_end);
+        let is_retried = |event: &Event| {
+            leaves_unanswered(event) && event.at < firing.said_over && at < event.end() + FIRST_REQUEST_MAX
+        };
+        if harm != Harm::FalseFiring {
+            None
+        } else if at < firing.valid_until && truth.faults().any(missed_the_end) {
+            Some(Trade::RemembersAlerts)
+        } else if has_expired && held_from.is_some_and(|from| at <= from + LATER_RESOLVED_MAX) {
+            Some(Trade::LaterResolved)
+        } else {
+            // What the receiver took without saying so is sent again.
+            truth.faults().any(is_retried).then_some(Trade::CopyAtFault)
+        }
     }
 
     /// For each copy of one group, the trade that pays for it.
@@ -74,10 +114,29 @@ impl Trade {
             .filter(may_repeat)
             .flat_map(|event| [(event.at, event.end() + phase, Trade::CopyAtFault); 2]);
         let mut allowances: Vec<(Ms, Ms, Trade)> = faults.chain(silences).collect();
-        let pay = |(at, _): &(Ms, AlertId)| {
+        let pay = |(at, alert): &(Ms, AlertId)| {
+            let is_cut =
+                |event: &Event| matches!(event.what, What::Cut { .. }) && (event.at..event.end() + SLACK).contains(at);
+            let of_alert = || {
+                heard
+                    .deliveries
+                    .iter()
+                    .filter(|delivery| delivery.url == url && delivery.alerts.iter().any(|said| said.alert == *alert))
+            };
+            let hosts: Vec<usize> = of_alert()
+                .filter(|delivery| (at.saturating_sub(phase)..=*at).contains(&delivery.sent))
+                .map(|delivery| delivery.host)
+                .collect();
+            if (truth.has_wrong_address() || truth.faults().any(is_cut)) && hosts.iter().any(|host| *host != hosts[0]) {
+                return Some(Trade::CopyFromEachSide);
+            }
             let place = allowances.iter().position(|(from, to, _)| (from.saturating_sub(SLACK)..*to).contains(at))?;
             Some(allowances.remove(place).2)
         };
         copies.iter().map(pay).collect()
     }
+}
+
+fn leaves_unanswered(event: &Event) -> bool {
+    matches!(event.what, What::Outage { how: Trouble::Slow(_) | Trouble::Hangs | Trouble::Swallows, .. })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     destinations::AlertId,
-    life::{Event, Life, NEVER, What},
+    life::{Advertised, Event, Life, NEVER, What},
     senders::{Firing, Reports},
 };
 use crate::{
@@ -20,6 +20,7 @@ pub struct Way<'a> {
     pub route: &'a Route,
     pub group_key: std::sync::Arc<str>,
     pub send_resolved: bool,
+    pub timeout: Option<Ms>,
 }
 
 pub struct Truth<'a> {
@@ -48,8 +49,13 @@ impl<'a> Truth<'a> {
                 let of_alert = ways.entry((index, instance)).or_default();
                 for Taken { route, group_key, .. } in file.routes_of(&problem.labels(instance)) {
                     for (place, webhook) in file.receivers[&route.receiver].iter().enumerate() {
-                        let way =
-                            Way { file, route, group_key: group_key.clone(), send_resolved: webhook.send_resolved };
+                        let way = Way {
+                            file,
+                            route,
+                            group_key: group_key.clone(),
+                            send_resolved: webhook.send_resolved,
+                            timeout: webhook.timeout,
+                        };
                         of_alert.entry(file.url(&route.receiver, place, &problem.team)).or_default().push(way);
                     }
                 }
@@ -101,6 +107,11 @@ impl<'a> Truth<'a> {
         let is_in_group =
             |alert: AlertId| self.ways_to(alert, url).iter().any(|other| other.group_key == way.group_key);
         !(0..self.life.problems.len()).any(|problem| has_fired(problem) && is_in_group((problem, 0)))
+    }
+
+    /// Whether some node cannot be reached at the address that it gives its peers.
+    pub fn has_wrong_address(&self) -> bool {
+        self.life.hosts.len() > 1 && self.life.hosts.iter().any(|host| host.advertises != Advertised::Own)
     }
 
     /// The events that can delay a notification.

@@ -61,6 +61,7 @@ fn notification(job: &str) -> Notification {
         period: 1,
         accepted_at: moment(),
         explicit: false,
+        zones: Default::default(),
         bounds: None,
     };
     Notification {

@@ -1,0 +1,68 @@
+//! Each mechanism is broken on purpose, and the page arrives.
+
+use std::time::Duration;
+
+use super::{
+    scripted_peers::{Scripted, now},
+    world::{Answer, Setup, World},
+};
+
+const FORCED: &str = "notifications_forced_total";
+
+/// The alert is due at second 30. An Alertmanager in the second position would send at 45.
+async fn page(peers: Scripted, seconds: f64) -> (Vec<String>, u64) {
+    let w = World::new(Setup { peer: peers.peer(), ..Setup::new(30.0, 300.0, 3600.0) });
+    w.fire(&["a"]);
+    w.at(seconds).await;
+    (w.hook(0).accepted(), w.metric(FORCED))
+}
+
+fn at(second: &str, forced: u64) -> (Vec<String>, u64) {
+    (vec![format!("{second} first notification: a")], forced)
+}
+
+#[tokio::test(start_paused = true)]
+async fn whatever_says_wait_the_page_comes_six_seconds_after_alertmanagers() {
+    let healthy = Scripted::default();
+    assert_eq!(page(healthy, 100.0).await, at("30.0", 0));
+    assert_eq!(page(Scripted { never_settles: true, ..healthy }, 100.0).await, at("47.0", 1));
+    for broken in [
+        Scripted { never_answers: true, ..healthy },
+        Scripted { never_consents: true, ..healthy },
+        Scripted { always_claims: true, ..healthy },
+    ] {
+        assert_eq!(page(broken, 100.0).await, at("51.0", 1), "{broken:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_turn_is_later_than_alertmanagers() {
+    assert_eq!(page(Scripted { turn: Duration::from_secs(900), ..Scripted::default() }, 100.0).await, at("45.0", 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_in_flight_comes_first_but_not_for_ever() {
+    let in_flight = |seconds| {
+        let in_flight_until = Some(now() + Duration::from_secs(seconds));
+        Scripted { always_claims: true, in_flight_until, ..Scripted::default() }
+    };
+    assert_eq!(page(in_flight(70), 100.0).await, at("76.0", 1));
+    assert_eq!(page(in_flight(9000), 700.0).await, at("651.0", 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lane_that_never_moves_is_passed() {
+    let w = World::new(Setup { open_files_max: Some(0), ..Setup::new(30.0, 300.0, 3600.0) });
+    w.fire(&["a"]);
+    w.at(100.0).await;
+    assert_eq!((w.hook(0).accepted(), w.metric(FORCED)), at("36.0", 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn it_does_not_act_for_a_receiver_that_is_slow_or_fails() {
+    let w = World::new(Setup { peer: Scripted::default().peer(), ..Setup::new(1.0, 300.0, 3600.0) });
+    w.hook(0).script([Answer::FailAfter(40.0), Answer::Status(503), Answer::RetryAfter(30), Answer::AcceptAfter(40.0)]);
+    w.fire(&["a"]);
+    w.at(200.0).await;
+    assert_eq!((w.hook(0).requests().len(), w.hook(0).accepted().len(), w.metric(FORCED)), (4, 1, 0));
+}
