@@ -1,11 +1,12 @@
 //! What earlier releases stored opens whole. Each directory in `tests/stored` was left by a server that was killed after
 //! it had notified of an alert that fires and of one that was over by then, while its receiver refused a third one, and
-//! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered.
+//! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered;
+//! `format-2` also has the zones of its alerts' times.
 
 use std::{fs, path::Path, sync::Arc};
 
 use carillon::{
-    alert::Labels,
+    alert::{Labels, Zone, Zones},
     app::{self, Machine},
     clock::{Clock, Time},
     nflog::{AlertHash, History, LastStatus, Nflog},
@@ -20,21 +21,23 @@ struct Opened {
     silences: Arc<Silences>,
     nflog: Arc<Nflog>,
     alerts: Vec<String>,
+    zones: Vec<Zones>,
 }
 
-fn open(recorded: &str) -> Opened {
+fn open(recorded: &str, at: i64) -> Opened {
     let home = TempDir::new().unwrap();
     for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored").join(recorded)).unwrap() {
         let file = file.unwrap();
         fs::copy(file.path(), home.path().join(file.file_name())).unwrap();
     }
-    let clock = Clock::simulated(Time::from_timestamp(1_797_790_000, 0).unwrap());
+    let clock = Clock::simulated(Time::from_timestamp(at, 0).unwrap());
     let options = Options { storage_path: home.path().into(), ..Options::of_line("").unwrap() };
     let app::State { silences, nflog, alerts, .. } =
         app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap().state;
+    let zones = alerts.snapshot().iter().map(|entry| entry.alert().zones).collect();
     let mut alerts: Vec<String> = alerts.snapshot().iter().map(|entry| entry.alert().name().to_owned()).collect();
     alerts.sort_unstable();
-    Opened { _home: home, silences, nflog, alerts }
+    Opened { _home: home, silences, nflog, alerts, zones }
 }
 
 impl Opened {
@@ -47,8 +50,11 @@ impl Opened {
 
 #[tokio::test(start_paused = true)]
 async fn what_earlier_releases_stored_opens_whole() {
-    for recorded in ["format-1", "missed"] {
-        let opened = open(recorded);
+    for (recorded, at, zone) in
+        [("format-1", 1_797_790_000, 0), ("missed", 1_797_790_000, 0), ("format-2", 1_798_272_300, 330)]
+    {
+        let opened = open(recorded, at);
+        assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
         let silences = opened.silences.query(&carillon::silence::Query::default());
         let (silence, _) = silences.first().unwrap_or_else(|| panic!("{recorded}: the silence is lost"));
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
@@ -57,6 +63,6 @@ async fn what_earlier_releases_stored_opens_whole() {
         assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
         assert!(matches!(status("Over").last_status(), LastStatus::Resolved(_)), "{recorded}");
         let missed = opened.history("Refused").and_then(|history| history.missed);
-        assert_eq!(missed.is_some(), recorded == "missed", "{recorded}");
+        assert_eq!(missed.is_some(), recorded != "format-1", "{recorded}");
     }
 }
