@@ -1,4 +1,4 @@
-//! Limits concurrent attempts. Pure.
+//! Limits concurrent attempts, and spaces the retries of groups that can wait. Pure.
 //!
 //! Each integration of each receiver is a lane, which runs a few dozen attempts at once so that a burst reuses its
 //! connections. That is an economy and no right of way: a job that has waited for [`WAIT_MAX`] starts beside the others, so

@@ -1,7 +1,7 @@
 //! Writes alerts to disk and to the outbox, and loads them at the start.
 //!
-//! An alert is written when it changes, and when the end of a long life has moved far. The end of a short life is stale on
-//! disk, which is why a start does not take an expiry for an end (see `alert_store::Doubts`).
+//! An alert is written when it changes, and when its stored end is about to matter. That of an alert which is posted often
+//! is stale on disk, so a start does not take an expiry for an end (see `alert_store::Doubts`).
 //!
 //! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
 //! pages. With fingerprints as keys it would touch one page for each alert.
