@@ -1,0 +1,12 @@
+"""Three nodes with 256 MiB each get ten times the alerts that fit: at all nodes, in one name.
+
+None dies, a critical alert is notified on time, and afterwards memory and disk return to where they were.
+"""
+
+from lib import done
+from storm import Storm
+
+storm = Storm(to=3)
+storm.rage()
+storm.recovers()
+done()
