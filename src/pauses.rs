@@ -31,6 +31,8 @@ struct State {
     beat: Option<(Instant, Time)>,
     /// When the last pause began and ended.
     last: Option<(Instant, Instant)>,
+    /// It began soon after the one before.
+    is_repeated: bool,
     /// See [`Pauses::take_missed_posts`].
     missed_since: Option<Time>,
 }
@@ -58,6 +60,12 @@ impl Pauses {
     #[must_use]
     pub fn woke_at(&self) -> Option<Instant> {
         self.look(|state, _| state.last.map(|(_, woke_at)| woke_at))
+    }
+
+    /// Whether one pause follows another. The next may begin at any moment, so nothing should be waited for.
+    #[must_use]
+    pub fn is_starved(&self) -> bool {
+        self.look(|state, (now, _)| state.is_repeated && state.last.is_some_and(|(_, woke_at)| now < woke_at + BACKLOG))
     }
 
     /// The earliest time at which a message that was handled at `handled` can have been sent: it may have waited in a
@@ -88,6 +96,7 @@ impl Pauses {
         if let Some((at, wall)) = state.beat {
             let gap = now.0.saturating_duration_since(at);
             if gap > GAP {
+                state.is_repeated = state.last.is_some_and(|(_, woke_at)| at < woke_at + BACKLOG);
                 (state.last, state.beat) = (Some((at, now.0)), Some(now));
             }
             if gap > LOSES_POSTS || now.1 - wall > delta(LOSES_POSTS) {

@@ -32,7 +32,10 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
     let life = end - alert.updated_at;
     // A firing post ends at least three quarters of the lifetime after it was sent. An earlier end is a resolution.
     if posted.ends_at > now || posted.ends_at - stopped_at >= life * 3 / 4 {
-        let sent = posted.ends_at.checked_sub_signed(life).unwrap_or(stopped_at);
+        // An end from `resolve_timeout` counts from now, and says nothing. A start within the pause does.
+        let began_meanwhile = posted.timeout && posted.starts_at > stopped_at;
+        let sent = if began_meanwhile { Some(posted.starts_at) } else { posted.ends_at.checked_sub_signed(life) };
+        let sent = sent.unwrap_or(stopped_at);
         return Late::Fires { updated_at: alert.updated_at.max(sent).min(now) };
     }
     if posted.ends_at < alert.updated_at { Late::Old } else { Late::End(posted.ends_at.max(stopped_at)) }

@@ -58,6 +58,11 @@ impl Identity {
         Ok(identity)
     }
 
+    /// Saves a new generated name for the next start.
+    pub fn rename(&self, disk: &dyn SmallFiles, random: &Random) {
+        Identity { name: random_name(random), generation: self.generation }.save(disk);
+    }
+
     fn parse(bytes: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(bytes).ok()?;
         let value = |key: &str| text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(' '));

@@ -130,8 +130,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     let web = Web::bind(web_options(&opened.env.options, open_files_max)?).await?;
     let port = web.addresses().first().map_or(9093, std::net::SocketAddr::port);
     let external_url = external_url(opened.env.options.web.external_url.as_deref(), port)?.text;
-    let node = Node::new(opened, &external_url)?;
-    node.start().await?;
+    let node = Node::new(opened, &external_url)?.start().await?;
 
     let (api, env) = (Arc::clone(&node.api), &node.opened.env);
     let ui = Ui::new(UiParts {

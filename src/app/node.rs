@@ -11,6 +11,7 @@ use super::{
 use crate::{
     api::{Api, Handles, ReceiverTests},
     clock::Clock,
+    cluster::ClusterError,
     coordination::Coordinator,
     decision_log::Reader,
     dispatch::{Dispatcher, DispatcherParts},
@@ -26,12 +27,16 @@ const DRAIN_ALONE: Duration = Duration::from_secs(5);
 /// The same with peers, which accept alerts and would repeat an interrupted notification. Kubernetes kills after 30 s.
 const DRAIN_AMONG_PEERS: Duration = Duration::from_secs(20);
 
+/// Time for the tasks of a cluster that was dropped to end, and free its port.
+const SOCKETS_CLOSE: Duration = Duration::from_millis(200);
+
 pub struct Node {
     pub opened: Opened,
     pub api: Arc<Api>,
     telemetry: Telemetry,
     reloader: Reloader,
     maintenance: Maintenance,
+    external_url: String,
 }
 
 impl Node {
@@ -60,14 +65,36 @@ impl Node {
         refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
         let api = build_api(&opened, &telemetry, &reloader, dispatcher, external_url);
         let maintenance = Maintenance::new(&opened, &api, peer);
-        Ok(Node { opened, api, telemetry, reloader, maintenance })
+        Ok(Node { opened, api, telemetry, reloader, maintenance, external_url: external_url.to_owned() })
     }
 
-    /// Joins the cluster and starts to notify.
+    /// Joins the cluster and starts to notify. If a live node has the same generated name, the data directory is a copy:
+    /// the node is opened again under a new one.
     ///
     /// # Errors
     /// The cluster's addresses or files cannot be used.
-    pub async fn start(&self) -> Result<(), StartError> {
+    pub async fn start(self) -> Result<Self, StartError> {
+        match self.join().await {
+            Err(StartError::Cluster(ClusterError::NameTaken { name, address })) if self.opened.rename() => {
+                tracing::warn!(
+                    component = "cluster",
+                    name,
+                    address,
+                    "the data directory is a copy of a live node's; taking a new name"
+                );
+                self.close().await;
+                let (Env { options, machine, .. }, external_url) = (&self.opened.env, self.external_url.clone());
+                let (options, machine) = (options.clone(), machine.clone());
+                drop(self);
+                tokio::time::sleep(SOCKETS_CLOSE).await;
+                let node = Node::open(options, machine, &external_url)?;
+                node.join().await.map(|()| node)
+            }
+            joined => joined.map(|()| self),
+        }
+    }
+
+    async fn join(&self) -> Result<(), StartError> {
         let (opened, dispatcher) = (&self.opened, &self.api.dispatcher);
         self.reloader.begin_events().await;
         self.telemetry.record_startup();
@@ -100,6 +127,10 @@ impl Node {
             coordinator.leave().await;
         }
         self.maintenance.finish().await;
+        self.close().await;
+    }
+
+    async fn close(&self) {
         self.opened.decisions.close().await;
         self.telemetry.close().await;
         self.opened.close().await;

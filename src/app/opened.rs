@@ -104,6 +104,14 @@ impl Opened {
         Ok(())
     }
 
+    /// Generates another name for the next start. Returns `false` if the name was not generated.
+    pub(super) fn rename(&self) -> bool {
+        let is_generated = self.env.options.cluster.as_ref().is_some_and(|cluster| cluster.peer_name.is_none());
+        let Some(member) = self.member.as_ref().filter(|_| is_generated) else { return false };
+        member.identity.rename(&*member.files, &self.env.machine.random);
+        true
+    }
+
     /// Finishes pending writes and closes the data directory.
     pub async fn close(&self) {
         if let Some(writer) = self.member.as_ref().and_then(|member| member.writer.clone()) {

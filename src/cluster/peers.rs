@@ -70,6 +70,7 @@ struct Path {
 pub(super) struct Peers {
     by_name: BTreeMap<Arc<str>, Peer>,
     metrics: ClusterMetrics,
+    own_address: SocketAddr,
 }
 
 impl Peer {
@@ -222,8 +223,8 @@ impl Peer {
 }
 
 impl Peers {
-    pub fn new(metrics: ClusterMetrics) -> Self {
-        Peers { by_name: BTreeMap::new(), metrics }
+    pub fn new(metrics: ClusterMetrics, own_address: SocketAddr) -> Self {
+        Peers { by_name: BTreeMap::new(), metrics, own_address }
     }
 
     pub fn get(&self, name: &str) -> Option<&Peer> {
@@ -264,6 +265,12 @@ impl Peers {
 
     pub fn live_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
         self.by_name.values_mut().filter(|peer| peer.is_live())
+    }
+
+    /// This node's clock was set, so the offsets are void. The handshake of an exchange measures them.
+    pub fn measure_clocks_again(&mut self) {
+        self.by_name.values_mut().for_each(|peer| peer.clock_offset = None);
+        self.request_exchange_with_all();
     }
 
     /// Address and instance of each live peer, for detecting name conflicts.
@@ -308,7 +315,7 @@ impl Peers {
             peer.status = Status::Down(now);
             tracing::warn!(peer = &*identity.name, address = %identity.address, "peer is down");
         }
-        if self.live().any(|peer| peer.identity.address == identity.address) {
+        if identity.address != self.own_address && self.live().any(|peer| peer.identity.address == identity.address) {
             self.on_replaced(&identity.name, identity.address, now);
         }
     }
@@ -337,7 +344,8 @@ impl Peers {
     /// so resolutions must not wait for it.
     pub fn on_replaced(&mut self, name: &str, address: SocketAddr, now: Instant) {
         for peer in self.by_name.values_mut().filter(|peer| matches!(peer.status, Status::Down(_))) {
-            if *peer.identity.name == *name || peer.identity.address == address {
+            // An address that this live node advertises too, such as a wrong 127.0.0.1, tells no two nodes apart.
+            if *peer.identity.name == *name || (peer.identity.address == address && address != self.own_address) {
                 peer.status = Status::Left(now);
             }
         }

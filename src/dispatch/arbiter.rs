@@ -102,13 +102,13 @@ impl Arbiter {
             attempt.floor.in_flight(until);
         }
         if let Some(at) = self.alerts.pauses().woke_at() {
-            attempt.floor.woke(at);
+            attempt.floor.woke(at, self.alerts.pauses().is_starved());
         }
     }
 
     /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so those are held.
     async fn force(&self, attempt: &mut Attempt) -> Verdict {
-        let Some(content) = self.content_now(&attempt.target, HOLD) else { return Verdict::NotDue(NotDue::default()) };
+        let Some(content) = self.content_now(attempt, HOLD) else { return Verdict::NotDue(NotDue::default()) };
         if content.reason.is_none() {
             return self.nothing_to_send(attempt, content);
         }
@@ -127,12 +127,12 @@ impl Arbiter {
             self.deliveries.postpone(&attempt.target.key, content);
         }
         // A starved node never settles for long, and can still ask.
-        let settled = timeout_at(attempt.floor.asks_at(), self.peer.settle()).await;
+        let settled = timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), self.peer.settle()).await;
         attempt.is_forced |= settled.is_err();
         let has_waited = settled.unwrap_or(true);
         let Attempt { since, retry_at, .. } = *attempt;
         let prepared = prepared.filter(|_| !has_waited);
-        let Some(mut content) = prepared.or_else(|| self.content_now(&attempt.target, Duration::ZERO)) else {
+        let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Duration::ZERO)) else {
             return Verdict::NotDue(NotDue::default());
         };
         let (mut asked, mut rounds) = (false, 0);
@@ -171,7 +171,7 @@ impl Arbiter {
                         continue;
                     }
                     let answers = report::asking_span().enter(self.peer.ask(|| self.question(attempt, &content))).await;
-                    match self.content_now(&attempt.target, answers.hold) {
+                    match self.content_now(attempt, answers.hold) {
                         Some(merged) => content = merged,
                         None => return Verdict::NotDue(NotDue::default()),
                     }
@@ -257,10 +257,15 @@ impl Arbiter {
     }
 
     /// `None` if the group was removed. An expired alert is held for `hold` after its end.
-    fn content_now(&self, target: &Target, hold: Duration) -> Option<Content> {
+    fn content_now(&self, attempt: &Attempt, hold: Duration) -> Option<Content> {
+        let target = &attempt.target;
         let (key, own) = (&target.key, self.alerts.doubts());
         let (now, instant) = (self.clock.now(), self.clock.monotonic());
-        let mut batch = Batch::fresh(&target.group, &self.silences, now, Holds { own, for_peers: hold })?;
+        // A time interval that begins while this node waits for a peer's request does not take the page away.
+        let waited =
+            Some(instant - attempt.since).filter(|waited| attempt.failures == 0 && *waited <= ATTEMPT_LIMIT + OVERDUE);
+        let due_at = now - delta(waited.unwrap_or_default());
+        let mut batch = Batch::fresh(&target.group, &self.silences, (due_at, now), Holds { own, for_peers: hold })?;
         if self.alerts.pauses().woke_at().is_some() {
             for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
                 let handled = instant.checked_sub((now - fact.updated_at).to_std().unwrap_or_default());

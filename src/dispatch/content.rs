@@ -133,15 +133,16 @@ impl Batch {
         Self::collect(group, state, now, flush, Holds { own, for_peers: Duration::ZERO }, |member| member.muted)
     }
 
-    /// The current alerts, with the mute stages run again. `None` if the group was removed.
-    pub fn fresh(group: &Arc<Group>, silences: &Silences, now: Time, holds: Holds) -> Option<Self> {
+    /// The current alerts, with the mute stages run again; time intervals mute only if they did at `due_at` too. `None` if
+    /// the group was removed.
+    pub fn fresh(group: &Arc<Group>, silences: &Silences, (due_at, now): (Time, Time), holds: Holds) -> Option<Self> {
         let mut state = group.lock();
         if state.removed {
             return None;
         }
         state.members.sort();
         let route = state.route.clone();
-        let interval = route.intervals.muting(now).map(|(stage, _)| stage);
+        let interval = route.intervals.muting(due_at).and(route.intervals.muting(now)).map(|(stage, _)| stage);
         let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
         let tick = flush_times::last_until(state.anchor, now, route.route.group_interval);
         Some(Self::collect(group, &state, now, state.flush(tick), holds, |member| {

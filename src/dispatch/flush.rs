@@ -251,7 +251,11 @@ fn align_with_log(state: &mut GroupState, candidates: &[Candidate], now: Time) -
         return Some(state.tick);
     }
     let last = |anchor| flush_times::last_until(anchor, state.tick, state.route.route.group_interval);
-    let moves = |entry: &&LogEntry| last(entry.due_at) != state.tick && due::says_firing(entry);
+    let moves = |entry: &&LogEntry| {
+        last(entry.due_at) != state.tick
+            && due::says_firing(entry)
+            && due::is_about(entry, state.members.iter().map(|member| member.hash))
+    };
     let Some(anchor) = newest.filter(moves).map(|entry| entry.due_at) else {
         if is_new {
             state.anchor_source = AnchorSource::FirstAlert;

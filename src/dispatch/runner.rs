@@ -16,13 +16,17 @@ use super::{
     send::Sender,
     timers::{Next, Timer, Timers},
 };
-use crate::clock::Clock;
+use crate::{clock::Clock, pauses::Pauses};
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
 
+/// After a pause, the posts that have waited get so long before the flushes that have.
+const POSTS_FIRST: Duration = Duration::from_millis(50);
+
 pub(super) struct Runner {
     clock: Clock,
+    pauses: Pauses,
     timers: Arc<Timers>,
     flusher: Flusher,
     deliveries: Arc<Deliveries>,
@@ -40,6 +44,7 @@ impl Runner {
     ) -> Self {
         Runner {
             clock: parts.clock.clone(),
+            pauses: parts.alerts.pauses().clone(),
             timers,
             flusher: Flusher::new(parts, groups, deliveries.clone(), reporter.clone()),
             sender: Sender::new(parts, deliveries.clone(), reporter.clone()),
@@ -64,6 +69,9 @@ impl Runner {
                 Next::Sleep(until) => {
                     in_a_row = 0;
                     self.timers.sleep(until).await;
+                    if let Some(at) = self.pauses.woke_at().filter(|at| self.clock.monotonic() < *at + POSTS_FIRST) {
+                        tokio::time::sleep_until(at + POSTS_FIRST).await;
+                    }
                 }
                 Next::Stopped => return,
             }

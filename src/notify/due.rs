@@ -11,8 +11,8 @@ use std::time::Duration;
 use super::{Reason, mixed};
 use crate::{
     alert::Alert,
-    clock::{Time, delta},
-    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved},
+    clock::{TOLERANCE, Time, delta},
+    nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved, Writer},
 };
 
 /// A notification sent within this time after its flush is on time. Covers questions and the wait for the position.
@@ -200,7 +200,22 @@ fn is_ended_by(known: &Known, fact: &Fact) -> bool {
 #[must_use]
 pub fn standing_in(entry: Option<&LogEntry>, fact: &Fact) -> Standing {
     let history = entry.and_then(|entry| entry.history(fact.hash));
-    standing(&after_known_end(history, fact), history)
+    standing_among(entry, &after_known_end(history, fact), history)
+}
+
+/// A firing that began after the notified one is due if the group was notified without the alert in between. The log may
+/// have forgotten that end, and got the old firing back from a node that was away.
+fn standing_among(entry: Option<&LogEntry>, fact: &Fact, history: Option<&History>) -> Standing {
+    let is_back = || {
+        let last = entry.zip(history.and_then(|history| history.fired.as_ref()));
+        last.is_some_and(|(entry, fired)| {
+            fired.done < fact.accepted_at && fired.done + TOLERANCE < entry.due_at && fired.writer != Writer::UNKNOWN
+        })
+    };
+    match standing(fact, history) {
+        Standing::Current if !fact.resolved && !fact.unconfirmed && is_back() => Standing::Due,
+        standing => standing,
+    }
 }
 
 /// Why the integration must be notified now; `None` if nothing is due. Muted alerts are skipped.
@@ -215,7 +230,10 @@ pub fn due(
     flush: Flush,
     lifted: Option<&dyn Fn(usize, Time) -> bool>,
 ) -> Option<Reason> {
-    if let Some(entry) = entry.filter(|entry| was_notified_at(entry, flush, terms.group_interval)) {
+    let is_recent = |entry: &&LogEntry| {
+        was_notified_at(entry, flush, terms.group_interval) && is_about(entry, facts.iter().map(|fact| fact.hash))
+    };
+    if let Some(entry) = entry.filter(is_recent) {
         // That notification covers only what its node had. One with another configuration takes no alerts from this one.
         let was_passed_over = |fact: &Fact| {
             let is_new = !(fact.resolved || fact.muted || fact.unconfirmed)
@@ -231,7 +249,7 @@ pub fn due(
         // One look-up per alert: this is the hot path of idle groups.
         let history = entry.and_then(|entry| entry.history(fact.hash));
         let fact = &after_known_end(history, fact);
-        sum.add(fact, standing(fact, history));
+        sum.add(fact, standing_among(entry, fact, history));
     }
     if sum.firing_due {
         // An entry that has only notes is of a group that was never notified.
@@ -253,6 +271,12 @@ pub fn due(
 fn was_notified_at(entry: &LogEntry, flush: Flush, group_interval: Duration) -> bool {
     let is_within = flush.tick < plus(entry.due_at, group_interval) && entry.due_at <= plus(flush.tick, group_interval);
     is_within && flush.reset_at.is_none_or(|reset_at| entry.due_at >= reset_at) && says_firing(entry)
+}
+
+/// Whether the last notification had one of these alerts. A node with another configuration has the same keys.
+pub fn is_about(entry: &LogEntry, mut alerts: impl Iterator<Item = AlertHash>) -> bool {
+    let since = entry.due_at.min(entry.notified_at) - TOLERANCE;
+    alerts.any(|alert| entry.history(alert).and_then(History::last_notified) >= Some(since))
 }
 
 fn is_repeat_due(

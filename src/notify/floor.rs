@@ -12,6 +12,8 @@ use super::retry::ATTEMPT_LIMIT_MAX;
 
 /// Enough to ask the peers, also if one of them is dead or has just asked itself.
 const SLACK: Duration = Duration::from_secs(6);
+/// Enough for one question.
+const SLACK_STARVED: Duration = Duration::from_secs(1);
 /// An Alertmanager in a cluster sends nothing for so long after its start.
 pub const ALERTMANAGER_SETTLES: Duration = Duration::from_secs(10);
 
@@ -23,13 +25,14 @@ pub struct Floor {
     /// Requests in flight move `moment`, but not beyond this.
     bound: Instant,
     was_paused: bool,
+    is_starved: bool,
 }
 
 impl Floor {
     /// For a notification that an Alertmanager would send at `moment`. `timeout` is that of the integration.
     #[must_use]
     pub fn new(moment: Instant, timeout: Duration) -> Self {
-        Floor { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false }
+        Floor { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false, is_starved: false }
     }
 
     /// From then on this node does not wait for its turn.
@@ -38,16 +41,16 @@ impl Floor {
         self.moment
     }
 
-    /// From then on this node asks its peers without having settled.
+    /// From then on this node asks its peers without having settled; `None`: at once.
     #[must_use]
-    pub fn asks_at(&self) -> Instant {
-        self.moment + SLACK / 3
+    pub fn asks_at(&self) -> Option<Instant> {
+        (!self.is_starved).then_some(self.moment + SLACK / 3)
     }
 
     /// From then on this node waits for nothing.
     #[must_use]
     pub fn at(&self) -> Instant {
-        self.moment + SLACK
+        self.moment + if self.is_starved { SLACK_STARVED } else { SLACK }
     }
 
     /// Another process has said that its request is in flight, which is believed until `until`.
@@ -61,9 +64,11 @@ impl Floor {
         (self.moment, self.bound) = (self.moment + delay, self.bound + delay);
     }
 
-    /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one.
-    pub fn woke(&mut self, at: Instant) {
-        if at > self.moment && !std::mem::replace(&mut self.was_paused, true) {
+    /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one,
+    /// and none if it is paused again and again.
+    pub fn woke(&mut self, at: Instant, is_starved: bool) {
+        self.is_starved |= is_starved;
+        if at > self.moment && !self.is_starved && !std::mem::replace(&mut self.was_paused, true) {
             self.not_before(at);
         }
     }
@@ -79,7 +84,7 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut floor = Floor::new(at(15), Duration::ZERO);
         assert_eq!(floor.at(), at(21));
-        [10, 100, 200].into_iter().for_each(|second| floor.woke(at(second)));
+        [10, 100, 200].into_iter().for_each(|second| floor.woke(at(second), false));
         assert_eq!(floor.at(), at(106), "one pause counts");
         floor.in_flight(at(150));
         assert_eq!(floor.at(), at(156));
@@ -87,5 +92,7 @@ mod tests {
         assert_eq!(floor.at(), at(706), "ten minutes at most");
         floor.not_before(at(9000));
         assert_eq!(floor.at(), at(9006));
+        floor.woke(at(9002), true);
+        assert_eq!((floor.asks_at(), floor.at()), (None, at(9001)), "a starved process waits for one answer");
     }
 }

@@ -58,7 +58,7 @@ const MINUTES_MIN: u64 = 5;
 const ONE: &str = "CARILLON_SIMULATE_ONE";
 
 fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().and_then(|text| text.parse().ok())
+    std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is no number: {text}")))
 }
 
 fn class_of(seed: u64) -> Class {

@@ -92,7 +92,7 @@ impl Process {
         self.runtime.spawn(async move {
             let started = async {
                 let node = app::Node::open(options, machine, "http://am")?;
-                node.start().await.map(|()| Arc::new(node))
+                node.start().await.map(Arc::new)
             };
             let started = started.await.map_err(|error| error.to_string());
             slot.get_or_init(|| started);

@@ -129,7 +129,7 @@ impl Node {
             events,
             view: ViewPublisher::new(env.clone(), udp.is_some()),
             transport: Transport::new(env.clone(), udp),
-            peers: Peers::new(env.metrics.clone()),
+            peers: Peers::new(env.metrics.clone(), identity.address),
             alertmanagers: Alertmanagers::new(env.clone(), &identity, now),
             addresses: AddressBook::new(env.clone(), discovery, identity.address, now),
             dialer: Dialer::new(env.clone(), identity.generation),
@@ -235,6 +235,10 @@ impl Node {
     fn on_wake_up(&mut self, delay: Duration, now: Instant) {
         if self.timers.on_wake_up(delay) {
             self.swim.postpone(delay);
+        }
+        if self.timers.has_clock_stepped() {
+            self.peers.measure_clocks_again();
+            self.dirty = true;
         }
         if delay >= crate::pauses::GAP {
             self.comparisons.on_activity(now);

@@ -77,7 +77,10 @@ impl Readiness {
         self.env.metrics.peer_name_conflicts_total.inc();
         let is_first = self.refused.replace(error.to_string()).is_none();
         if is_first {
-            tracing::error!(name, address = %address, "{error}");
+            // At the start, the caller decides what it means.
+            if self.started.is_none() {
+                tracing::error!(name, address = %address, "{error}");
+            }
             self.env.shared().open = false;
         }
         self.finish_start(Err(error));

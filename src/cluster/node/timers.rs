@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{sync::Notify, time::Instant};
 
-use crate::clock::Clock;
+use crate::clock::{self, Clock, Time, delta};
 
 /// How far housekeeping may be put off in a stable cluster, to share a wake-up.
 const HOUSEKEEPING_SLACK: Duration = Duration::from_millis(1500);
@@ -29,11 +29,13 @@ pub(super) struct Timers {
     tick_at: Instant,
     housekeeping_at: Instant,
     lateness: i64,
+    /// The last wake-up, by both clocks.
+    woke: (Instant, Time),
 }
 
 impl Timers {
     pub fn new(clock: Clock, tick: Arc<Notify>, now: Instant) -> Self {
-        Timers { clock, tick, tick_at: now, housekeeping_at: now, lateness: 0 }
+        Timers { woke: (now, clock.now()), clock, tick, tick_at: now, housekeeping_at: now, lateness: 0 }
     }
 
     /// The next wake-up for these timers and for `other`, a deadline that need not be exact.
@@ -71,6 +73,13 @@ impl Timers {
         let step = if is_late { WAKE_UPS_PER_POINT } else { -1 };
         self.lateness = (self.lateness + step).clamp(0, HEALTH_SCORE_MAX * WAKE_UPS_PER_POINT);
         is_late
+    }
+
+    /// Whether the wall clock was set since the last call.
+    pub fn has_clock_stepped(&mut self) -> bool {
+        let now = (self.clock.monotonic(), self.clock.now());
+        let (instant, wall) = std::mem::replace(&mut self.woke, now);
+        (now.1 - wall - delta(now.0 - instant)).abs() > clock::TOLERANCE * 4
     }
 
     pub fn health_score(&self) -> i64 {

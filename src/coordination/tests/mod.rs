@@ -158,7 +158,7 @@ impl World {
         let peers: String = peers.collect();
         let flags = format!("--cluster.peer-name=n{index} --cluster.listen-address={}:{PORT}{peers}", ip(index));
         let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
-        whole.start().await.unwrap();
+        let whole = whole.start().await.unwrap();
         let api = &whole.api;
         Some(Node {
             clock: api.clock.clone(),

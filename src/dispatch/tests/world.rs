@@ -330,7 +330,7 @@ impl World {
             format!("--cluster.listen-address= --data.retention=240h --dispatch.start-delay={}s", setup.start_delay);
         let node = Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         node.api.alerts.put(posts, clock.now());
-        at_once(node.start()).unwrap();
+        let node = at_once(node.start()).unwrap();
         let (api, nflog) = (&node.api, node.opened.state.nflog.clone());
         let (metrics, alerts, silences) = (api.metrics.clone(), api.alerts.clone(), api.silences.clone());
         let dispatcher = api.dispatcher.clone();
