@@ -10,10 +10,11 @@
 //! Then `sigv4.role_arn` is assumed. Temporary credentials are cached until shortly before they expire; others are
 //! looked up each time, so that changed files take effect.
 
-use std::{fmt, future::Future, pin::Pin, time::Duration};
+use std::{fmt, future::Future, pin::Pin, process::Stdio, time::Duration};
 
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
-use tokio::sync::Mutex;
+use tokio::{io::AsyncReadExt, process::Command, sync::Mutex};
 
 use super::{
     environment::Environment,
@@ -30,6 +31,7 @@ const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
 /// The longest chain of source profiles.
 const PROFILES_MAX: usize = 8;
 const PROCESS_TIME_MAX: Duration = Duration::from_secs(60);
+const PROCESS_OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const DEFAULT_PROFILE: &str = "default";
 
 /// A key pair, perhaps with the token of a session.
@@ -245,17 +247,77 @@ impl Provider<'_> {
     }
 }
 
+/// Kills a shell and what it has started when dropped: at the timeout, or when the attempt is cancelled.
+struct ProcessGroup(Option<Pid>);
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        if let Some(leader) = self.0 {
+            // Fails only if all have ended.
+            let _ = kill_process_group(leader, Signal::KILL);
+        }
+    }
+}
+
 /// Runs `credential_process`.
 async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
-    let command = command.to_owned();
-    let run = tokio::task::spawn_blocking(move || std::process::Command::new("sh").arg("-c").arg(command).output());
-    let output = match tokio::time::timeout(PROCESS_TIME_MAX, run).await {
-        Ok(Ok(Ok(output))) => output,
-        Ok(_) => return Err(unavailable("credential_process could not be started")),
+    let mut shell = Command::new("sh");
+    shell.arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).process_group(0);
+    let mut child = shell.spawn().map_err(|_| unavailable("credential_process could not be started"))?;
+    let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
+    let mut output = Vec::new();
+    let run = async {
+        if let Some(stdout) = child.stdout.take() {
+            stdout.take(PROCESS_OUTPUT_BYTES_MAX).read_to_end(&mut output).await?;
+        }
+        child.wait().await
+    };
+    let status = match tokio::time::timeout(PROCESS_TIME_MAX, run).await {
+        Ok(Ok(status)) => status,
+        Ok(Err(error)) => return Err(unavailable(&format!("credential_process failed ({error})"))),
         Err(_) => return Err(unavailable("credential_process took too long")),
     };
-    if !output.status.success() {
-        return Err(unavailable(&format!("credential_process failed ({})", output.status)));
+    // The number of a process that was waited for may be given to another.
+    group.0 = None;
+    if !status.success() {
+        return Err(unavailable(&format!("credential_process failed ({status})")));
     }
-    Credentials::read(&output.stdout).ok_or_else(|| unavailable("credential_process printed no credentials"))
+    Credentials::read(&output).ok_or_else(|| unavailable("credential_process printed no credentials"))
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::fs::read_to_string;
+
+    use super::*;
+
+    async fn until(what: &str, is_true: impl Fn() -> bool) {
+        for _ in 0..3_000 {
+            if is_true() {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        panic!("not within 30 s: {what}");
+    }
+
+    #[tokio::test]
+    async fn a_process_that_hangs_is_killed_with_its_children() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("pids");
+        let command = format!("sleep 100 & echo $$ $! > '{}'; wait", path.display());
+        let run = tokio::spawn(async move { of_process(&command).await });
+        until("both run", || read_to_string(&path).is_ok_and(|pids| pids.ends_with('\n'))).await;
+
+        tokio::time::pause();
+        tokio::time::advance(PROCESS_TIME_MAX).await;
+        let error = run.await.unwrap().unwrap_err();
+        assert!(error.message.ends_with("took too long"), "{}", error.message);
+        tokio::time::resume();
+
+        for pid in read_to_string(&path).unwrap().split_whitespace() {
+            let runs = || read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
+            until("it has ended", || !runs()).await;
+        }
+    }
 }
