@@ -38,7 +38,7 @@ pub struct Plan {
 
 /// Renders a program as HTML.
 pub fn render(set: &Set, program: &Program, data: &Data, clock: &Clock) -> Result<String, TemplateError> {
-    let plan = program.plan.get_or_init(|| Plan::make(set, program)).as_ref().map_err(Clone::clone)?;
+    let plan = Plan::of(set, program, limits::HTML_ANALYSIS_STACK_BYTES)?;
     let events = exec::record(set, program, data, clock)?;
     let escape = || {
         let in_script = if events.iter().any(is_composite) { plan.probe(&events)? } else { BTreeSet::new() };
@@ -48,18 +48,25 @@ pub fn render(set: &Set, program: &Program, data: &Data, clock: &Clock) -> Resul
 }
 
 impl Plan {
-    fn make(set: &Set, program: &Program) -> Result<Self, TemplateError> {
+    /// Analyses a program at its first use. A fault of the template is kept too, but not a shortage of threads.
+    pub(super) fn of(set: &Set, program: &Program, stack_bytes: usize) -> Result<Arc<Self>, TemplateError> {
+        let mut known = program.plan.lock();
+        if let Some(plan) = &*known {
+            return plan.clone();
+        }
         let mut builder = Builder { set, program, trees: BTreeMap::new(), places: Vec::new() };
-        builder.add(program.main())?;
-        reach::check(set, program)?;
+        if let Err(error) = builder.add(program.main()).and_then(|_| reach::check(set, program)) {
+            return known.insert(Err(error)).clone();
+        }
         let (trees, places) = (builder.trees, builder.places);
         // The analysis recurses along template calls: bounded by the check, but deeper than a worker's stack.
-        let analysis = thread::Builder::new().stack_size(limits::HTML_ANALYSIS_STACK_BYTES);
+        let analysis = thread::Builder::new().stack_size(stack_bytes);
         thread::scope(|scope| {
             let handle = analysis
                 .spawn_scoped(scope, || Self::analyse(trees, &places))
                 .map_err(|error| TemplateError::new(format!("html/template: cannot start the analysis: {error}")))?;
-            handle.join().unwrap_or_else(|_| Err(TemplateError::new("html/template: the analysis failed")))
+            let plan = handle.join().unwrap_or_else(|_| Err(TemplateError::new("html/template: the analysis failed")));
+            known.insert(plan.map(Arc::new)).clone()
         })
     }
 

@@ -1,7 +1,8 @@
 //! Resource limits of templates. Exceeding one ends the rendering with an error that names it.
 
-/// Size of the cache of parsed configured strings.
-pub const PARSED_MAX: usize = 512;
+/// Size of the cache of parsed configured strings. It is meant to hold all of a large configuration; only strings from
+/// files that change, such as `url_file`, add to those.
+pub const PARSED_MAX: usize = 16_384;
 /// Nesting of blocks and parentheses in one template.
 pub const NESTING_MAX: usize = 100;
 /// Nesting of ranges in HTML templates: the escaper visits a range's body twice.

@@ -38,11 +38,7 @@ mod tests;
 mod value;
 mod verbs;
 
-use std::{
-    collections::{HashMap, VecDeque},
-    path::PathBuf,
-    sync::Arc,
-};
+use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use parking_lot::Mutex;
 
@@ -90,11 +86,30 @@ pub struct Templates {
     parsed: Mutex<Parsed>,
 }
 
-/// A cache of parsed configured strings. The oldest is evicted first.
+/// A cache of parsed configured strings. The one that was unused for longest is evicted first.
 #[derive(Default)]
 struct Parsed {
-    by_source: HashMap<Arc<str>, Arc<Program>>,
-    order: VecDeque<Arc<str>>,
+    /// With the value of `uses` at the last use.
+    by_source: HashMap<Box<str>, (Arc<Program>, u64)>,
+    uses: u64,
+}
+
+impl Parsed {
+    fn get(&mut self, source: &str) -> Option<Arc<Program>> {
+        let (program, used) = self.by_source.get_mut(source)?;
+        self.uses += 1;
+        *used = self.uses;
+        Some(Arc::clone(program))
+    }
+
+    fn insert(&mut self, source: &str, program: Arc<Program>) {
+        self.uses += 1;
+        self.by_source.insert(source.into(), (program, self.uses));
+        if self.by_source.len() > limits::PARSED_MAX {
+            let oldest = self.by_source.values().map(|(_, used)| *used).min();
+            self.by_source.retain(|_, (_, used)| Some(*used) != oldest);
+        }
+    }
 }
 
 impl std::fmt::Debug for Templates {
@@ -169,20 +184,11 @@ impl Templates {
     }
 
     fn program(&self, source: &str) -> Result<Arc<Program>, TemplateError> {
-        if let Some(program) = self.lock().by_source.get(source) {
-            return Ok(Arc::clone(program));
+        if let Some(program) = self.lock().get(source) {
+            return Ok(program);
         }
         let program = Arc::new(Program::parse(source)?);
-        let mut parsed = self.lock();
-        let key: Arc<str> = Arc::from(source);
-        if parsed.by_source.insert(Arc::clone(&key), Arc::clone(&program)).is_none() {
-            parsed.order.push_back(key);
-        }
-        while parsed.order.len() > limits::PARSED_MAX {
-            if let Some(oldest) = parsed.order.pop_front() {
-                parsed.by_source.remove(&oldest);
-            }
-        }
+        self.lock().insert(source, Arc::clone(&program));
         Ok(program)
     }
 

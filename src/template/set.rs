@@ -4,8 +4,10 @@ use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet, HashMap},
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
+
+use parking_lot::Mutex;
 
 use super::{
     TemplateError, Templates,
@@ -122,14 +124,14 @@ pub struct Program {
     main: Arc<Tree>,
     local: Trees,
     /// The result of the HTML analysis, computed on first use.
-    pub(super) plan: OnceLock<Result<html::Plan, TemplateError>>,
+    pub(super) plan: Mutex<Option<Result<Arc<html::Plan>, TemplateError>>>,
 }
 
 impl Program {
     pub fn parse(source: &str) -> Result<Self, TemplateError> {
         let mut local = parse::parse("", source, &functions::is_known)?;
         let main = local.remove("").ok_or_else(|| TemplateError::new("template: : no body"))?;
-        Ok(Program { main, local, plan: OnceLock::new() })
+        Ok(Program { main, local, plan: Mutex::default() })
     }
 
     pub fn main(&self) -> &Tree {
