@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
+use prometheus::IntCounter;
 use tokio::{sync::Notify, time::Instant};
 
 use super::{
@@ -11,6 +12,7 @@ use super::{
 };
 use crate::{
     cluster::Notice,
+    metrics::Metrics,
     nflog::LogKey,
     notify::peer::claims::{Claim, Claims, Name},
 };
@@ -24,15 +26,17 @@ pub(super) struct SharedClaims {
     table: Mutex<Claims>,
     unsent: Mutex<Vec<Claim>>,
     queued: Notify,
+    limit_reached: IntCounter,
 }
 
 impl SharedClaims {
-    pub fn new(membership: Arc<Membership>, first_seq: u64) -> Self {
+    pub fn new(membership: Arc<Membership>, first_seq: u64, metrics: &Metrics) -> Self {
         SharedClaims {
             membership,
             table: Mutex::new(Claims::new(first_seq)),
             unsent: Mutex::default(),
             queued: Notify::new(),
+            limit_reached: metrics.limit_reached_total.with_label_values(&["claims"]),
         }
     }
 
@@ -67,7 +71,9 @@ impl SharedClaims {
         for part in claims.chunks(RENEWALS_PER_PACKET) {
             self.send(part.to_vec(), Notice::Periodic);
         }
-        self.lock().sweep(now);
+        let mut table = self.lock();
+        table.sweep(now);
+        self.limit_reached.inc_by(table.take_ignored());
     }
 
     /// Applies a peer's updates. Returns the keys that this node should decide again.

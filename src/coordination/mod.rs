@@ -101,11 +101,16 @@ impl Coordinator {
         let membership = Arc::new(Membership::new(parts.peer_timeout));
         let gate = Arc::new(Gate::new(clock.clone(), membership.clone(), parts.replica.alerts.pauses().clone()));
         let (replica, foreign) = (Arc::new(parts.replica), Foreign::new(clock.clone(), parts.metrics.clone()));
-        let publisher =
-            Arc::new(Publisher::new(clock.clone(), parts.metrics, parts.outbox, replica.clone(), membership.clone()));
+        let publisher = Arc::new(Publisher::new(
+            clock.clone(),
+            parts.metrics.clone(),
+            parts.outbox,
+            replica.clone(),
+            membership.clone(),
+        ));
         // From the clock, so that sequence numbers keep rising across restarts.
         let first_seq = clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
-        let claims = Arc::new(SharedClaims::new(membership.clone(), first_seq));
+        let claims = Arc::new(SharedClaims::new(membership.clone(), first_seq, &parts.metrics));
         let records = Arc::new(Records::new(clock.clone(), replica, foreign, claims.clone(), publisher.clone()));
         let alertmanagers = Arc::new(Alertmanagers::new(membership.clone(), records.clone()));
         let asker = Arc::new(Asker::new(

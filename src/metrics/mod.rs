@@ -130,7 +130,7 @@ impl Metrics {
         for limit in ["connections", "rate"] {
             self.http_limit_reached_total.with_label_values(&[limit]);
         }
-        for limit in ["live_pages", "log", "outbox", "refusals", "untold_resolution_age"] {
+        for limit in ["claims", "live_pages", "log", "outbox", "refusals", "untold_resolution_age"] {
             self.limit_reached_total.with_label_values(&[limit]);
         }
         if !self.options.alert_name {

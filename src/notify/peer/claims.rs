@@ -23,8 +23,10 @@ use crate::{nflog::LogKey, notify::retry::ATTEMPT_LIMIT};
 const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
 /// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
 const REFUSALS_MAX: u32 = 3;
-/// The most keys that are tracked, about 60 MB. Beyond it, peers' claims for new keys are ignored.
-const KEYS_MAX: usize = 200_000;
+/// How long after the end of its wait a delivery that has not asked again is taken to be gone.
+const WAITING_KEPT: Duration = Duration::from_secs(120);
+/// The most keys that are tracked. Beyond it, peers' claims for new keys are ignored.
+pub(super) const KEYS_MAX: usize = 200_000;
 
 /// All claims that this node knows.
 #[derive(Debug, Default)]
@@ -33,13 +35,15 @@ pub struct Claims {
     seq: u64,
     /// The number of own claims in [`Phase::Sending`].
     sending: usize,
+    /// See [`Claims::take_ignored`].
+    ignored: u64,
 }
 
 impl Claims {
     /// `seq_floor` must be above every sequence number that this node has ever used.
     #[must_use]
     pub fn new(seq_floor: u64) -> Self {
-        Claims { keys: HashMap::new(), seq: seq_floor, sending: 0 }
+        Claims { keys: HashMap::new(), seq: seq_floor, sending: 0, ignored: 0 }
     }
 
     /// What delays a notification that has been due since `base`.
@@ -48,7 +52,8 @@ impl Claims {
         if !self.keys.contains_key(&id) {
             let turn = base + turn_of(roster, |name| (true, 0, name));
             if turn > now && !self.is_full_for(id) {
-                self.keys.insert(id, KeyState { waiting: Some(key.clone()), ..KeyState::default() });
+                let state = KeyState { waiting: Some(key.clone()), waits_until: Some(turn), ..KeyState::default() };
+                self.keys.insert(id, state);
             }
             return Others { claim_until: None, turn };
         }
@@ -58,6 +63,7 @@ impl Claims {
         let turn = base + turn_of(roster, rank);
         if claim_until.is_some() || turn > now || state.orphans.until(now).is_some() {
             state.waiting = Some(key.clone());
+            state.waits_until = claim_until.max(Some(turn)).max(state.orphans.until(now));
         }
         Others { claim_until, turn }
     }
@@ -359,14 +365,25 @@ impl Claims {
                 let concurrent_count = if is_same_attempt { before.concurrent_count } else { 0 };
                 *before = PeerClaim { agreed, is_logged, concurrent_count, retry_at, ..remote };
             }
-            None => state.others.push(remote),
+            None => {
+                // Most keys have one claim, and a push would make room for four.
+                state.others.reserve_exact(1);
+                state.others.push(remote);
+            }
         }
         let yields = matches!(claim.phase, Phase::None | Phase::Failing);
         yields.then(|| state.waiting.take()).flatten()
     }
 
-    fn is_full_for(&self, key: KeyId) -> bool {
-        self.keys.len() >= KEYS_MAX && !self.keys.contains_key(&key)
+    fn is_full_for(&mut self, key: KeyId) -> bool {
+        let is_full = self.keys.len() >= KEYS_MAX && !self.keys.contains_key(&key);
+        self.ignored += u64::from(is_full);
+        is_full
+    }
+
+    /// How often a key found no room since the last call.
+    pub fn take_ignored(&mut self) -> u64 {
+        std::mem::take(&mut self.ignored)
     }
 
     /// `holder` has stopped or is unreachable: its requests in flight become orphans.
@@ -486,6 +503,7 @@ impl Claims {
             });
             state.refused_until = state.refused_until.filter(|until| *until > now);
             state.orphans.expire(now);
+            state.waiting.take_if(|_| state.waits_until.is_none_or(|until| until + WAITING_KEPT <= now));
             let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();
             !is_idle || !state.others.is_empty() || !state.orphans.is_empty()
         });

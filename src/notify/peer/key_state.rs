@@ -77,6 +77,8 @@ pub struct KeyState {
     pub refused_until: Option<Instant>,
     /// A local delivery waits for the peers, and is woken when they yield.
     pub waiting: Option<LogKey>,
+    /// When that wait ends by itself.
+    pub waits_until: Option<Instant>,
 }
 
 /// Sort key of a node's position: not the incumbent, hand-overs, name.

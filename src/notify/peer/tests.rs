@@ -545,3 +545,38 @@ fn the_answer_of_a_failed_node_includes_its_failure() {
     three.0[1].1.receive(&"a".into(), &own, Duration::ZERO, now);
     assert_eq!(three.0[1].1.failures(id(), log_count, &roster("b")), 1);
 }
+
+#[test]
+fn a_permanent_refusal_is_forgotten_although_nothing_releases_it() {
+    let (now, mut three) = (now(), Three::new());
+    refuse(&mut three, 0, true, now);
+    for (_, claims) in &mut three.0 {
+        claims.sweep(now + secs(124.0));
+        assert_eq!(claims.len(), 1);
+        claims.sweep(now + secs(125.0));
+        assert!(claims.is_empty());
+    }
+}
+
+#[test]
+fn a_wait_whose_delivery_is_gone_is_forgotten() {
+    let (now, mut three) = (now(), Three::new());
+    let turn = three.others(1, now + secs(600.0), now).turn;
+    let claims = &mut three.0[1].1;
+    claims.sweep(turn);
+    assert_eq!(claims.len(), 1, "however long the wait is");
+    claims.sweep(turn + secs(120.0));
+    assert!(claims.is_empty());
+}
+
+#[test]
+fn claims_beyond_the_limit_are_ignored_and_counted() {
+    let (now, mut claims, holder) = (now(), Claims::new(0), Name::from("a"));
+    let claim = Claims::new(0).ask(id(), 0, MINUTE, now);
+    for index in (0..).take(KEYS_MAX + 3) {
+        let key = KeyId::of(&LogKey { index, ..key() });
+        claims.receive(&holder, &Claim { key, ..claim }, Duration::ZERO, now);
+    }
+    claims.receive(&holder, &claim, Duration::ZERO, now);
+    assert_eq!((claims.len(), claims.take_ignored(), claims.take_ignored()), (KEYS_MAX, 3, 0));
+}
