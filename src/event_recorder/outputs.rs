@@ -1,11 +1,15 @@
 //! The outputs of one configuration: opens them, and passes events to each in the form that it takes.
 
-use std::{collections::HashMap, io, time::Duration};
+use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
 use prometheus::IntCounter;
-use tokio::{sync::mpsc, task::JoinSet, time::timeout};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc},
+    task::JoinSet,
+    time::timeout,
+};
 
 use super::{
     Event, EventMetrics, kafka,
@@ -18,6 +22,12 @@ use crate::{
     host_port::HostPortError,
     http_client::{ClientOptions, HttpConfigError},
 };
+
+/// An output's queue is limited in bytes too, since the event of a notification lists all alerts of its group: this
+/// much for each place in it, within the two bounds below.
+const BYTES_PER_EVENT: usize = 2 << 10;
+const QUEUE_BYTES_MIN: usize = 16 << 20;
+const QUEUE_BYTES_MAX: usize = 256 << 20;
 
 /// Why an output cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -80,6 +90,21 @@ struct Remote {
     encoding: Encoding,
     workers: Workers,
     drops: IntCounter,
+    /// A permit for each byte that may be queued or on its way.
+    room: Arc<Semaphore>,
+    bytes_max: u32,
+}
+
+/// An event that takes room in an output until it is dropped.
+struct Queued {
+    bytes: Bytes,
+    _room: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Queued {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
 }
 
 impl Outputs {
@@ -103,7 +128,7 @@ impl Outputs {
         let mut add_remote = |identity: Identity, encoding, started| match started {
             Ok(workers) => {
                 let drops = metrics.output_drops.with_label_values(&[&identity.label]);
-                outputs.remote.push(Remote { identity, encoding, workers, drops });
+                outputs.remote.push(Remote::new(identity, encoding, workers, drops));
             }
             Err(error) => errors.push(error),
         };
@@ -183,11 +208,25 @@ impl Batch {
 }
 
 impl Remote {
+    fn new(identity: Identity, encoding: Encoding, workers: Workers, drops: IntCounter) -> Self {
+        let bytes =
+            workers.queue.max_capacity().saturating_mul(BYTES_PER_EVENT).clamp(QUEUE_BYTES_MIN, QUEUE_BYTES_MAX);
+        let (room, bytes_max) = (Arc::new(Semaphore::new(bytes)), u32::try_from(bytes).unwrap_or(u32::MAX));
+        Remote { identity, encoding, workers, drops, room, bytes_max }
+    }
+
+    /// Returns whether there was room. An event that is larger than all of it fits if it is alone.
+    fn offer(&self, bytes: &Bytes) -> bool {
+        let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(self.bytes_max);
+        let Ok(room) = Arc::clone(&self.room).try_acquire_many_owned(size) else { return false };
+        self.workers.queue.try_send(Bytes::from_owner(Queued { bytes: bytes.clone(), _room: room })).is_ok()
+    }
+
     fn enqueue(&self, events: &[Encoded], metrics: &EventMetrics) {
         let Identity { kind, label, .. } = &self.identity;
         let mut dropped = 0;
         for (event_type, bytes) in events {
-            dropped += u64::from(self.workers.queue.try_send(bytes.clone()).is_err());
+            dropped += u64::from(!self.offer(bytes));
             metrics.count(event_type, label, true, bytes.len());
         }
         if dropped > 0 {
@@ -222,5 +261,23 @@ fn write_lines(output: &mut LineOutput, label: &str, events: &[Encoded], metrics
     }
     if let Err(error) = written {
         tracing::error!(component = "eventrecorder", output = label, err = %error, "Failed to write event");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_events_fill_a_queue_by_their_bytes() {
+        let (queue, mut events) = mpsc::channel(1_024);
+        let (workers, drops) = (Workers { queue, tasks: JoinSet::new() }, IntCounter::new("drops", "-").unwrap());
+        let remote = Remote::new(Identity::new("webhook", "", ""), Encoding::Json, workers, drops);
+        let (half, huge) = (Bytes::from(vec![1; QUEUE_BYTES_MIN / 2]), Bytes::from(vec![2; QUEUE_BYTES_MIN + 1]));
+        assert_eq!([&half, &half, &half].map(|event| remote.offer(event)), [true, true, false]);
+        assert!(events.try_recv().unwrap() == half);
+        assert!(!remote.offer(&huge));
+        assert!(events.try_recv().unwrap() == half);
+        assert!(remote.offer(&huge));
     }
 }
