@@ -5,7 +5,10 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::{task::JoinHandle, time::Instant};
+use tokio::{
+    task::{JoinHandle, JoinSet},
+    time::Instant,
+};
 
 use super::{
     failing::{self, FailingReceiver},
@@ -295,6 +298,8 @@ impl Snapshot {
 pub struct SnapshotCache {
     sources: Arc<Sources>,
     state: Arc<Mutex<CacheState>>,
+    /// Held while a request takes a large snapshot, so that those that come meanwhile share it.
+    turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// What snapshots are taken from.
@@ -317,6 +322,8 @@ struct CacheState {
 struct Cached {
     made_at: Instant,
     snapshot: Arc<Snapshot>,
+    /// Empties the cache at [`STALE_AGE_MAX`]: a snapshot keeps its alerts in memory. Aborted when dropped.
+    _expiry: JoinSet<()>,
 }
 
 impl SnapshotCache {
@@ -327,7 +334,7 @@ impl SnapshotCache {
             silences: Arc::clone(&handles.silences),
             dispatcher: handles.dispatcher.clone(),
         };
-        SnapshotCache { sources: Arc::new(sources), state: Arc::default() }
+        SnapshotCache { sources: Arc::new(sources), state: Arc::default(), turn: Arc::default() }
     }
 
     /// Whether there are so many alerts that snapshots are cached.
@@ -340,6 +347,7 @@ impl SnapshotCache {
         if !self.is_large() {
             return Arc::new(Snapshot::of(&self.sources));
         }
+        let _turn = self.turn.lock().await;
         match self.cached(CACHE_AGE_MAX) {
             Some((snapshot, _)) => snapshot,
             None => self.refresh(self.generation()).await,
@@ -364,7 +372,7 @@ impl SnapshotCache {
         match self.cached(STALE_AGE_MAX) {
             Some((snapshot, age)) if age <= CACHE_AGE_MAX => (snapshot, None),
             Some((snapshot, _)) => (snapshot, self.refresh_in_background()),
-            None => (self.refresh(self.generation()).await, None),
+            None => (self.snapshot().await, None),
         }
     }
 
@@ -386,7 +394,15 @@ impl SnapshotCache {
         let snapshot = made.unwrap_or_else(|_| Arc::new(Snapshot::of(&self.sources)));
         let mut state = self.lock();
         if state.generation == generation {
-            state.cached = Some(Cached { made_at: self.sources.clock.monotonic(), snapshot: Arc::clone(&snapshot) });
+            let (made_at, cache) = (self.sources.clock.monotonic(), Arc::downgrade(&self.state));
+            let expire = async move {
+                tokio::time::sleep(STALE_AGE_MAX).await;
+                if let Some(cache) = cache.upgrade() {
+                    cache.lock().cached.take_if(|cached| cached.made_at == made_at);
+                }
+            };
+            state.cached =
+                Some(Cached { made_at, snapshot: Arc::clone(&snapshot), _expiry: JoinSet::from_iter([expire]) });
         }
         snapshot
     }
@@ -522,5 +538,18 @@ mod tests {
         refresh.unwrap().await.unwrap();
         assert!(cache.cached(STALE_AGE_MAX).is_none());
         assert!(!cache.lock().is_refreshing);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn concurrent_requests_share_a_snapshot_that_is_freed_when_it_is_too_old() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+        let (first, second) = tokio::join!(cache.snapshot(), cache.snapshot());
+        assert!(Arc::ptr_eq(&first, &second));
+        drop(second);
+        assert_eq!(Arc::strong_count(&first), 2);
+        tokio::time::sleep(STALE_AGE_MAX + Duration::from_secs(1)).await;
+        assert_eq!(Arc::strong_count(&first), 1);
     }
 }
