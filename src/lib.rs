@@ -35,6 +35,7 @@ pub mod random;
 pub mod replication;
 pub mod server_flags;
 pub mod settings;
+mod shrink;
 pub mod silence;
 pub mod storage;
 pub mod template;

@@ -11,6 +11,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
+use crate::shrink::shrink;
+
 const BUCKETS_MAX: usize = 4096;
 /// Outdated entries tolerated in the recheck queue, beyond one per record.
 const STALE_RECHECKS_MAX: usize = 1024;
@@ -116,6 +118,8 @@ impl Tally {
     pub fn remove(&mut self, key: u64) {
         if let Some(item) = self.items.remove(&key) {
             self.count(key, item.record, None);
+            shrink!(self.items);
+            self.sweep();
         }
     }
 
@@ -131,6 +135,7 @@ impl Tally {
                 due.push(key);
             }
         }
+        shrink!(self.rechecks);
         due
     }
 
@@ -279,5 +284,14 @@ mod tests {
         let lacks = many.differs_from(&few);
         assert!((100..10_000).all(lacks));
         assert!((0..10_000).all(many.differs_from(&Digest::default())));
+    }
+
+    #[test]
+    fn removed_records_leave_no_memory_behind() {
+        let mut tally = Tally::default();
+        (0..50_000).for_each(|key| tally.put(key, Some(key), 7));
+        (1..50_000).for_each(|key| tally.remove(key));
+        assert!(tally.items.capacity() < 5_000 && tally.rechecks.capacity() < 5_000);
+        assert_eq!(tally.take_due(7), [0]);
     }
 }

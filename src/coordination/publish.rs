@@ -19,6 +19,7 @@ use crate::{
     nflog::AlertHash,
     outbox::{Delta, Kind, Outbox},
     replication::Replica,
+    shrink::shrink,
 };
 
 /// Changes taken out of the outbox in one go.
@@ -129,6 +130,8 @@ impl Publisher {
                 due.push(entry);
             }
         }
+        shrink!(waiting.order);
+        shrink!(waiting.alerts);
         (due, waiting.order.front().map(|(at, _)| *at))
     }
 

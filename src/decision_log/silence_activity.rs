@@ -16,7 +16,7 @@ use super::{
     repeats::Repeat,
     wire::Records,
 };
-use crate::clock::Time;
+use crate::{clock::Time, shrink::shrink};
 
 /// Limit of silences, about 10 MB. Further ones are not kept.
 const SILENCES_MAX: usize = 100_000;
@@ -149,6 +149,7 @@ impl ActivityIndex {
     /// Removes what is older.
     pub fn forget_before(&mut self, oldest: Time) {
         self.last.retain(|_, last| last.at >= oldest);
+        shrink!(self.last);
         self.since = self.since.max(oldest);
     }
 

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
 use super::group::Group;
-use crate::nflog::LogKey;
+use crate::{nflog::LogKey, shrink::shrink};
 
 #[derive(Default)]
 pub(super) struct Timers {
@@ -125,6 +125,7 @@ impl<T> Queue<T> {
         if self.next_at()? > now {
             return None;
         }
+        shrink!(self.heap);
         self.heap.pop().map(|Reverse(slot)| (slot.at, slot.what))
     }
 
@@ -168,5 +169,13 @@ mod tests {
         assert_eq!(firsts, [true, true, false, false]);
         let due: Vec<_> = std::iter::from_fn(|| queue.pop_due(at(5))).map(|(_, x)| x).collect();
         assert_eq!((due, queue.next_at()), (vec!["a", "b", "c"], Some(at(9))));
+    }
+
+    #[test]
+    fn the_timers_of_a_storm_leave_no_memory_behind() {
+        let (now, mut queue) = (crate::clock::Clock::system().monotonic(), Queue::default());
+        (0..10_000).for_each(|timer| _ = queue.push(now, timer));
+        assert!(std::iter::from_fn(|| queue.pop_due(now)).map(|(_, timer)| timer).eq(0..10_000));
+        assert!(queue.heap.capacity() <= 1_024);
     }
 }

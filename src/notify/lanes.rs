@@ -13,6 +13,8 @@ use std::{
 
 use tokio::time::Instant;
 
+use crate::shrink::shrink;
+
 /// Concurrent attempts for one integration, while none has to wait for long.
 const RUNNING_PER_LANE: usize = 64;
 /// How long a job waits for one of those.
@@ -208,6 +210,16 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
             if state.is_idle() {
                 self.states.remove(lane);
             }
+        }
+    }
+
+    /// Frees the capacity that an alert storm has left behind.
+    pub fn shrink(&mut self) {
+        shrink!(self.waiting);
+        for state in self.states.values_mut() {
+            state.queues.iter_mut().for_each(|queue| shrink!(*queue));
+            shrink!(state.failing);
+            shrink!(state.probing);
         }
     }
 

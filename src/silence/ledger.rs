@@ -28,6 +28,7 @@ use super::{
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels},
     clock::Time,
+    shrink::shrink,
 };
 
 /// Up to that many newer silences are tried one by one, without the index.
@@ -65,6 +66,8 @@ struct Known {
     /// Everything up to this slot has been tried.
     up_to: Slot,
     slots: Box<[Slot]>,
+    /// Since the last garbage collection.
+    is_used: bool,
 }
 
 /// The cost of one query.
@@ -241,7 +244,8 @@ impl Ledger {
         if up_to < self.last_slot {
             self.learn(alert, labels, up_to, work);
         }
-        let Some(known) = self.known.get(&alert) else { return Vec::new() };
+        let Some(known) = self.known.get_mut(&alert) else { return Vec::new() };
+        known.is_used = true;
         let fitting = known.slots.iter().filter_map(|slot| self.records.get(slot));
         fitting.filter(|entry| entry.silence.silences_at(now)).map(|entry| Arc::clone(&entry.silence)).collect()
     }
@@ -274,7 +278,7 @@ impl Ledger {
             self.index.candidates(labels, up_to, attempt);
         }
         work.skipped += (self.index.len() as u64).saturating_sub(work.scanned - before);
-        self.known.insert(alert, Known { up_to: self.last_slot, slots: fitting.into() });
+        self.known.insert(alert, Known { up_to: self.last_slot, slots: fitting.into(), is_used: true });
     }
 
     /// Up to this moment [`Ledger::lifted`] finds nothing, for any alert: Unix time in milliseconds, 0 if that is not
@@ -327,11 +331,16 @@ impl Ledger {
     /// Drops an alert's cached matches.
     pub fn forget(&mut self, alert: Fingerprint) {
         self.known.remove(&alert);
+        shrink!(self.known);
     }
 
-    /// Removes what is past its `expires_at`.
+    /// Removes what is past its `expires_at`, and the cached matches that were not used since the last call.
     pub fn collect_garbage(&mut self, now: Time) -> Vec<SilenceId> {
         self.advance(now);
+        // A group or a page may still ask about an alert after it was forgotten.
+        self.known.retain(|_, known| std::mem::take(&mut known.is_used));
+        shrink!(self.known);
+        shrink!(self.by_id);
         let garbage: Vec<Slot> =
             self.records.iter().filter(|(_, entry)| entry.silence.expires_at <= now).map(|(slot, _)| *slot).collect();
         garbage.into_iter().filter_map(|slot| self.remove(slot)).collect()
@@ -344,5 +353,25 @@ impl Ledger {
         self.by_id.remove(&entry.silence.id);
         self.renewable.remove(&entry.silence.id);
         Some(entry.silence.id.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_matches_of_an_alert_that_nobody_asks_about_are_dropped() {
+        let (mut ledger, now) = (Ledger { last_slot: 1, ..Ledger::default() }, Time::default());
+        let labels = Labels::from_pairs([("a", "b")]);
+        let ask =
+            |ledger: &mut Ledger, alert| ledger.silenced_by(Fingerprint(alert), &labels, now, &mut Work::default());
+        ask(&mut ledger, 1);
+        ask(&mut ledger, 2);
+        ledger.collect_garbage(now);
+        assert_eq!(ledger.known.len(), 2);
+        ask(&mut ledger, 2);
+        ledger.collect_garbage(now);
+        assert!(ledger.known.keys().eq([&Fingerprint(2)]));
     }
 }

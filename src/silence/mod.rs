@@ -521,7 +521,7 @@ impl Silences {
         list
     }
 
-    /// The ids of the active silences that match an alert. Matches are cached until [`Silences::forget`].
+    /// The ids of the active silences that match an alert. Matches are cached while used, until [`Silences::forget`].
     #[must_use]
     pub fn silenced_by(&self, alert: Fingerprint, labels: &Labels, now: Time) -> Vec<SilenceId> {
         let mut work = Work::default();

@@ -93,6 +93,8 @@ impl ViewPublisher {
             // Fails only if the series does not exist.
             let _ = m.peer_up.remove_label_values(&labels);
             let _ = m.peer_lag.remove_label_values(&labels);
+            let _ = m.pings_seconds.remove_label_values(&labels);
+            let _ = m.alive_messages_total.remove_label_values(&labels);
             let _ = m.peer_clock_offset_milliseconds.remove_label_values(&labels);
             for protocol in ["udp", "tcp"] {
                 let _ = m.peer_reachable.remove_label_values(&[&member.name, protocol]);

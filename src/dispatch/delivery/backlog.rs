@@ -1,8 +1,11 @@
 //! The state that alerts had while their notification was due and could not be delivered. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use crate::{clock::Time, nflog::AlertHash, notify::due::Fact};
+
+/// Entries beyond two for each alert of the group, from which on those of alerts that have left it are dropped.
+const GONE_MAX: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Backlog {
@@ -33,12 +36,18 @@ impl Backlog {
         self.ended.dedup();
     }
 
-    /// Adds the unmuted alerts of a flush.
+    /// Adds the unmuted alerts of a flush. `facts` has all alerts of the group.
     pub fn add_facts(&mut self, now: Time, count: u64, facts: &[Fact]) {
         let unmuted = || facts.iter().filter(|fact| !fact.muted);
         let firing = unmuted().filter(|fact| !fact.resolved && !fact.unconfirmed).map(|fact| fact.hash);
         let ended = unmuted().filter(|fact| fact.resolved && fact.explicit).map(|fact| fact.hash);
         self.add(now, count, firing, ended);
+        if self.firing.len() + self.ended.len() > 2 * facts.len() + GONE_MAX {
+            let members: HashSet<AlertHash> = facts.iter().map(|fact| fact.hash).collect();
+            self.firing.retain(|alert, _| members.contains(alert));
+            self.ended.retain(|alert| members.contains(alert));
+            self.ended.shrink_to_fit();
+        }
     }
 
     /// Marks the alerts that have resolved, or fired again, while the notification was waiting.
@@ -52,5 +61,44 @@ impl Backlog {
             fact.was_due = fact.resolved && self.firing.get(&fact.hash).is_some_and(is_before_end);
             fact.was_over = !fact.resolved && self.count == count && self.ended.binary_search(&fact.hash).is_ok();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fact(hash: u64, resolved: bool) -> Fact {
+        let at = Time::default();
+        Fact {
+            hash: AlertHash(hash),
+            period: 1,
+            accepted_at: at,
+            updated_at: at,
+            newest_start: at,
+            ends_at: None,
+            explicit: resolved,
+            resolved,
+            held: false,
+            muted: false,
+            unconfirmed: false,
+            was_due: false,
+            was_over: false,
+        }
+    }
+
+    #[test]
+    fn alerts_that_have_left_the_group_do_not_add_up() {
+        let (mut backlog, now) = (Backlog::default(), Time::default());
+        backlog.add_facts(now, 0, &[fact(0, false)]);
+        for flush in 0..200 {
+            let passing = (1..=100).map(|alert| fact(flush * 100 + alert, alert > 50));
+            let facts: Vec<Fact> = passing.chain([fact(0, true)]).collect();
+            backlog.add_facts(now, 0, &facts);
+            assert!(backlog.firing.len() + backlog.ended.len() <= 2 * facts.len() + GONE_MAX);
+        }
+        let mut stayed = [fact(0, true)];
+        backlog.apply(&mut stayed, 0);
+        assert!(stayed[0].was_due);
     }
 }

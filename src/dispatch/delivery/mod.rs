@@ -339,7 +339,8 @@ impl Deliveries {
 
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
-        let Table { by_key, refusals, .. } = &mut *self.table.lock();
+        let Table { lanes, by_key, refusals, .. } = &mut *self.table.lock();
+        lanes.shrink();
         refusals.prune(self.clock.monotonic(), |key| self.notified_at(key));
         if by_key.capacity() > 4 * by_key.len().max(64) {
             by_key.shrink_to(2 * by_key.len());

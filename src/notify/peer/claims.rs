@@ -17,7 +17,7 @@ use super::{
     },
     orphaned_requests::Orphans,
 };
-use crate::{nflog::LogKey, notify::retry::ATTEMPT_LIMIT};
+use crate::{nflog::LogKey, notify::retry::ATTEMPT_LIMIT, shrink::shrink};
 
 /// The wait before asking again after a "no" that no valid claim backs.
 const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
@@ -507,9 +507,7 @@ impl Claims {
             let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();
             !is_idle || !state.others.is_empty() || !state.orphans.is_empty()
         });
-        if self.keys.capacity() > 4 * self.keys.len().max(256) {
-            self.keys.shrink_to(2 * self.keys.len());
-        }
+        shrink!(self.keys);
     }
 
     #[must_use]
