@@ -9,26 +9,24 @@
 //! values of their `equal` labels. A lookup uses the index with fewer candidates.
 
 mod index;
+mod sources;
 
 use std::{
-    collections::{BTreeMap, HashMap},
     hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState},
     sync::Arc,
-    time::Duration,
 };
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use self::index::Index;
+use self::{
+    index::Index,
+    sources::{PASSED_MAX, Place, Slot, Sources},
+};
 use crate::{
     alert::{Entry, Fingerprint, Labels, matcher::Matchers},
-    clock::{Time, delta},
+    clock::Time,
     config::InhibitRule,
 };
-
-/// A lookup drops sources that ended this long ago. One that fires again is observed again. The margin covers clocks
-/// and calls that are slightly out of order.
-const DROP_AFTER: Duration = Duration::from_secs(300);
 
 /// The inhibition rules and their source alerts.
 #[derive(Debug)]
@@ -52,29 +50,12 @@ struct Rule {
     equal: usize,
 }
 
-/// The alerts that match the source side of some rule.
-#[derive(Debug, Default)]
-struct Sources {
-    /// By the hash of the labels that have to be equal.
-    slots: HashMap<u64, Slot>,
-    /// Where each source is in `slots`.
-    places: HashMap<Fingerprint, Vec<Place>>,
-}
-
-/// By rule, then by source.
-type Slot = BTreeMap<(usize, Fingerprint), Source>;
-
-#[derive(Clone, Copy, Debug)]
-struct Place {
-    rule: usize,
-    equal: u64,
-}
-
-#[derive(Debug)]
-struct Source {
-    entry: Arc<Entry>,
-    /// The source also matches the target side, so it cannot inhibit alerts that match both sides.
-    is_target: bool,
+/// One search for the source that inhibits a label set.
+struct Lookup<'a> {
+    labels: &'a Labels,
+    now: Time,
+    /// The slots that have to be tidied.
+    untidy: Vec<u64>,
 }
 
 impl Inhibitor {
@@ -107,11 +88,11 @@ impl Inhibitor {
     /// Records a new or changed alert. Idempotent.
     pub fn observe(&self, entry: &Arc<Entry>) {
         let labels = entry.labels();
-        let mut found: Vec<(Place, bool)> = Vec::new();
+        let mut found: Vec<Place> = Vec::new();
         self.by_source.for_each(labels, |index| {
             if let Some(rule) = self.rules.get(index).filter(|rule| rule.source.matches(labels)) {
-                let place = Place { rule: index, equal: self.equal_hash(rule.equal, labels) };
-                found.push((place, rule.target.matches(labels)));
+                let (equal, is_target) = (self.equal_hash(rule.equal, labels), rule.target.matches(labels));
+                found.push(Place { rule: index, equal, is_target });
             }
             true
         });
@@ -129,10 +110,17 @@ impl Inhibitor {
     /// active source with the lowest fingerprint.
     #[must_use]
     pub fn inhibited_by(&self, labels: &Labels, now: Time) -> Option<(Fingerprint, usize)> {
-        let mut stale = Vec::new();
-        let found = self.find(labels, now, &mut stale);
-        self.drop_stale(&stale, now);
-        found
+        let mut lookup = Lookup { labels, now, untidy: Vec::new() };
+        let found = self.find(&mut lookup);
+        if lookup.untidy.is_empty() {
+            return found;
+        }
+        let mut sources = self.write();
+        for equal in &lookup.untidy {
+            sources.slots.get_mut(equal).into_iter().for_each(|slot| slot.tidy(now));
+        }
+        drop(sources);
+        self.find(&mut lookup)
     }
 
     /// The rule with this index.
@@ -147,42 +135,45 @@ impl Inhibitor {
         self.read().entry(fingerprint).cloned()
     }
 
-    fn find(&self, labels: &Labels, now: Time, stale: &mut Vec<Fingerprint>) -> Option<(Fingerprint, usize)> {
-        let sources = self.read();
-        if sources.places.is_empty() {
+    fn find(&self, lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
+        let (sources, labels) = (self.read(), lookup.labels);
+        if sources.is_empty() {
             return None;
         }
         let rules = self.by_target.count(labels);
         if self.equals.len() < rules {
-            let slots = (0..self.equals.len()).filter_map(|equal| sources.slots.get(&self.equal_hash(equal, labels)));
-            let slots: Vec<&Slot> = slots.collect();
-            if slots.iter().map(|slot| slot.len()).sum::<usize>() < rules {
-                let firsts = slots.into_iter().filter_map(|slot| self.first_in(slot, labels, now, stale));
+            let slots = (0..self.equals.len()).filter_map(|equal| self.slot(&sources, equal, lookup));
+            let slots: Vec<(u64, &Slot)> = slots.collect();
+            if slots.iter().map(|(_, slot)| slot.len()).sum::<usize>() < rules {
+                let firsts = slots.into_iter().filter_map(|slot| self.first_in(slot, lookup));
                 return firsts.min_by_key(|(_, rule)| *rule);
             }
         }
         let mut found = None;
         self.by_target.for_each(labels, |index| {
             let Some(rule) = self.rules.get(index).filter(|rule| rule.target.matches(labels)) else { return true };
-            let slot = sources.slots.get(&self.equal_hash(rule.equal, labels));
-            found = slot.and_then(|slot| self.active_source(index, slot, labels, now, stale));
+            found = self.slot(&sources, rule.equal, lookup).and_then(|slot| self.active_source(index, slot, lookup));
             found.is_none()
         });
         found
     }
 
+    /// The sources that have the same values for this list of `equal` labels, with their hash.
+    fn slot<'s>(&self, sources: &'s Sources, equal: usize, lookup: &mut Lookup<'_>) -> Option<(u64, &'s Slot)> {
+        let hash = self.equal_hash(equal, lookup.labels);
+        let slot = sources.slots.get(&hash)?;
+        if slot.needs_recheck(lookup.now) {
+            lookup.untidy.push(hash);
+        }
+        Some((hash, slot))
+    }
+
     /// The source and index of the first rule in this slot that inhibits.
-    fn first_in(
-        &self,
-        slot: &Slot,
-        labels: &Labels,
-        now: Time,
-        stale: &mut Vec<Fingerprint>,
-    ) -> Option<(Fingerprint, usize)> {
+    fn first_in(&self, (hash, slot): (u64, &Slot), lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
         let mut from = 0;
-        while let Some(((index, _), _)) = slot.range((from, Fingerprint(0))..).next() {
-            let is_target = self.rules.get(*index).is_some_and(|rule| rule.target.matches(labels));
-            if is_target && let Some(found) = self.active_source(*index, slot, labels, now, stale) {
+        while let Some(index) = slot.rule_from(from) {
+            let is_target = self.rules.get(index).is_some_and(|rule| rule.target.matches(lookup.labels));
+            if is_target && let Some(found) = self.active_source(index, (hash, slot), lookup) {
                 return Some(found);
             }
             from = index + 1;
@@ -194,43 +185,29 @@ impl Inhibitor {
     fn active_source(
         &self,
         index: usize,
-        slot: &Slot,
-        labels: &Labels,
-        now: Time,
-        stale: &mut Vec<Fingerprint>,
+        (hash, slot): (u64, &Slot),
+        lookup: &mut Lookup<'_>,
     ) -> Option<(Fingerprint, usize)> {
-        let rule = self.rules.get(index)?;
+        let (rule, labels) = (self.rules.get(index)?, lookup.labels);
         let equal = self.equals.get(rule.equal)?;
         // The slot's key is a hash, so the values are compared as well.
         let is_equal =
             |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
-        let mut both_sides = None;
-        for ((_, fingerprint), source) in slot.range((index, Fingerprint(0))..=(index, Fingerprint(u64::MAX))) {
-            if !source.entry.may_fire(now) {
-                if is_stale(&source.entry, now) {
-                    stale.push(*fingerprint);
-                }
-                continue;
-            }
-            let is_of_both = source.is_target && *both_sides.get_or_insert_with(|| rule.source.matches(labels));
-            if !is_of_both && is_equal(source.entry.labels()) {
-                return Some((*fingerprint, index));
-            }
+        let mut passed = 0;
+        let mut first = |is_target: bool| {
+            let mut firing = slot.of(index, is_target).filter(|source| {
+                let fires = source.may_fire(lookup.now);
+                passed += usize::from(!fires);
+                fires
+            });
+            firing.find(|source| is_equal(source.labels())).map(|source| source.fingerprint())
+        };
+        let may_be_of_both = slot.of(index, true).next().is_some() && !rule.source.matches(labels);
+        let found = first(false).into_iter().chain(may_be_of_both.then(|| first(true)).flatten()).min();
+        if passed > PASSED_MAX {
+            lookup.untidy.push(hash);
         }
-        None
-    }
-
-    fn drop_stale(&self, stale: &[Fingerprint], now: Time) {
-        if stale.is_empty() {
-            return;
-        }
-        let mut sources = self.write();
-        for fingerprint in stale {
-            // It may have been observed anew since.
-            if sources.entry(*fingerprint).is_some_and(|entry| is_stale(entry, now)) {
-                sources.remove(*fingerprint);
-            }
-        }
+        found.map(|source| (source, index))
     }
 
     /// `equal` is an index into `equals`.
@@ -250,36 +227,6 @@ impl Inhibitor {
     fn write(&self) -> RwLockWriteGuard<'_, Sources> {
         self.sources.write()
     }
-}
-
-impl Sources {
-    fn add(&mut self, entry: &Arc<Entry>, found: Vec<(Place, bool)>) {
-        let fingerprint = entry.fingerprint();
-        self.places.insert(fingerprint, found.iter().map(|(place, _)| *place).collect());
-        for (place, is_target) in found {
-            let source = Source { entry: Arc::clone(entry), is_target };
-            self.slots.entry(place.equal).or_default().insert((place.rule, fingerprint), source);
-        }
-    }
-
-    fn entry(&self, fingerprint: Fingerprint) -> Option<&Arc<Entry>> {
-        let place = self.places.get(&fingerprint)?.first()?;
-        Some(&self.slots.get(&place.equal)?.get(&(place.rule, fingerprint))?.entry)
-    }
-
-    fn remove(&mut self, fingerprint: Fingerprint) {
-        for place in self.places.remove(&fingerprint).unwrap_or_default() {
-            let Some(slot) = self.slots.get_mut(&place.equal) else { continue };
-            slot.remove(&(place.rule, fingerprint));
-            if slot.is_empty() {
-                self.slots.remove(&place.equal);
-            }
-        }
-    }
-}
-
-fn is_stale(entry: &Entry, now: Time) -> bool {
-    !entry.may_fire(now - delta(DROP_AFTER))
 }
 
 #[cfg(test)]

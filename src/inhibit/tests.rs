@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use chrono::{DateTime, TimeDelta};
 use proptest::prelude::*;
 
@@ -129,21 +131,23 @@ fn a_removed_source_stops_inhibiting() {
     inhibitor.observe(&source);
     inhibitor.forget(source.fingerprint());
     assert_eq!((inhibited(&inhibitor, "t=1", 50), inhibited(&inhibitor, "t=2 c=x", 50)), (None, None));
-    assert!(inhibitor.read().slots.is_empty() && inhibitor.read().places.is_empty());
+    assert!(inhibitor.read().slots.is_empty() && inhibitor.read().is_empty());
 }
 
 #[test]
-fn a_source_that_ended_long_ago_is_dropped_and_comes_back_when_observed() {
+fn many_sources_that_ran_out_are_passed_over_once_and_come_back() {
     let inhibitor = Inhibitor::new(&[rule("s=1", "t=1", &[])]);
-    let source = alert("s=1", 100);
-    inhibitor.observe(&source);
+    let sources: Vec<_> = (0..100).map(|number| alert(&format!("s=1 n={number}"), 100)).collect();
+    sources.iter().for_each(|source| inhibitor.observe(source));
     assert_eq!(inhibited(&inhibitor, "t=1", 200), None);
-    assert_eq!(inhibitor.read().places.len(), 1);
-    assert_eq!(inhibited(&inhibitor, "t=1", 500), None);
-    assert_eq!(inhibitor.read().places.len(), 0);
-    source.lock().ends_at = Some(at(900));
-    inhibitor.observe(&source);
-    assert!(inhibited(&inhibitor, "t=1", 510).is_some());
+    assert_eq!(inhibitor.read().slots.values().map(Slot::len).sum::<usize>(), 0);
+    // A post is observed, and counts at once.
+    sources[7].lock().ends_at = Some(at(210));
+    inhibitor.observe(&sources[7]);
+    assert_eq!(inhibited(&inhibitor, "t=1", 200), Some((sources[7].fingerprint(), 0)));
+    // A grace period is not.
+    sources[8].begin_grace(at(300), false);
+    assert_eq!(inhibited(&inhibitor, "t=1", 220), Some((sources[8].fingerprint(), 0)));
 }
 
 #[test]
