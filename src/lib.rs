@@ -22,6 +22,7 @@ pub mod go_url;
 pub mod host_port;
 pub mod http_client;
 pub mod inhibit;
+pub mod intake;
 pub mod integrations;
 pub mod logging;
 pub mod metrics;

@@ -13,7 +13,7 @@ use std::{
     borrow::Cow,
     sync::{
         Arc,
-        atomic::{AtomicI64, Ordering},
+        atomic::{AtomicI64, AtomicU32, Ordering},
     },
 };
 
@@ -138,6 +138,8 @@ pub struct Entry {
     alert: Mutex<Alert>,
     /// The end of the grace period in milliseconds since 1970, doubled, plus one if the alert is unconfirmed. 0: none.
     grace: AtomicI64,
+    /// See [`Entry::weight`].
+    weight: AtomicU32,
 }
 
 impl Entry {
@@ -149,7 +151,13 @@ impl Entry {
     /// Like [`Entry::new`], with a precomputed fingerprint.
     #[must_use]
     pub fn with_fingerprint(fingerprint: Fingerprint, alert: Alert) -> Self {
-        Entry { fingerprint, labels: alert.labels.clone(), alert: Mutex::new(alert), grace: AtomicI64::new(0) }
+        Entry {
+            fingerprint,
+            labels: alert.labels.clone(),
+            alert: Mutex::new(alert),
+            grace: AtomicI64::new(0),
+            weight: AtomicU32::new(0),
+        }
     }
 
     /// Gives the sender until `until` to post again, because this node may have missed posts. Meanwhile the alert inhibits
@@ -176,6 +184,22 @@ impl Entry {
     /// Records that the alert still fires. Returns whether it was unconfirmed.
     pub fn confirm(&self) -> bool {
         self.grace.load(Ordering::Relaxed) != 0 && self.grace.swap(0, Ordering::Relaxed) % 2 == 1
+    }
+
+    /// The bytes that the store has charged to the memory budget for it.
+    #[must_use]
+    pub fn weight(&self) -> usize {
+        self.weight.load(Ordering::Relaxed) as usize
+    }
+
+    pub fn set_weight(&self, bytes: usize) {
+        self.weight.store(u32::try_from(bytes).unwrap_or(u32::MAX), Ordering::Relaxed);
+    }
+
+    /// The `alertname` label, or the empty string.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.labels.get("alertname").unwrap_or("")
     }
 
     /// Whether it fires, or has expired and is in its grace period.

@@ -9,13 +9,17 @@ use std::collections::VecDeque;
 use crate::{
     alert::{Alert, Fingerprint, FingerprintMap},
     clock::Time,
+    shrink::shrink,
 };
 
 /// About 12 MB. Beyond it the oldest is dropped: by then peers have cleaned up as well.
 const TOMBSTONES_MAX: usize = 200_000;
+/// They take no more than a sixteenth of the memory budget.
+const BUDGET_PER_TOMBSTONE: usize = 16 * 64;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Tombstones {
+    count_max: usize,
     periods: FingerprintMap<Tombstone>,
     /// In order of `until`. An alert that was collected twice appears twice.
     order: VecDeque<(Seconds, Fingerprint)>,
@@ -44,11 +48,16 @@ struct Tombstone {
 }
 
 impl Tombstones {
+    pub(super) fn within(budget: usize) -> Self {
+        let count_max = TOMBSTONES_MAX.min(budget / BUDGET_PER_TOMBSTONE);
+        Tombstones { count_max, periods: FingerprintMap::default(), order: VecDeque::new() }
+    }
+
     pub(super) fn insert(&mut self, fingerprint: Fingerprint, period: u64, ended: Option<Time>, until: Time) {
         let until = Seconds::of(until);
         self.periods.insert(fingerprint, Tombstone { period: narrow(period), until, ended });
         self.order.push_back((until, fingerprint));
-        while self.order.len() > TOMBSTONES_MAX {
+        while self.order.len() > self.count_max {
             self.drop_oldest();
         }
     }
@@ -75,6 +84,8 @@ impl Tombstones {
         while self.order.front().is_some_and(|(until, _)| *until <= now) {
             self.drop_oldest();
         }
+        shrink!(self.order);
+        shrink!(self.periods);
     }
 
     fn drop_oldest(&mut self) {

@@ -22,6 +22,10 @@ pub(super) enum Late {
 pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: Time, now: Time) -> Late {
     let latest = posted.ends_at.min(now).max(stopped_at);
     let Some(alert) = known.filter(|alert| !alert.explicit) else { return Late::Fires { updated_at: latest } };
+    // It was over when it was sent, and nothing that is known can have overtaken it.
+    if posted.ends_at <= stopped_at && alert.updated_at < stopped_at {
+        return Late::End(stopped_at);
+    }
     if posted.start_given && posted.starts_at < alert.newest_start() {
         return Late::Old;
     }

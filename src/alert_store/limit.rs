@@ -63,14 +63,13 @@ impl Limiter {
     pub(super) fn count(&mut self, entry: &Entry) {
         if self.limit > 0 {
             let end = end_of(entry);
-            self.name(alertname(entry)).add(entry.fingerprint(), end);
+            self.name(entry.name()).add(entry.fingerprint(), end);
         }
     }
 
-    pub(super) fn forget(&mut self, entry: &Arc<Entry>) {
-        let name_text = alertname(entry);
+    pub(super) fn forget(&mut self, name_text: &str, fingerprint: Fingerprint) {
         let Some(name) = self.names.get_mut(name_text) else { return };
-        name.remove(entry.fingerprint());
+        name.remove(fingerprint);
         if name.end_of.is_empty() {
             self.names.remove(name_text);
         }
@@ -110,10 +109,6 @@ impl Name {
             self.by_end.remove(&(end, fingerprint));
         }
     }
-}
-
-fn alertname(entry: &Entry) -> &str {
-    entry.labels().get("alertname").unwrap_or("")
 }
 
 fn end_of(entry: &Entry) -> Time {

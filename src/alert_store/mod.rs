@@ -7,9 +7,11 @@
 //! One lock guards the map, and a batch of posts takes it once. Callbacks run without it.
 
 mod absence;
+mod budget;
 mod forgotten;
 mod late_posts;
 mod limit;
+mod table;
 
 use std::{hint::black_box, sync::Arc, time::Duration};
 
@@ -19,19 +21,16 @@ use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 pub use self::absence::{Doubts, GRACE_MAX, HOLD};
 use self::{
     absence::{Hearing, grace_until},
-    forgotten::Tombstones,
-    late_posts::Late,
-    limit::Limiter,
+    table::Table,
 };
 use crate::{
-    alert::{
-        Alert, Change, END_REPEATED_FOR, Entry, Fingerprint, FingerprintMap, Interner, Lookahead, PREFETCH_BATCH,
-        Posted, absorb, accept, change_between, effective_time, merge_across_periods, prefetch, prefetch_annotations,
-    },
-    clock::{self, Clock, Time, delta},
+    alert::{Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted},
+    clock::{Clock, Time, delta},
     pauses::Pauses,
 };
 
+/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the memory.
+pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 /// The longest time for which an end is kept because what it ended would still fire.
 const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
@@ -48,6 +47,8 @@ pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
 pub struct AlertsConfig {
     /// `--alerts.per-alertname-limit`; 0: none.
     pub per_alertname_limit: usize,
+    /// `--alerts.max-memory`, in bytes.
+    pub memory_max: usize,
     /// How long the last period of a forgotten alert is remembered: the retention of the notification
     /// log, which also counts in periods.
     pub retention: Duration,
@@ -62,50 +63,36 @@ pub struct PutOutcome {
     pub refreshed: usize,
     /// `alertname` of each post that was dropped because its name is at the limit.
     pub limited: Vec<Box<str>>,
+    /// New firing alerts for which the memory budget has no room.
+    pub refused: usize,
+}
+
+/// How much of the memory budget is in use.
+#[derive(Clone, Debug)]
+pub struct Usage {
+    pub bytes: usize,
+    pub limit: usize,
+    /// When an alert was last refused, or gave way.
+    pub full_at: Option<Time>,
+    /// The alert name that takes the most room, unless all are small.
+    pub largest: Option<String>,
 }
 
 /// The alert store.
 #[derive(Debug)]
 pub struct Alerts {
-    inner: RwLock<Inner>,
+    inner: RwLock<Table>,
     clock: Clock,
     pauses: Pauses,
     hearing: Hearing,
-    retention: Duration,
-}
-
-#[derive(Debug)]
-struct Inner {
-    entries: FingerprintMap<Arc<Entry>>,
-    /// The last explicit resolution of each alert, to recognize repetitions.
-    ended: FingerprintMap<Ended>,
-    limiter: Limiter,
-    tombstones: Tombstones,
-    texts: Interner,
-}
-
-/// Prometheus repeats a resolution for 15 minutes. If the other of two replicas meanwhile says that the
-/// alert fires (again), these repetitions must not end it each time.
-#[derive(Debug)]
-struct Ended {
-    starts_at: Time,
-    ends_at: Time,
-    /// Start of the firing post that opened a new period since.
-    refired_by: Option<Time>,
+    config: AlertsConfig,
 }
 
 impl Alerts {
     #[must_use]
     pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
-        let inner = Inner {
-            entries: FingerprintMap::default(),
-            ended: FingerprintMap::default(),
-            limiter: Limiter::new(config.per_alertname_limit),
-            tombstones: Tombstones::default(),
-            texts: Interner::default(),
-        };
         let (pauses, hearing) = (Pauses::new(clock), Hearing::new(clock));
-        Alerts { inner: RwLock::new(inner), clock: clock.clone(), pauses, hearing, retention: config.retention }
+        Alerts { inner: RwLock::new(Table::new(config)), clock: clock.clone(), pauses, hearing, config }
     }
 
     /// The pause detector of the process.
@@ -142,22 +129,59 @@ impl Alerts {
 
     /// Merges a peer's record. Returns `None` if nothing changed.
     ///
-    /// The limit per alert name does not apply, because another node has accepted the alert.
+    /// The limit per alert name does not apply, because another node has accepted the alert. The memory budget does.
     pub fn insert(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, now)
     }
 
-    /// Loads alerts from disk at the start. Those that fire may have ended while this node was down, and those that have
-    /// expired may have been posted: both are unconfirmed for a grace period. `expired_from` says from when that of an
-    /// expired one counts, if it gets one.
-    pub fn restore(&self, alerts: Vec<Alert>, start: Time, mut expired_from: impl FnMut(&Alert) -> Option<Time>) {
-        let mut inner = self.write();
-        for alert in alerts {
-            let Some((entry, _)) = inner.insert(&alert, start).filter(|_| !alert.explicit) else { continue };
-            if let Some(from) = if alert.has_expired(start) { expired_from(&alert) } else { Some(start) } {
-                entry.begin_grace(grace_until(&alert, from), true);
-            }
+    /// Loads an alert from disk at the start, and returns whether there was room. One that fires may have ended while this
+    /// node was down, and one that has expired may have been posted: both are unconfirmed for a grace period.
+    /// `expired_from` says from when that of an expired one counts, if it gets one.
+    pub fn restore(&self, alert: &Alert, start: Time, expired_from: impl FnOnce() -> Option<Time>) -> bool {
+        let Some((entry, _)) = self.write().restore(alert, start) else { return false };
+        if !alert.explicit
+            && let Some(from) = if alert.has_expired(start) { expired_from() } else { Some(start) }
+        {
+            entry.begin_grace(grace_until(alert, from), true);
         }
+        true
+    }
+
+    /// Charges the budget with what the groups take now. Returns the alerts that have given way since the last call; the
+    /// caller removes them from all other parts.
+    pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
+        let mut inner = self.write();
+        inner.budget.groups = groups_bytes;
+        while let Some(alert) = inner.budget.excess() {
+            inner.evict(alert, now);
+        }
+        std::mem::take(&mut inner.evicted)
+    }
+
+    /// `--alerts.max-memory`, in bytes.
+    #[must_use]
+    pub fn memory_max(&self) -> usize {
+        self.config.memory_max
+    }
+
+    /// The bytes of the budget that are in use.
+    #[must_use]
+    pub fn memory_used(&self) -> usize {
+        self.read().budget.used()
+    }
+
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        let inner = self.read();
+        let largest = inner.budget.of_largest().and_then(|alert| inner.entries.get(&alert));
+        let largest = largest.map(|entry| entry.name().to_owned());
+        Usage { bytes: inner.budget.used(), limit: self.config.memory_max, full_at: inner.full_at, largest }
+    }
+
+    /// Whether room was short within the last hour.
+    #[must_use]
+    pub fn is_crowded(&self, now: Time) -> bool {
+        self.read().is_crowded(now)
     }
 
     /// Which expiries are in doubt now. After a long pause it first gives a grace period to the alerts that ran out
@@ -229,25 +253,14 @@ impl Alerts {
         let over: Vec<(Arc<Entry>, Time)> =
             self.snapshot().into_iter().filter_map(|entry| over_since(entry, now)).collect();
         let free: Vec<_> = over.into_iter().filter(|(entry, _)| !is_needed(entry)).collect();
-        let mut gone = Vec::with_capacity(free.len());
-        let mut inner = self.write();
-        for (entry, updated_at) in free {
-            if inner.forget(&entry, updated_at, now + delta(self.retention)) {
-                gone.push(entry.fingerprint());
-            }
-        }
-        inner.tombstones.expire(now);
-        inner.texts.sweep();
-        shrink(&mut inner.entries);
-        shrink(&mut inner.ended);
-        gone
+        self.write().collect(free, now, now + delta(self.config.retention))
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, Inner> {
+    fn read(&self) -> RwLockReadGuard<'_, Table> {
         self.inner.read()
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Inner> {
+    fn write(&self) -> RwLockWriteGuard<'_, Table> {
         self.inner.write()
     }
 }
@@ -259,202 +272,6 @@ fn over_since(entry: Arc<Entry>, now: Time) -> Option<(Arc<Entry>, Time)> {
         alert.resolved_at(now).then_some(alert.updated_at)
     }?;
     Some((entry, updated_at))
-}
-
-impl Inner {
-    /// Prefetches what a refresh of these alerts reads.
-    fn prefetch(&self, batch: &[Posted<'_>]) {
-        let known = batch.iter().filter_map(|posted| self.entries.get(&posted.fingerprint));
-        let entries: Vec<&Entry> = known.map(|entry| &**entry).collect();
-        prefetch(entries.iter().copied());
-        prefetch_annotations(entries.into_iter());
-    }
-
-    /// The post ends the alert by this machine's clock, but not by the slower one of a peer that this node follows. Either
-    /// may be right, so the alert runs until the posted end and no longer.
-    fn allow_earlier_end(&self, posted: &Posted<'_>) {
-        if let Some(entry) = self.entries.get(&posted.fingerprint) {
-            let mut alert = entry.lock();
-            alert.timeout |= alert.ends_at.is_some_and(|end| end - posted.ends_at > clock::TOLERANCE);
-        }
-    }
-
-    /// Applies a post that may have waited since `stopped_at`.
-    fn put_late(&mut self, posted: &Posted<'_>, stopped_at: Time, now: Time, outcome: &mut PutOutcome) {
-        let known = self.entries.get(&posted.fingerprint).map(|entry| entry.alert());
-        match late_posts::classify(posted, known.as_ref(), stopped_at, now) {
-            Late::Old => outcome.refreshed += 1,
-            Late::End(at) => self.put(posted, at, outcome),
-            Late::Fires { updated_at } => {
-                let changes = outcome.changes.len();
-                self.put(posted, stopped_at, outcome);
-                let Some(entry) = self.entries.get(&posted.fingerprint) else { return };
-                let mut alert = entry.lock();
-                // A flush may have seen it expired since the pause, and taken it out of its group.
-                if known.is_some_and(|known| known.resolved_at(now)) && !alert.resolved_at(now) {
-                    outcome.refreshed -= usize::from(outcome.changes.len() == changes);
-                    outcome.changes.truncate(changes);
-                    outcome.changes.push((Arc::clone(entry), Change::Refired));
-                }
-                if !alert.explicit {
-                    alert.updated_at = updated_at;
-                }
-                // Later posts may have been lost, and one that has run out may have been a resolution.
-                let until = grace_until(&alert, now);
-                if alert.has_expired(now)
-                    || (alert.has_expired(until) && now - stopped_at > delta(crate::pauses::LOSES_POSTS))
-                {
-                    entry.begin_grace(until, false);
-                }
-            }
-        }
-    }
-
-    fn put(&mut self, posted: &Posted<'_>, now: Time, outcome: &mut PutOutcome) {
-        if !self.limiter.admits(posted, &self.entries, now) {
-            outcome.limited.push(posted.name().into());
-            return;
-        }
-        let Some(entry) = self.entries.get(&posted.fingerprint) else {
-            let period = self.tombstones.period_for(posted.fingerprint, posted.ends_at > now);
-            let alert = accept(posted, period, now, &mut self.texts);
-            let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
-            self.entries.insert(posted.fingerprint, Arc::clone(&entry));
-            if let Some(ended) = Ended::of(posted, now) {
-                self.ended.insert(posted.fingerprint, ended);
-            }
-            outcome.changes.push((entry, Change::New));
-            return;
-        };
-        match refresh(entry, &mut self.ended, &mut self.texts, posted, now) {
-            Change::Refreshed => outcome.refreshed += 1,
-            change => outcome.changes.push((Arc::clone(entry), change)),
-        }
-    }
-
-    fn insert(&mut self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
-        let Some(entry) = self.entries.get(&alert.fingerprint()) else {
-            let mut alert = self.shared(alert);
-            if let Some(end) = self.tombstones.end_of(&alert) {
-                alert.end_at(end);
-            }
-            let entry = Arc::new(Entry::new(alert));
-            self.limiter.count(&entry);
-            self.entries.insert(entry.fingerprint(), Arc::clone(&entry));
-            return Some((entry, Change::New));
-        };
-        let mut held = entry.lock();
-        let merged = merge_across_periods(&held, alert);
-        if merged == *held {
-            return None;
-        }
-        let change = change_between(&held, &merged, now);
-        *held = merged;
-        drop(held);
-        Some((Arc::clone(entry), confirmed(entry, change, alert.resolved_at(now))))
-    }
-
-    /// A copy with interned texts.
-    fn shared(&mut self, alert: &Alert) -> Alert {
-        Alert {
-            labels: self.texts.share_names(&alert.labels),
-            annotations: self.texts.share_names(&alert.annotations),
-            generator_url: self.texts.share(&alert.generator_url),
-            ..alert.clone()
-        }
-    }
-
-    /// Removes the alert, unless it was updated since `updated_at`.
-    fn forget(&mut self, entry: &Arc<Entry>, updated_at: Time, remember_until: Time) -> bool {
-        let fingerprint = entry.fingerprint();
-        let ours = self.entries.get(&fingerprint).is_some_and(|held| Arc::ptr_eq(held, entry));
-        let last = {
-            let alert = entry.lock();
-            (alert.updated_at == updated_at).then(|| (alert.period, alert.ends_at.filter(|_| alert.explicit)))
-        };
-        let (true, Some((period, ended))) = (ours, last) else { return false };
-        self.entries.remove(&fingerprint);
-        self.ended.remove(&fingerprint);
-        self.limiter.forget(entry);
-        self.tombstones.insert(fingerprint, period, ended, remember_until);
-        true
-    }
-}
-
-/// Applies a post to a known alert.
-fn refresh(
-    entry: &Entry,
-    ends: &mut FingerprintMap<Ended>,
-    texts: &mut Interner,
-    posted: &Posted<'_>,
-    now: Time,
-) -> Change {
-    let now = effective_time(entry, posted, now);
-    if ends.get(&posted.fingerprint).is_some_and(|ended| ended.is_repeated_by(posted, now)) {
-        let mut alert = entry.lock();
-        let Some(ran_out) = alert.ends_at.filter(|end| !alert.explicit && *end <= now) else {
-            return Change::Refreshed;
-        };
-        // The other sender has stopped posting, so the repeated resolution counts.
-        alert.end_at(ran_out);
-        return Change::Resolved;
-    }
-    let (change, period_began, is_ended) = {
-        let mut alert = entry.lock();
-        let period = alert.period;
-        // The sender says that it has fired all along, and posts were missed. What is posted only once is another event.
-        let goes_on = now < posted.ends_at
-            && alert.has_expired(now)
-            && (alert.updated_at > alert.accepted_at || entry.grace_until().is_some())
-            && alert.ends_at.is_some_and(|end| posted.starts_at < end);
-        if goes_on {
-            alert.ends_at = Some(posted.ends_at);
-        }
-        let change = absorb(&mut alert, posted, now, texts);
-        (if goes_on { Change::Refired } else { change }, alert.period != period, alert.explicit)
-    };
-    // A resolution that was ignored as outdated is not remembered.
-    if let Some(ended) = Ended::of(posted, now).filter(|_| is_ended) {
-        ends.insert(posted.fingerprint, ended);
-    } else if period_began && let Some(ended) = ends.get_mut(&posted.fingerprint) {
-        ended.refired_by = Some(posted.starts_at);
-    }
-    confirmed(entry, change, posted.ends_at <= now)
-}
-
-/// Turns the change into [`Change::Confirmed`] if it is the first firing report of an unconfirmed alert.
-fn confirmed(entry: &Entry, change: Change, is_over: bool) -> Change {
-    let is_first = !is_over && entry.confirm();
-    match change {
-        Change::Refreshed | Change::Extended | Change::Changed if is_first => {
-            Change::Confirmed { is_news: change.is_news() }
-        }
-        _ => change,
-    }
-}
-
-/// Frees memory after many removals.
-fn shrink<T>(map: &mut FingerprintMap<T>) {
-    if map.capacity() > 4 * map.len().max(64) {
-        map.shrink_to(2 * map.len());
-    }
-}
-
-impl Ended {
-    /// The resolution that `posted` is, if it is one.
-    fn of(posted: &Posted<'_>, now: Time) -> Option<Self> {
-        let over = posted.ends_at <= now;
-        over.then_some(Ended { starts_at: posted.starts_at, ends_at: posted.ends_at, refired_by: None })
-    }
-
-    /// The same resolution again, although a sender with another start has opened a new period since.
-    fn is_repeated_by(&self, posted: &Posted<'_>, now: Time) -> bool {
-        posted.ends_at <= now
-            && now - posted.ends_at < END_REPEATED_FOR
-            && posted.ends_at == self.ends_at
-            && posted.starts_at == self.starts_at
-            && self.refired_by.is_some_and(|start| start != posted.starts_at)
-    }
 }
 
 #[cfg(test)]

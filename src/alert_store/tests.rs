@@ -28,7 +28,10 @@ fn post(name: &'static str, instance: usize, starts: i64, ends: i64) -> Posted<'
 }
 
 fn store(per_alertname_limit: usize) -> Alerts {
-    Alerts::new(AlertsConfig { per_alertname_limit, retention: Duration::from_secs(1_000) }, &Clock::simulated(at(0)))
+    Alerts::new(
+        AlertsConfig { per_alertname_limit, memory_max: usize::MAX, retention: Duration::from_secs(1_000) },
+        &Clock::simulated(at(0)),
+    )
 }
 
 /// The change that one post makes; `None`: refreshed or refused.
@@ -208,7 +211,7 @@ fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     old.put(&posts, at(10));
     let kept: Vec<Alert> = old.snapshot().iter().map(|entry| entry.alert()).collect();
     let alerts = store(0);
-    alerts.restore(kept, at(1_000), |_| Some(at(1_000)));
+    assert!(kept.iter().all(|alert| alerts.restore(alert, at(1_000), || Some(at(1_000)))));
     let entries: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap()).collect();
     assert_eq!(entries.iter().map(|entry| entry.alert().ends_at).collect::<Vec<_>>(), ends.map(|end| Some(at(end))));
     let found: Vec<_> = entries.iter().map(|entry| entry.grace_until()).collect();
@@ -380,4 +383,94 @@ fn a_refresh_is_news_only_if_the_old_end_would_matter() {
         posts.filter(|now| change(&alerts, &post("a", 0, 0, now + life), *now) == Some(Change::Extended)).count()
     };
     assert_eq!([news(240, 60), news(240, 120), news(240, 200), news(3600, 60)], [0, 0, 40, 2]);
+}
+
+mod budget {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const LIMIT: usize = 64 << 10;
+
+    fn small_store() -> Alerts {
+        Alerts::new(AlertsConfig { memory_max: LIMIT, ..store(0).config }, &Clock::simulated(at(0)))
+    }
+
+    fn labelled(pairs: &[(&'static str, String)], text_bytes: usize) -> Posted<'static> {
+        let labels: Vec<_> =
+            pairs.iter().map(|(name, value)| (Cow::Borrowed(*name), Cow::Owned(value.clone()))).collect();
+        Posted {
+            fingerprint: Labels::from_sorted(&labels).fingerprint(),
+            labels,
+            annotations: vec![(Cow::Borrowed("text"), Cow::Owned("x".repeat(text_bytes)))],
+            ..post("", 0, 5, 100)
+        }
+    }
+
+    #[test]
+    fn the_largest_name_gives_way_and_known_alerts_go_on() {
+        let alerts = small_store();
+        let storm: Vec<_> = (0..1000).map(|instance| post("storm", instance, 5, 100)).collect();
+        let refused = alerts.put(&storm, at(10)).refused;
+        assert!(alerts.len() > 50 && refused == 1000 - alerts.len());
+        let newest = storm[alerts.len() - 1].fingerprint;
+
+        assert_eq!(change(&alerts, &post("other", 1, 5, 100), 11), Some(Change::New));
+        assert_eq!(alerts.take_evicted(0, at(11)).first().map(|entry| entry.fingerprint()), Some(newest));
+        assert_eq!(alerts.usage().largest.as_deref(), Some("storm"));
+        assert_eq!(alerts.put(&[post("storm", 0, 5, 110)], at(12)).refreshed, 1);
+        assert_eq!(change(&alerts, &post("storm", 1, 5, 12), 12), Some(Change::Resolved));
+        assert_eq!(
+            alerts.put(&[post("storm", 999, 5, 12)], at(12)).refused,
+            0,
+            "the end of a refused alert is no error"
+        );
+
+        alerts.gc(at(200), &|_| false);
+        assert_eq!((alerts.len(), alerts.memory_used()), (0, 0));
+    }
+
+    #[test]
+    fn two_storms_do_not_push_each_other_out_again_and_again() {
+        let alerts = small_store();
+        let both: Vec<_> =
+            ["a", "b"].iter().flat_map(|name| (0..500).map(|instance| post(name, instance, 5, 100))).collect();
+        alerts.put(&both, at(10));
+        assert!(!alerts.take_evicted(0, at(10)).is_empty());
+        assert!(alerts.put(&both, at(20)).changes.is_empty() && alerts.take_evicted(0, at(20)).is_empty());
+    }
+
+    #[test]
+    fn in_a_storm_of_names_a_critical_alert_enters_and_stays() {
+        let alerts = small_store();
+        let storm = |from: usize| {
+            (from..from + 500).map(|name| labelled(&[("alertname", name.to_string())], 0)).collect::<Vec<_>>()
+        };
+        assert!(alerts.put(&storm(0), at(10)).refused > 0);
+        let critical = labelled(&[("alertname", "down".into()), ("severity", "critical".into())], 2000);
+        assert_eq!(change(&alerts, &critical, 11), Some(Change::New));
+        assert_eq!(alerts.put(&storm(500), at(12)).refused, 500);
+        assert!(alerts.take_evicted(0, at(12)).is_empty() && alerts.get(critical.fingerprint).is_some());
+    }
+
+    proptest! {
+        #[test]
+        fn whatever_is_posted_the_budget_is_kept_and_counts_what_is_there(
+            steps in prop::collection::vec((0..12usize, 0..20usize, 0..9000usize, 0..20u8), 1..300),
+        ) {
+            let alerts = small_store();
+            for (name, instance, text_bytes, action) in steps {
+                let posted = labelled(&[("alertname", name.to_string()), ("instance", instance.to_string())], text_bytes);
+                match action {
+                    0 => drop(alerts.gc(at(10), &|_| false)),
+                    1..5 => drop(alerts.put(&[Posted { ends_at: at(9), ..posted }], at(10))),
+                    _ => drop(alerts.put(&[posted], at(10))),
+                }
+                alerts.take_evicted(0, at(10));
+                let held: usize = alerts.snapshot().iter().map(|entry| crate::alert_store::budget::weight(&entry.lock())).sum();
+                prop_assert_eq!(alerts.memory_used(), held);
+                prop_assert!(held <= LIMIT + LIMIT / 8);
+            }
+        }
+    }
 }

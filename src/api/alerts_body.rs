@@ -33,6 +33,9 @@ const LONG_AGO: TimeDelta = TimeDelta::minutes(30);
 /// The expected number of labels of an alert, for which memory is reserved.
 const PAIRS_EXPECTED: usize = 12;
 
+/// Parsed alerts take many times the memory of their text, so there are no more at once.
+const BATCH_MAX: usize = 2048;
+
 /// An alert as posted, with the right types but without defaults.
 #[derive(Debug, Default)]
 pub(super) struct Draft<'a> {
@@ -55,19 +58,27 @@ impl Draft<'_> {
     }
 }
 
-/// Parses the body and checks it against the schema. The second value is the error about invalid links, which have been
-/// removed from the alerts.
-pub(super) fn read(text: &str) -> Result<(Vec<Draft<'_>>, Option<Fault>), Fault> {
+/// Parses the body and checks it against the schema. If that succeeds, passes the alerts to `take`, [`BATCH_MAX`] at a time.
+/// Returns the error about invalid links, which have been removed from the alerts.
+pub(super) fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<Option<Fault>, Fault> {
     if Reader::is_blank(text) {
         return Err(Fault::required("alerts", "body"));
     }
-    let mut list = List::default();
-    list.read(&mut Reader::new(text)).map_err(|error| fault(&error.to_string()))?;
-    match (list.type_error, list.schema) {
-        (Some(error), _) => Err(fault(&error)),
-        (None, Some(schema)) => Err(schema),
-        (None, None) => Ok((list.drafts, list.bad_link)),
-    }
+    let parse = |take: &mut dyn FnMut(Vec<Draft<'a>>)| {
+        let mut list = List::default();
+        list.read(&mut Reader::new(text), take).map_err(|error| fault(&error.to_string()))?;
+        match (list.type_error, list.schema) {
+            (Some(error), _) => Err(fault(&error)),
+            (None, Some(schema)) => Err(schema),
+            (None, None) => Ok((list.drafts, list.bad_link)),
+        }
+    };
+    // A long list is read twice, since an error at its end refuses all of it.
+    let mut is_long = false;
+    let checked = parse(&mut |_| is_long = true)?;
+    let (last, bad_link) = if is_long { parse(take)? } else { checked };
+    take(last);
+    Ok(bad_link)
 }
 
 fn fault(why: &str) -> Fault {
@@ -84,10 +95,16 @@ struct List<'a> {
 }
 
 impl<'a> List<'a> {
-    fn read(&mut self, reader: &mut Reader<'a>) -> Result<(), SyntaxError> {
+    /// Passes full batches to `take`, and keeps the last.
+    fn read(&mut self, reader: &mut Reader<'a>, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<(), SyntaxError> {
         match reader.kind()? {
             Kind::Null => reader.skip(),
-            Kind::Array => reader.array(|reader, index| self.element(reader, index)),
+            Kind::Array => reader.array(|reader, index| {
+                if self.drafts.len() == BATCH_MAX {
+                    take(std::mem::take(&mut self.drafts));
+                }
+                self.element(reader, index)
+            }),
             kind => {
                 self.type_error = Some(cannot(kind, "Go value of type models.PostableAlerts"));
                 reader.skip()
@@ -341,6 +358,20 @@ mod tests {
 
     use super::*;
     use crate::alert::text::parse_time;
+
+    fn read(text: &str) -> Result<(Vec<Draft<'_>>, Option<Fault>), Fault> {
+        let mut all = Vec::new();
+        let read = super::read(text, &mut |drafts| all.extend(drafts));
+        assert!(read.is_ok() || all.is_empty(), "nothing of a refused body is taken");
+        Ok((all, read?))
+    }
+
+    #[test]
+    fn a_long_list_is_taken_once_and_only_if_its_end_is_good() {
+        let list = |last: &str| format!("[{}{last}]", r#"{"labels":{"a":"b"}},"#.repeat(2 * BATCH_MAX));
+        assert_eq!(read(&list(r#"{"labels":{"a":"c"}}"#)).unwrap().0.len(), 2 * BATCH_MAX + 1);
+        assert_eq!(refused(&list("{}")), (602, format!("{}.labels in body is required", 2 * BATCH_MAX)));
+    }
 
     fn refused(body: &str) -> (u16, String) {
         let fault = read(body).map(|(drafts, _)| drafts.len()).unwrap_err();

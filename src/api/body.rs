@@ -11,10 +11,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::answer::Fault;
 use crate::metrics::Metrics;
 
-/// About 40,000 alerts as Prometheus writes them; it posts 256 at a time.
-pub const BODY_BYTES_MAX: usize = 32 << 20;
-/// An alert that is being parsed may take several times the memory of its text.
-pub const BODIES_BYTES_MAX: usize = 128 << 20;
+/// What all bodies may take beyond the largest one, so that it does not keep Prometheus's small ones out.
+const OTHERS_BYTES: usize = 16 << 20;
 
 /// The time for a body to arrive. Prometheus gives up after 10 s.
 pub const BODY_TIME: Duration = Duration::from_secs(60);
@@ -26,6 +24,7 @@ const RESERVED_BYTES_MAX: usize = 1 << 20;
 /// The memory that is left for request bodies.
 #[derive(Debug)]
 pub(super) struct BodyBudget {
+    body_bytes_max: usize,
     pieces: Arc<Semaphore>,
     too_large: IntCounter,
     too_many: IntCounter,
@@ -39,9 +38,10 @@ pub(super) struct ReadBody {
 }
 
 impl BodyBudget {
-    pub fn new(metrics: &Metrics) -> Self {
+    pub fn new(body_bytes_max: usize, metrics: &Metrics) -> Self {
         BodyBudget {
-            pieces: Arc::new(Semaphore::new(BODIES_BYTES_MAX / PIECE_BYTES)),
+            body_bytes_max,
+            pieces: Arc::new(Semaphore::new(body_bytes_max.saturating_add(OTHERS_BYTES) / PIECE_BYTES)),
             too_large: metrics.http_limit_reached_total.with_label_values(&["body_size"]),
             too_many: metrics.http_limit_reached_total.with_label_values(&["bodies_size"]),
             too_slow: metrics.http_limit_reached_total.with_label_values(&["body_time"]),
@@ -59,7 +59,7 @@ impl BodyBudget {
     async fn read_all<B: Body<Data = Bytes>>(&self, body: B) -> Result<ReadBody, Fault> {
         let mut body = std::pin::pin!(body);
         let expected = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-        if expected > BODY_BYTES_MAX {
+        if expected > self.body_bytes_max {
             return Err(self.too_large());
         }
         let mut share = self.share(expected.min(RESERVED_BYTES_MAX))?;
@@ -71,13 +71,17 @@ impl BodyBudget {
             if body.is_end_stream() && bytes.is_empty() {
                 return Ok(ReadBody { bytes: data, _share: share });
             }
-            if bytes.len() + data.len() > BODY_BYTES_MAX {
+            if bytes.len() + data.len() > self.body_bytes_max {
                 return Err(self.too_large());
             }
             if bytes.is_empty() {
                 bytes.reserve(expected.clamp(data.len(), RESERVED_BYTES_MAX.max(data.len())));
             }
             self.grow(&mut share, bytes.len() + data.len())?;
+            // Growing by doubling would need half as much again.
+            if bytes.len() + data.len() > bytes.capacity() && expected <= 4 * bytes.len() {
+                bytes.reserve(expected.saturating_sub(bytes.len()));
+            }
             bytes.extend_from_slice(&data);
         }
         Ok(ReadBody { bytes: bytes.freeze(), _share: share })
@@ -85,7 +89,7 @@ impl BodyBudget {
 
     fn too_large(&self) -> Fault {
         self.too_large.inc();
-        Fault::new(413, format!("request body is larger than {BODY_BYTES_MAX} bytes"))
+        Fault::new(413, format!("request body is larger than {} bytes (--web.max-request-size)", self.body_bytes_max))
     }
 
     /// A share for `bytes`; `None` for less than one piece.
@@ -142,12 +146,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_body_that_stalls_times_out_and_frees_its_share() {
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &Clock::system());
-        let budget = BodyBudget::new(&metrics);
+        let budget = BodyBudget::new(32 << 20, &metrics);
         let Err(fault) = budget.read(Stalls(Some(Bytes::from(vec![b' '; 1 << 20])))).await else {
             panic!("it was read")
         };
         assert_eq!(fault.answer().status(), 408);
-        assert_eq!(budget.pieces.available_permits(), BODIES_BYTES_MAX / PIECE_BYTES);
+        assert_eq!(budget.pieces.available_permits(), (48 << 20) / PIECE_BYTES);
         assert_eq!(metrics.http_limit_reached_total.with_label_values(&["body_time"]).get(), 1);
     }
 }

@@ -18,13 +18,12 @@ use super::{
     body_text,
 };
 use crate::{
-    alert::{Change, Posted, matcher::ParseMode},
-    alert_store::Alerts,
+    alert::{Change, Posted, matcher::ParseMode, text::quote},
+    alert_store::{Alerts, Usage},
     clock::{Clock, Time},
-    dispatch::Dispatcher,
     event_recorder::{Event, Events},
+    intake::{Intake, Origin},
     metrics::Metrics,
-    replication::AlertKeeper,
 };
 
 /// At level `debug`, in Alertmanager's form: `alert=Hello[d2c6efc][active]`.
@@ -49,6 +48,12 @@ struct Counters {
     last_received_ms: AtomicI64,
     /// The minute (since 1970) in which a warning was last logged.
     last_warning_minute: AtomicI64,
+    last_refusal_minute: AtomicI64,
+}
+
+fn is_new_minute(last: &AtomicI64, now: Time) -> bool {
+    let minute = now.timestamp() / 60;
+    last.swap(minute, Ordering::Relaxed) != minute
 }
 
 fn log_invalid(why: &str) {
@@ -58,8 +63,7 @@ fn log_invalid(why: &str) {
 impl Counters {
     /// Logs at most once a minute, because senders repeat their mistakes.
     fn warn(&self, warning: &str, now: Time) {
-        let minute = now.timestamp() / 60;
-        if self.last_warning_minute.swap(minute, Ordering::Relaxed) != minute {
+        if is_new_minute(&self.last_warning_minute, now) {
             tracing::warn!(component = "api", "{warning}");
         }
     }
@@ -73,21 +77,24 @@ impl Counters {
             to_inhibitor: metrics.alerts_subscriber_channel_writes_total.with_label_values(&["inhibitor"]),
             last_received_ms: AtomicI64::new(0),
             last_warning_minute: AtomicI64::new(0),
+            last_refusal_minute: AtomicI64::new(0),
         }
     }
 }
 
+/// The invalid alerts of one request that its answer names.
+const ERRORS_MAX: usize = 1000;
+
 const NOT_STORED: HeaderValue =
     HeaderValue::from_static("199 - \"alerts are held in memory only: the disk cannot be written\"");
 
-/// Validates posted alerts and passes them to the store, the disk and the dispatcher.
+/// Validates posted alerts and passes them to the store and the intake.
 pub(super) struct Ingest {
     clock: Clock,
     mode: ParseMode,
     metrics: Arc<Metrics>,
     alerts: Arc<Alerts>,
-    records: AlertKeeper,
-    dispatcher: Dispatcher,
+    intake: Intake,
     events: Events,
     counters: Counters,
 }
@@ -99,8 +106,7 @@ impl Ingest {
             mode: handles.mode,
             metrics: Arc::clone(&handles.metrics),
             alerts: Arc::clone(&handles.alerts),
-            records: handles.records.clone(),
-            dispatcher: handles.dispatcher.clone(),
+            intake: handles.intake.clone(),
             events: handles.events.clone(),
             counters: Counters::new(&handles.metrics),
         }
@@ -108,13 +114,18 @@ impl Ingest {
 
     pub fn post(&self, body: &ReadBody, resolve_timeout: Duration) -> Result<Answer, Fault> {
         let text = body_text(body);
-        let (drafts, bad_link) = alerts_body::read(&text).inspect_err(|fault| log_invalid(&fault.message))?;
         let now = self.clock.now();
-        let warning = drafts.iter().find_map(|draft| draft.warning(now));
-        self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
-        self.alerts.note_post();
-        let (batch, errors) = self.validate(drafts, now, resolve_timeout);
-        self.accept(&batch, now);
+        let (mut warning, mut errors, mut no_room) = (None, Vec::new(), 0);
+        let read = alerts_body::read(&text, &mut |drafts| {
+            warning = warning.take().or_else(|| drafts.iter().find_map(|draft| draft.warning(now)));
+            self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
+            self.alerts.note_post();
+            no_room += self.accept(&self.validate(drafts, now, resolve_timeout, &mut errors), now);
+        });
+        let bad_link = read.inspect_err(|fault| log_invalid(&fault.message))?;
+        if no_room > 0 {
+            return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.refusal(no_room)));
+        }
         if let Some(fault) = bad_link {
             // The alerts were accepted without the invalid links.
             log_invalid(&fault.message);
@@ -145,14 +156,14 @@ impl Ingest {
         (at != 0).then(|| Time::from_timestamp_millis(at)).flatten()
     }
 
-    /// Returns the valid alerts and the errors of the others, and counts both.
+    /// Returns the valid alerts, adds the errors of the others to `errors`, and counts both.
     fn validate<'a>(
         &self,
         drafts: Vec<alerts_body::Draft<'a>>,
         now: Time,
         resolve_timeout: Duration,
-    ) -> (Vec<Posted<'a>>, Vec<String>) {
-        let mut errors = Vec::new();
+        errors: &mut Vec<String>,
+    ) -> Vec<Posted<'a>> {
         let mut batch = Vec::with_capacity(drafts.len());
         let (mut firing, mut resolved) = (0, 0);
         // A sender's start must not lie after the default end because this node follows a peer's slow clock.
@@ -162,18 +173,19 @@ impl Ingest {
             *(if posted.ends_at > now { &mut firing } else { &mut resolved }) += 1;
             match alerts_body::check(&posted, self.mode) {
                 Ok(()) => batch.push(posted),
-                Err(error) => errors.push(error),
+                Err(error) if errors.len() < ERRORS_MAX => errors.push(error),
+                Err(_) => {}
             }
         }
         self.counters.firing.inc_by(firing);
         self.counters.resolved.inc_by(resolved);
-        self.counters.invalid.inc_by(errors.len() as u64);
-        (batch, errors)
+        self.counters.invalid.inc_by(firing + resolved - batch.len() as u64);
+        batch
     }
 
-    /// Accepts posted alerts. Refreshes change only the times in the shared entry. Other changes are also written to
-    /// disk (in the background) and passed to inhibition and the dispatcher.
-    pub fn accept(&self, batch: &[Posted<'_>], now: Time) {
+    /// Accepts posted alerts, and returns for how many there was no room. Refreshes change only the times in the shared
+    /// entry; other changes pass the intake.
+    pub fn accept(&self, batch: &[Posted<'_>], now: Time) -> usize {
         log_received(batch, now);
         let outcome = self.alerts.put(batch, now);
         self.report_limited(&outcome.limited);
@@ -182,15 +194,31 @@ impl Ingest {
         }
         if self.events.takes_reposts() {
             for entry in batch.iter().filter_map(|posted| self.alerts.get(posted.fingerprint)) {
-                self.dispatcher.report_repost(&entry);
+                self.intake.dispatcher.report_repost(&entry);
             }
         }
-        if outcome.changes.is_empty() {
-            return;
+        if !outcome.changes.is_empty() {
+            self.intake.changed(&outcome.changes, Origin::Sender, now);
+            self.counters.to_inhibitor.inc_by(outcome.changes.len() as u64);
         }
-        self.records.persist_changes(&outcome.changes);
-        self.dispatcher.observe(&outcome.changes);
-        self.counters.to_inhibitor.inc_by(outcome.changes.len() as u64);
+        if outcome.refused > 0 {
+            self.metrics.alerts_refused_total.inc_by(outcome.refused as u64);
+            if is_new_minute(&self.counters.last_refusal_minute, now) {
+                tracing::error!(component = "provider", "{}", self.refusal(outcome.refused));
+            }
+        }
+        outcome.refused
+    }
+
+    fn refusal(&self, count: usize) -> String {
+        let Usage { limit, largest, .. } = self.alerts.usage();
+        let shown = |name: String| quote(&name.chars().take(200).collect::<String>());
+        let cause =
+            largest.map(|name| format!(", and alertname {} takes the most of it", shown(name))).unwrap_or_default();
+        let mebibytes = limit >> 20;
+        format!(
+            "new alerts were refused ({count}), all others accepted: the memory for alerts is full (--alerts.max-memory={mebibytes}MB){cause}"
+        )
     }
 
     fn report_limited(&self, names: &[Box<str>]) {

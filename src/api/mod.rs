@@ -43,7 +43,7 @@ use hyper::body::Body as HttpBody;
 use percent_encoding::percent_decode_str;
 
 pub use answer::{Answer, Body};
-pub use body::{BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_TIME};
+pub use body::BODY_TIME;
 pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
 pub use receiver_test::{
     Authenticated, ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport,
@@ -66,8 +66,8 @@ use crate::{
     decision_log::Reader,
     dispatch::Dispatcher,
     event_recorder::Events,
+    intake::Intake,
     metrics::{BuildInfo, Metrics},
-    replication::AlertKeeper,
     silence::Silences,
     trace::{self, Tracer},
 };
@@ -85,7 +85,9 @@ pub struct Handles {
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,
     pub dispatcher: Dispatcher,
-    pub records: AlertKeeper,
+    pub intake: Intake,
+    /// `--web.max-request-size`.
+    pub body_bytes_max: usize,
     pub decisions: Reader,
     pub events: Events,
     pub tracer: Tracer,
@@ -201,7 +203,7 @@ pub fn handler_label(path: &str) -> &'static str {
 impl Api {
     #[must_use]
     pub fn new(handles: Handles) -> Arc<Self> {
-        let budget = BodyBudget::new(&handles.metrics);
+        let budget = BodyBudget::new(handles.body_bytes_max, &handles.metrics);
         let ingest = Ingest::new(&handles);
         Arc::new(Api {
             handles,
@@ -238,6 +240,7 @@ impl Api {
 
     /// Accepts alerts that are already parsed and valid, as `POST /alerts` does.
     pub fn ingest(&self, batch: &[Posted<'_>], now: Time) {
+        // What is refused is counted and logged.
         self.ingest.accept(batch, now);
     }
 

@@ -41,7 +41,10 @@ fn machine(disk: MemoryDisk, config: &str) -> Machine {
 }
 
 fn api_of(machine: Machine, cluster: ClusterStatus) -> Arc<Api> {
-    let options = Options::of_line("--cluster.listen-address= --data.retention=1h --decisions.max-age=0").unwrap();
+    let options = Options::of_line(
+        "--cluster.listen-address= --data.retention=1h --decisions.max-age=0 --alerts.max-memory=64MB",
+    )
+    .unwrap();
     let node = Node::open(options, machine, "http://am.example").unwrap();
     Api::new(Handles { cluster: Arc::new(move || cluster.clone()), ..node.api.handles.clone() })
 }

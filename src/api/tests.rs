@@ -8,7 +8,7 @@ use http_body_util::Full;
 use serde_json::{Value, json};
 
 use super::{
-    Answer, Api, BODY_BYTES_MAX,
+    Answer, Api,
     testing::{api, request, text},
 };
 
@@ -262,10 +262,36 @@ async fn all_responses_forbid_caching() {
 }
 
 #[tokio::test]
+async fn a_storm_is_refused_and_what_gives_way_leaves_its_group() {
+    let api = api(CONFIG);
+    let alert = |name: &str, number| {
+        format!(
+            r#"{{"labels":{{"alertname":"{name}","n":"{number}"}},"annotations":{{"text":"{}"}}}}"#,
+            "x".repeat(1 << 20)
+        )
+    };
+    let mut answers = Vec::new();
+    for (name, number) in (0..70).map(|number| ("Storm", number)).chain([("Other", 0)]) {
+        answers.push(ask(&api, "POST", "/api/v2/alerts", &format!("[{}]", alert(name, number))).await);
+    }
+    let (status, text) = &answers[69];
+    assert!(*status == 429 && text.contains("--alerts.max-memory=64MB") && text.contains("Storm"), "{status} {text}");
+    assert_eq!((answers[0].0, answers[70].0), (200, 200));
+    assert_eq!((api.metrics.alerts_refused_total.get(), api.metrics.alerts_evicted_total.get()), (7, 1));
+    let grouped: usize = api
+        .dispatcher
+        .groups(|_, _| crate::dispatch::Selection::<fn(&crate::alert::Labels) -> bool>::All)
+        .iter()
+        .map(|group| group.alerts.len())
+        .sum();
+    assert_eq!((api.alerts.len(), grouped), (63, 63));
+}
+
+#[tokio::test]
 async fn a_body_that_is_too_large_is_refused() {
     let api = api(CONFIG);
-    let (status, _) = ask(&api, "POST", "/api/v2/alerts", &" ".repeat(BODY_BYTES_MAX + 1)).await;
-    assert_eq!(status, 413);
+    let (status, text) = ask(&api, "POST", "/api/v2/alerts", &" ".repeat((32 << 20) + 1)).await;
+    assert!(status == 413 && text.contains("--web.max-request-size"), "{status} {text}");
 }
 
 #[tokio::test]

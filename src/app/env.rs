@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::{BUILD, Machine};
+use super::{BUILD, Machine, memory::Memory};
 use crate::{
     clock::{Clock, Correction, Time},
     integrations::{self, Pacers},
@@ -18,6 +18,7 @@ pub(super) struct Env {
     /// In a cluster, corrected to what most nodes' clocks show.
     pub clock: Clock,
     pub correction: Correction,
+    pub memory: Memory,
     pub pacers: Pacers,
     pub metrics: Arc<Metrics>,
     pub started: Instant,
@@ -35,7 +36,9 @@ impl Env {
         let metrics = Metrics::new(metrics_options(&options), BUILD, &clock);
         metrics.start_integrations(integrations::NAMES);
         metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));
-        Env { options, machine, clock, correction, pacers: Pacers::default(), metrics, started, started_at }
+        let memory = Memory::of(&options, machine.memory);
+        metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.alerts).unwrap_or(0));
+        Env { options, machine, clock, correction, memory, pacers: Pacers::default(), metrics, started, started_at }
     }
 }
 

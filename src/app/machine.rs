@@ -38,6 +38,8 @@ pub struct Machine {
     pub network: Arc<dyn Network>,
     /// The limit of file descriptors; `None`: there is none.
     pub open_files_max: Option<u64>,
+    /// The bytes that the process may use; `None`: not known.
+    pub memory: Option<u64>,
     pub config: ConfigSource,
     pub notifiers: Notifiers,
     pub peer: PeerSource,
@@ -76,6 +78,7 @@ impl Machine {
             writer: WriterMode::Thread,
             network: Arc::new(network::System),
             open_files_max: None,
+            memory: None,
             config: Arc::new(config::load),
             notifiers: Arc::new(|_, config, context| integrations::build(config, context).map(Arc::from)),
             peer: Arc::new(|coordinator| coordinator.map_or_else(Peer::alone, Coordinator::peer)),

@@ -4,20 +4,29 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use tokio::{sync::Mutex, task::JoinSet, time::MissedTickBehavior};
 
-use super::Opened;
+use super::{
+    Opened,
+    memory::{self, Memory},
+};
 use crate::{
-    alert::{Entry, Fingerprint},
+    alert::Entry,
     alert_store::{Alerts, copies_fire_until},
     api::Api,
     clock::Clock,
-    dispatch::Dispatcher,
+    intake::Intake,
     nflog::{AlertHash, Nflog},
     notify::Peer,
     on_call::{Sweeper, SweeperParts},
-    replication::AlertKeeper,
+    replication::STORED_END_AGE_MAX,
     silence::Silences,
     storage::WriterMode,
 };
+
+/// Time between collections of resolved alerts while room is short.
+const CROWDED_GC_INTERVAL: Duration = Duration::from_secs(10);
+
+/// When alerts have grown or shrunk by so much, a lot of memory is free.
+const RELEASE_AFTER_BYTES: usize = 8 << 20;
 
 /// The tasks that run at the intervals of the flags. Dropped with the server.
 pub(super) struct Maintenance {
@@ -30,8 +39,8 @@ struct Janitor {
     alerts: Arc<Alerts>,
     silences: Arc<Silences>,
     nflog: Arc<Nflog>,
-    keeper: AlertKeeper,
-    dispatcher: Dispatcher,
+    intake: Intake,
+    memory: Memory,
     sweeper: Arc<Sweeper>,
     writer: WriterMode,
     has_cluster: bool,
@@ -49,8 +58,8 @@ impl Maintenance {
             alerts: Arc::clone(&state.alerts),
             silences: Arc::clone(&state.silences),
             nflog: Arc::clone(&state.nflog),
-            keeper: state.keeper.clone(),
-            dispatcher: api.dispatcher.clone(),
+            intake: api.intake.clone(),
+            memory: opened.env.memory,
             sweeper,
             has_cluster: opened.coordinator.is_some(),
             writer: opened.env.machine.writer,
@@ -70,18 +79,38 @@ impl Maintenance {
             worker.collect_alerts();
             std::future::ready(())
         }));
+        if janitor.alerts.memory_max() < usize::MAX {
+            let (worker, mut used) = (Arc::clone(janitor), [0; 4]);
+            tasks.spawn(every(CROWDED_GC_INTERVAL, move || {
+                let is_crowded = worker.alerts.is_crowded(worker.clock.now());
+                if is_crowded {
+                    worker.collect_alerts();
+                }
+                used = [worker.alerts.memory_used(), used[0], used[1], used[2]];
+                if is_crowded || used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES) {
+                    memory::release();
+                }
+                std::future::ready(())
+            }));
+        }
+        let worker = Arc::clone(janitor);
+        tasks.spawn(every(STORED_END_AGE_MAX, move || {
+            worker.intake.keeper.persist_all(&worker.alerts.snapshot());
+            std::future::ready(())
+        }));
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&worker).snapshot()));
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.dispatch_maintenance_interval, move || {
-            worker.dispatcher.maintain();
+            worker.intake.dispatcher.maintain();
+            worker.intake.keep_budget(worker.clock.now());
             std::future::ready(())
         }));
     }
 
     /// Writes alerts as they are, and both snapshot files.
     pub async fn save(&self) {
-        self.janitor.keeper.persist_all(&self.janitor.alerts.snapshot());
+        self.janitor.intake.keeper.persist_all(&self.janitor.alerts.snapshot());
         Arc::clone(&self.janitor).snapshot().await;
     }
 
@@ -107,14 +136,31 @@ impl Janitor {
     /// Drops resolved alerts that neither a notification, nor the sweep, nor a peer needs.
     fn collect_alerts(&self) {
         let now = self.clock.now();
-        let ends_a_copy = |entry: &Entry| self.has_cluster && copies_fire_until(&entry.lock()) > Some(now);
+        // While room is short, firing alerts come before the ends that a returning node may lack.
+        let keeps_ends = self.has_cluster && !self.alerts.is_crowded(now);
+        let ends_a_copy = |entry: &Entry| keeps_ends && copies_fire_until(&entry.lock()) > Some(now);
         let is_needed = |entry: &Entry| {
-            entry.may_fire(now) || ends_a_copy(entry) || self.dispatcher.holds(entry) || self.sweeper.holds(entry)
+            entry.may_fire(now)
+                || ends_a_copy(entry)
+                || self.intake.dispatcher.holds(entry)
+                || self.sweeper.holds(entry)
         };
-        let gone: Vec<Fingerprint> = self.alerts.gc(now, &is_needed);
-        self.keeper.remove(&gone);
-        self.dispatcher.forget(&gone, |fingerprint| self.alerts.get(fingerprint));
-        gone.into_iter().for_each(|fingerprint| self.silences.forget(fingerprint));
+        let gone = self.alerts.gc(now, &is_needed);
+        self.intake.keep_budget(now);
+        if gone.is_empty() {
+            return;
+        }
+        self.intake.removed(&gone);
+        let bytes_max = self.memory.past_log_entries(self.alerts.is_crowded(now));
+        if self.nflog.bytes() > bytes_max {
+            let alive = self.alive();
+            self.nflog.shed(bytes_max, &|alert| alive.contains(&alert));
+        }
+        self.intake.keeper.shrink();
+    }
+
+    fn alive(&self) -> HashSet<AlertHash> {
+        self.alerts.snapshot().iter().map(|entry| AlertHash::of(entry.labels())).collect()
     }
 
     /// Collects garbage in silences and the notification log and writes their snapshots, on a blocking thread.
@@ -123,8 +169,7 @@ impl Janitor {
         let worker = Arc::clone(&self);
         let write = move || {
             let now = worker.clock.now();
-            let alive: HashSet<AlertHash> =
-                worker.alerts.snapshot().iter().map(|e| AlertHash::of(e.labels())).collect();
+            let alive = worker.alive();
             (worker.silences.maintain(now), worker.nflog.maintain(now, &|hash| alive.contains(&hash)))
         };
         let written = match self.writer {
@@ -132,6 +177,7 @@ impl Janitor {
             WriterMode::Task => Ok(write()),
         };
         let Ok((silences, nflog)) = written else { return };
+        self.intake.keeper.shrink();
         for (what, outcome) in [("silences", silences), ("nflog", nflog)] {
             if let Err(error) = outcome {
                 tracing::error!(component = what, err = %error, "the snapshot could not be written; the old one stays");

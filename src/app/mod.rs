@@ -11,6 +11,7 @@ mod env;
 mod external_url;
 mod machine;
 mod maintenance;
+mod memory;
 mod node;
 mod opened;
 mod receiver_test;
@@ -126,7 +127,10 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     let supervisor = Supervisor::from_environment();
     let open_files_max = descriptors::raise();
 
-    let opened = Opened::new(options, Machine { open_files_max, ..Machine::system() })?;
+    let opened =
+        Opened::new(options, Machine { open_files_max, memory: memory::available("/".as_ref()), ..Machine::system() })?;
+    let budget = Some(opened.env.memory.alerts).filter(|bytes| *bytes < usize::MAX);
+    tracing::info!(bytes = budget.unwrap_or(0), "memory for alerts (--alerts.max-memory)");
     let web = Web::bind(web_options(&opened.env.options, open_files_max)?).await?;
     let port = web.addresses().first().map_or(9093, std::net::SocketAddr::port);
     let external_url = external_url(opened.env.options.web.external_url.as_deref(), port)?.text;

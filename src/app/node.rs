@@ -15,6 +15,7 @@ use crate::{
     coordination::Coordinator,
     decision_log::Reader,
     dispatch::{Dispatcher, DispatcherParts},
+    intake::Intake,
     logging,
     metrics::Metrics,
     notify::Peer,
@@ -98,8 +99,9 @@ impl Node {
         let (opened, dispatcher) = (&self.opened, &self.api.dispatcher);
         self.reloader.begin_events().await;
         self.telemetry.record_startup();
-        opened.join_cluster(dispatcher).await?;
+        opened.join_cluster(&self.api.intake).await?;
         dispatcher.start(&|| opened.state.alerts.snapshot());
+        self.api.intake.keep_budget(self.api.clock.now());
         self.maintenance.start(opened);
         Ok(())
     }
@@ -147,7 +149,10 @@ fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external
         silences: Arc::clone(&opened.state.silences),
         peer,
         alerts: Arc::clone(&opened.state.alerts),
-        open_files_max: env.machine.open_files_max,
+        // Attempts get a third of the descriptors.
+        open_files_max: Some(
+            env.machine.open_files_max.unwrap_or(u64::MAX).min((env.memory.attempts() as u64).saturating_mul(3)),
+        ),
         decisions: opened.decisions.clone(),
         events: telemetry.events.clone(),
         tracer: env.machine.tracer.clone(),
@@ -174,8 +179,15 @@ fn build_api(
         config: reloader.current(),
         alerts: Arc::clone(&opened.state.alerts),
         silences: Arc::clone(&opened.state.silences),
+        intake: Intake {
+            alerts: Arc::clone(&opened.state.alerts),
+            keeper: opened.state.keeper.clone(),
+            silences: Arc::clone(&opened.state.silences),
+            dispatcher: dispatcher.clone(),
+            metrics: Arc::clone(metrics),
+        },
         dispatcher,
-        records: opened.state.keeper.clone(),
+        body_bytes_max: opened.env.memory.body,
         decisions: Reader::new(opened.decisions.clone(), &opened.name, coordinator.map(Coordinator::ask_peers)),
         events: telemetry.events.clone(),
         tracer: machine.tracer.clone(),
@@ -197,13 +209,14 @@ fn build_api(
 
 fn refresh_before_scrapes(metrics: &Arc<Metrics>, state: &State, dispatcher: &Dispatcher, clock: &Clock) {
     let (silences, dispatcher, clock) = (Arc::clone(&state.silences), dispatcher.clone(), clock.clone());
-    let runtime = tokio::runtime::Handle::current().metrics();
+    let (alerts, runtime) = (Arc::clone(&state.alerts), tokio::runtime::Handle::current().metrics());
     metrics.before_scrape(move |metrics| {
         let counts = silences.counts(clock.now());
         for (name, count) in [("active", counts.active), ("pending", counts.pending), ("expired", counts.expired)] {
             metrics.silences.with_label_values(&[name]).set(i64::try_from(count).unwrap_or(i64::MAX));
         }
         dispatcher.count_alerts();
+        metrics.alerts_memory_bytes.set(i64::try_from(alerts.memory_used()).unwrap_or(i64::MAX));
         let dropped = metrics.limit_reached_total.with_label_values(&["log"]);
         dropped.inc_by(logging::dropped_lines().saturating_sub(dropped.get()));
         let tasks = runtime.num_alive_tasks();

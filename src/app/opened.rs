@@ -7,7 +7,7 @@ use crate::{
     cluster::{ClusterMetrics, ClusterParts},
     coordination::{Coordinator, CoordinatorParts, recall_correction},
     decision_log::{Decisions, Reader},
-    dispatch::Dispatcher,
+    intake::Intake,
     outbox::Outbox,
     server_flags::Options,
     storage::{Background, Disk, SmallFiles, Store, WriterMode},
@@ -69,7 +69,7 @@ impl Opened {
         let member = Member::open(&env, &store)?;
         let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
         let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
-        let state = State::open(&env, &name, &outbox, &store, &**store.disk())?;
+        let state = State::open(&env, &name, &outbox, &store)?;
         let decisions = Decisions::open(options.decisions, &name, store.disk(), clock, metrics, machine.writer);
         let coordinator = options.cluster.as_ref().map(|cluster| {
             Coordinator::new(CoordinatorParts {
@@ -86,7 +86,7 @@ impl Opened {
     }
 
     /// Does nothing when clustering is off.
-    pub(super) async fn join_cluster(&self, dispatcher: &Dispatcher) -> Result<(), StartError> {
+    pub(super) async fn join_cluster(&self, intake: &Intake) -> Result<(), StartError> {
         let env = &self.env;
         let (Some(coordinator), Some(member), Some(cluster)) = (&self.coordinator, &self.member, &env.options.cluster)
         else {
@@ -100,7 +100,7 @@ impl Opened {
         coordinator.remember_peers(Arc::clone(&member.files));
         let Machine { network, clock, random, .. } = env.machine.clone();
         let parts = ClusterParts { network, clock, random, metrics };
-        coordinator.join(config, parts, dispatcher).await?;
+        coordinator.join(config, parts, intake).await?;
         Ok(())
     }
 

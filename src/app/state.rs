@@ -9,7 +9,7 @@ use crate::{
     outbox::Outbox,
     replication::{AlertKeeper, Replica},
     silence::{Dependencies, Silences, SilencesConfig},
-    storage::{SmallFiles, Store},
+    storage::Store,
 };
 
 pub struct State {
@@ -23,13 +23,7 @@ pub struct State {
 
 impl State {
     /// Reads everything from `store`.
-    pub(super) fn open(
-        env: &Env,
-        node: &str,
-        outbox: &Outbox,
-        store: &Store,
-        files: &dyn SmallFiles,
-    ) -> Result<Self, StartError> {
+    pub(super) fn open(env: &Env, node: &str, outbox: &Outbox, store: &Store) -> Result<Self, StartError> {
         let Env { options, clock, machine, metrics, .. } = env;
         let silences = Silences::open(
             SilencesConfig {
@@ -55,11 +49,14 @@ impl State {
             Arc::clone(metrics),
         )?;
         let alerts = Arc::new(Alerts::new(
-            AlertsConfig { per_alertname_limit: options.per_alertname_limit, retention: options.retention },
+            AlertsConfig {
+                per_alertname_limit: options.per_alertname_limit,
+                memory_max: env.memory.alerts,
+                retention: options.retention,
+            },
             clock,
         ));
-        let keeper = AlertKeeper::new(store.clone(), outbox.clone(), &alerts);
-        keeper.restore(&alerts, &nflog, files, clock.now())?;
+        let keeper = AlertKeeper::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
         Ok(State { alerts, silences, nflog, keeper, config_hash: Arc::default() })
     }
 

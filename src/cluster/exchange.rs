@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tokio::{task::AbortHandle, time::timeout};
 
 use super::{
-    Kind, Merge,
+    Kind, Merge, RECORD_BYTES_MAX,
     codec::Blob,
     digest::Digest,
     env::{Env, Event},
@@ -130,6 +130,10 @@ async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Resu
         let mut records = Vec::new();
         let mut bytes = 0;
         for record in env.state.missing(*kind, digest) {
+            if record.len() > RECORD_BYTES_MAX {
+                env.limit_reached("record");
+                continue;
+            }
             bytes += record.len();
             records.push(Blob(record));
             if bytes >= FRAME_BYTES {

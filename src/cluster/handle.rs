@@ -185,6 +185,10 @@ impl Cluster {
     /// Sends a changed record to all peers. Call it after applying the change to the [`State`]. A higher version
     /// replaces a queued lower one of the same key.
     pub fn broadcast(&self, kind: Kind, key: &[u8], version: u64, record: Bytes, urgency: Urgency) {
+        if record.len() > super::RECORD_BYTES_MAX {
+            tracing::warn!(bytes = record.len(), "a record is too large to be sent to the peers");
+            return self.0.metrics.limit_reached_total.with_label_values(&["record"]).inc();
+        }
         let key = Digest::hash(key);
         self.command(Command::Broadcast(Change { kind, key, version, record, urgency }));
     }

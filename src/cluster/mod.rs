@@ -63,6 +63,12 @@ pub type Kind = u8;
 /// Name length that still leaves room for deltas in a packet.
 pub const NAME_LENGTH_MAX: usize = 128;
 
+/// A larger record is not sent. With the others in its frame it stays below the largest message.
+pub const RECORD_BYTES_MAX: usize = 8 << 20;
+
+/// Encoded records, made one by one, since all together may be as large as the node's state.
+pub type Missing<'a> = Box<dyn Iterator<Item = Bytes> + Send + 'a>;
+
 /// The records that nodes share. Called from several tasks; must not block for long.
 pub trait State: Send + Sync + 'static {
     /// The supported kinds. Gossip of other kinds is forwarded but not stored.
@@ -72,7 +78,7 @@ pub trait State: Send + Sync + 'static {
     /// The digest of all records of `kind`.
     fn digest(&self, kind: Kind) -> Digest;
     /// The encoded records that a peer with the digest `theirs` may lack.
-    fn missing(&self, kind: Kind, theirs: &Digest) -> Vec<Bytes>;
+    fn missing(&self, kind: Kind, theirs: &Digest) -> Missing<'_>;
     /// Merges a record from the peer `from` (empty if unknown).
     fn merge(&self, kind: Kind, record: &[u8], from: &str) -> Merge;
     /// The form of a record that Alertmanagers get. Merging it into the whole record must change nothing.

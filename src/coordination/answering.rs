@@ -12,13 +12,13 @@ use super::{
     membership::Membership,
     message::{self, Answer, Answers, Ask, Asks, Request, Response},
     reachability,
-    records::Records,
+    records::{Records, Room},
 };
 use crate::{
     clock::Clock,
     cluster::{Handler, ReadReason, codec::Blob},
     decision_log::{Reader, Subject},
-    nflog::{LogKey, Nflog},
+    nflog::LogKey,
     notify::peer::claims::{KeyId, Name, Roster},
 };
 
@@ -119,10 +119,11 @@ impl Answerer {
         if !self.alertmanagers.read_for_peer(reason).await {
             return None;
         }
+        let mut room = Room::new();
         let log = asks.asks.iter().filter_map(|ask| {
             let key = key_of(ask);
             let entry = self.records.log_entry(&key).filter(|entry| entry.content_hash() != ask.log)?;
-            Some(Blob(Nflog::encode(&key, &entry).into()))
+            Records::share_entry(&key, &entry, &mut room)
         });
         Some(message::encode(&Response::Read { silences: self.silences_for(&asks), log: log.collect() }))
     }
@@ -131,18 +132,20 @@ impl Answerer {
         if asks.silences == self.records.silences_sum() {
             return Vec::new();
         }
-        self.records.recent_silences().into_iter().map(Blob).collect()
+        let mut room = Room::new();
+        self.records.recent_silences().into_iter().filter_map(|silence| room.fit(Blob(silence))).collect()
     }
 
     fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
-        let roster = self.membership.roster();
+        // Alerts have their own room, so that they crowd out no log entry.
+        let (roster, mut rooms) = (self.membership.roster(), (Room::new(), Room::new()));
         Answers {
             silences: self.silences_for(asks),
-            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster)).collect(),
+            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut rooms)).collect(),
         }
     }
 
-    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>) -> Answer {
+    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>, (for_log, for_alerts): &mut (Room, Room)) -> Answer {
         let key = key_of(ask);
         let entry = self.records.log_entry(&key);
         let log_count = entry.as_ref().map_or(0, |entry| entry.log_count);
@@ -152,8 +155,8 @@ impl Answerer {
             yes: reply.yes,
             own: reply.own,
             others: reply.others,
-            log: entry.map(|entry| Blob(Nflog::encode(&key, &entry).into())),
-            alerts: self.records.alerts_for(ask, &key),
+            log: entry.and_then(|entry| Records::share_entry(&key, &entry, for_log)),
+            alerts: self.records.alerts_for(ask, &key, for_alerts),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use super::{
     membership::Membership,
     message::{self, Request, Response},
-    records::{Records, mark_of},
+    records::{Records, Room, mark_of},
 };
 use crate::{
     alert::Fingerprint,
@@ -83,5 +83,6 @@ pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> 
             || (mark.period == *period && (mark.state == Life::Ended || (mark.state == Life::Firing && is_later)));
         is_better.then(|| records.share(&entry))
     });
-    better.collect()
+    let mut room = Room::new();
+    better.map_while(|record| room.fit(record)).collect()
 }

@@ -54,7 +54,7 @@ use crate::{
     clock::{Clock, Correction},
     cluster::{Cluster, ClusterConfig, ClusterError, ClusterParts, View},
     decision_log::{AskPeers, Reader},
-    dispatch::Dispatcher,
+    intake::Intake,
     metrics::Metrics,
     notify::{Peer, peer::Neighbours},
     outbox::Outbox,
@@ -173,13 +173,8 @@ impl Coordinator {
     ///
     /// # Errors
     /// Those of [`Cluster::start`].
-    pub async fn join(
-        &self,
-        config: ClusterConfig,
-        parts: ClusterParts,
-        dispatcher: &Dispatcher,
-    ) -> Result<(), ClusterError> {
-        self.records.set_dispatcher(dispatcher.clone());
+    pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
+        self.records.set_intake(intake.clone());
         self.gate.on_join(&config);
         let cluster = Cluster::start(config, parts, self.records.clone(), self.answerer.clone()).await?;
         self.membership.set_cluster(Some(cluster));

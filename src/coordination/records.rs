@@ -17,8 +17,9 @@ use crate::{
     alert::{Entry, Fingerprint},
     alert_store::Alerts,
     clock::{self, Clock, Time, delta},
-    cluster::{self, Digest, Merge, codec::Blob},
+    cluster::{self, Digest, Merge, Missing, codec::Blob},
     dispatch::Dispatcher,
+    intake::{Intake, Origin},
     nflog::{LogEntry, LogKey, Nflog, Writer},
     notify::peer::{Life, Mark, claims::KeyId},
     outbox::Kind,
@@ -31,6 +32,21 @@ const RECENT_SILENCE: Duration = Duration::from_secs(60);
 /// The most silences in one answer.
 const SILENCES_MAX: usize = 256;
 
+/// The bytes that are left for records in one answer, which has to fit into a message. What is left out arrives as a delta,
+/// or with the next exchange.
+pub(super) struct Room(usize);
+
+impl Room {
+    pub fn new() -> Self {
+        Room(cluster::RECORD_BYTES_MAX / 2)
+    }
+
+    pub fn fit(&mut self, record: Blob) -> Option<Blob> {
+        self.0 = self.0.checked_sub(record.0.len())?;
+        Some(record)
+    }
+}
+
 pub(super) struct Records {
     clock: Clock,
     replica: Arc<Replica>,
@@ -38,7 +54,7 @@ pub(super) struct Records {
     claims: Arc<SharedClaims>,
     publisher: Arc<Publisher>,
     /// Set late, because the dispatcher is built from the coordinator's `Peer`.
-    dispatcher: OnceLock<Dispatcher>,
+    intake: OnceLock<Intake>,
 }
 
 impl cluster::State for Records {
@@ -59,8 +75,8 @@ impl cluster::State for Records {
         kind(number).map_or_else(Digest::default, |kind| self.digest_of(kind))
     }
 
-    fn missing(&self, number: cluster::Kind, theirs: &Digest) -> Vec<Bytes> {
-        let Some(kind) = kind(number) else { return Vec::new() };
+    fn missing(&self, number: cluster::Kind, theirs: &Digest) -> Missing<'_> {
+        let Some(kind) = kind(number) else { return Box::new(std::iter::empty()) };
         self.replica.missing(kind, theirs, self.clock.now())
     }
 
@@ -96,16 +112,20 @@ impl Records {
         claims: Arc<SharedClaims>,
         publisher: Arc<Publisher>,
     ) -> Self {
-        Records { clock, replica, foreign, claims, publisher, dispatcher: OnceLock::new() }
+        Records { clock, replica, foreign, claims, publisher, intake: OnceLock::new() }
     }
 
-    pub fn set_dispatcher(&self, dispatcher: Dispatcher) {
-        let _ = self.dispatcher.set(dispatcher);
+    pub fn set_intake(&self, intake: Intake) {
+        let _ = self.intake.set(intake);
+    }
+
+    fn dispatcher(&self) -> Option<&Dispatcher> {
+        self.intake.get().map(|intake| &intake.dispatcher)
     }
 
     /// Makes the group of this key decide again.
     pub fn wake_group(&self, key: &LogKey) {
-        if let Some(dispatcher) = self.dispatcher.get() {
+        if let Some(dispatcher) = self.dispatcher() {
             dispatcher.reconsider(key);
         }
     }
@@ -121,6 +141,11 @@ impl Records {
     /// The record of an alert, for peers.
     pub fn share(&self, entry: &Entry) -> Blob {
         Blob(self.replica.share(entry).into())
+    }
+
+    /// The record of a log entry, if there is room.
+    pub fn share_entry(key: &LogKey, entry: &LogEntry, room: &mut Room) -> Option<Blob> {
+        Nflog::is_one_record(entry).then(|| room.fit(Blob(Nflog::encode(key, entry).into())))?
     }
 
     /// Merges the records that came with an answer.
@@ -141,8 +166,8 @@ impl Records {
             Merged::Log(key) => self.on_log_entry(key),
             Merged::Alert(entry, change) => {
                 self.publisher.on_received(entry);
-                if let Some(dispatcher) = self.dispatcher.get() {
-                    dispatcher.observe(&[(Arc::clone(entry), *change)]);
+                if let Some(intake) = self.intake.get() {
+                    intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());
                 }
             }
         }
@@ -152,7 +177,7 @@ impl Records {
     fn on_log_entry(&self, key: &LogKey) {
         if let Some(entry) = self.replica.nflog.peek(key) {
             self.release_claims(key, &entry);
-            if let Some(dispatcher) = self.dispatcher.get() {
+            if let Some(dispatcher) = self.dispatcher() {
                 dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
             }
         }
@@ -195,20 +220,20 @@ impl Records {
     }
 
     /// The alerts of the group that the asker lacks, or has wrong.
-    pub fn alerts_for(&self, ask: &Ask, key: &LogKey) -> Vec<Blob> {
+    pub fn alerts_for(&self, ask: &Ask, key: &LogKey, room: &mut Room) -> Vec<Blob> {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
         let marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
         let lacking = ask.alerts.lacking(&marks);
         let sent = marks.iter().zip(&entries).filter(|(mark, _)| mark.state != Life::Expired && lacking(mark));
-        sent.map(|(_, entry)| self.share(entry)).collect()
+        sent.map_while(|(_, entry)| room.fit(self.share(entry))).collect()
     }
 
     /// The group's local alerts, and those that the asker lists.
     fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let group = Fingerprint(ask.group);
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);
-        let members = self.dispatcher.get().and_then(|dispatcher| dispatcher.members_of(route, group, key));
+        let members = self.dispatcher().and_then(|dispatcher| dispatcher.members_of(route, group, key));
         let mut entries = members.unwrap_or_default();
         if let message::Alerts::Listed(list) = &ask.alerts {
             let known = entries.len();

@@ -29,9 +29,11 @@ impl Finished {
     }
 
     pub fn forget(&self, fingerprints: &[Fingerprint]) {
-        let gone: HashSet<&Fingerprint> = fingerprints.iter().collect();
         let mut finished = self.0.lock();
-        finished.retain(|_, fingerprint| !gone.contains(fingerprint));
-        finished.shrink_to_fit();
+        if !finished.is_empty() {
+            let gone: HashSet<&Fingerprint> = fingerprints.iter().collect();
+            finished.retain(|_, fingerprint| !gone.contains(fingerprint));
+            finished.shrink_to_fit();
+        }
     }
 }

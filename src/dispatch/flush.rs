@@ -1,6 +1,6 @@
 //! The flush of a group: finds what is due, submits it for delivery, removes resolved alerts, and schedules the next flush.
 
-use std::{collections::HashSet, iter, sync::Arc};
+use std::{cell::LazyCell, collections::HashSet, iter, sync::Arc};
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -18,16 +18,13 @@ use super::{
     report::Reporter,
 };
 use crate::{
-    alert_store::Alerts,
+    alert_store::{Alerts, END_DUE_MAX},
     clock::{Clock, Time},
-    nflog::{AlertHash, LogEntry, LogKey, Nflog},
+    nflog::{AlertHash, LogEntry, LogKey, Nflog, PAST_KEPT},
     notify::due::{self, Fact, Flush},
     silence::Silences,
     trace::Span,
 };
-
-/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the memory.
-const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 
 /// A timer that fires earlier than this means that the wall clock was set back.
 const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
@@ -82,7 +79,7 @@ impl Flusher {
         let found = content::evaluate(state, &self.silences, doubts, now);
         self.reporter.evaluated(state, &found);
 
-        let candidates = self.candidates(group, state, &found.facts);
+        let candidates = self.candidates(group, state, &found);
         let Some(tick) = align_with_log(state, &candidates, now) else {
             self.schedule_next(group, state, now);
             return Vec::new();
@@ -127,13 +124,22 @@ impl Flusher {
     }
 
     /// Empty if all alerts are muted.
-    fn candidates(&self, group: &Group, state: &GroupState, facts: &[Fact]) -> Vec<Candidate> {
+    fn candidates(&self, group: &Group, state: &GroupState, found: &Evaluation) -> Vec<Candidate> {
+        let facts = &found.facts;
         if facts.iter().all(|fact| fact.muted) {
             return Vec::new();
         }
+        let members = LazyCell::new(|| facts.iter().map(|fact| fact.hash).collect::<HashSet<_>>());
         let candidate = |integration: &Arc<IntegrationInfo>| {
             let key = integration.log_key(&group.key);
-            Candidate { integration: integration.clone(), entry: self.nflog.entry(&key), key }
+            let mut entry = self.nflog.entry(&key);
+            // Routes with one name share the entry, so that this group has only some of its alerts.
+            if entry.as_ref().is_some_and(|entry| entry.histories().len() > facts.len() + PAST_KEPT)
+                && !state.route.shares_name
+            {
+                entry = self.nflog.forget_past(&key, found.now, |alert| members.contains(&alert));
+            }
+            Candidate { integration: integration.clone(), entry, key }
         };
         state.route.integrations.iter().map(candidate).collect()
     }

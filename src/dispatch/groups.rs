@@ -17,10 +17,14 @@ use crate::{
     alert::Fingerprint,
     clock::{Clock, Time, delta},
     metrics::Metrics,
+    shrink::shrink,
 };
 
 /// The route, and the fingerprint of the group labels.
 pub(super) type GroupId = (RouteIndex, Fingerprint);
+
+/// What a group takes beside its alerts: with its timer, its log entry, and a delivery and a claim while it is notified.
+const GROUP_BYTES: usize = 2048;
 
 pub(super) struct Groups {
     clock: Clock,
@@ -51,6 +55,10 @@ impl Groups {
     /// In no particular order.
     pub fn all(&self) -> Vec<Arc<Group>> {
         self.by_id.lock().values().cloned().collect()
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.by_id.lock().len() * GROUP_BYTES
     }
 
     /// Returns `false`, and changes nothing, if there is a group with this id already.
@@ -102,10 +110,7 @@ impl Groups {
 
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
-        let by_id = &mut *self.by_id.lock();
-        if by_id.capacity() > 4 * by_id.len().max(64) {
-            by_id.shrink_to(2 * by_id.len());
-        }
+        shrink!(*self.by_id.lock());
     }
 
     /// Sets `alertmanager_alerts`, once the start delay is over.

@@ -205,6 +205,18 @@ impl Dispatcher {
         }
     }
 
+    /// Takes alerts out of their groups that gave way in the store, whatever is due for them.
+    pub fn evict(&self, entries: &[Arc<Entry>]) {
+        self.0.placer.evict(&blocking::read(&self.0.epoch), entries);
+        self.0.change_count.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// What the groups take of the memory budget.
+    #[must_use]
+    pub fn groups_bytes(&self) -> usize {
+        self.0.groups.bytes()
+    }
+
     /// The inhibition rules in force, with the alerts that they know. Waits while a configuration is loaded.
     #[must_use]
     pub fn inhibitor(&self) -> Arc<Inhibitor> {

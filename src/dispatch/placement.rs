@@ -1,7 +1,7 @@
 //! Adds alerts to their groups: one by one as they arrive, and all at once at the start and at a reload.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap, HashSet},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -77,6 +77,20 @@ impl Placer {
             is_member.then_some((group, route))
         };
         epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes.iter().filter_map(holding).collect()
+    }
+
+    /// Removes these very entries. One that was posted again meanwhile is another, and stays.
+    pub fn evict(&self, epoch: &Epoch, entries: &[Arc<Entry>]) {
+        let gone: HashSet<*const Entry> = entries.iter().map(Arc::as_ptr).collect();
+        let groups = entries.iter().flat_map(|entry| self.groups_of(epoch, entry));
+        let groups: BTreeMap<u64, Arc<Group>> = groups.map(|(group, _)| (group.number, group)).collect();
+        for group in groups.values() {
+            let mut state = group.lock();
+            state.members.retain(|member| !gone.contains(&Arc::as_ptr(&member.entry)));
+            if state.members.is_empty() {
+                self.groups.remove(group, &mut state);
+            }
+        }
     }
 
     pub fn report_repost(&self, epoch: &Epoch, entry: &Entry) {

@@ -4,7 +4,7 @@ use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use tokio::{
-    sync::{Notify, watch},
+    sync::{Notify, Semaphore, SemaphorePermit, watch},
     time::{Instant, timeout_at},
 };
 
@@ -18,6 +18,7 @@ use super::{
     report::{self, Reporter},
 };
 use crate::{
+    alert_store::Alerts,
     clock::{Clock, Time},
     nflog::Nflog,
     notify::{FailureReason, NotifyError, Progress, Receipt, retry},
@@ -27,8 +28,14 @@ use crate::{
 /// the write.
 const SLOW_REQUEST: Duration = Duration::from_secs(1);
 
+/// Groups with more bytes of alerts share the room for messages.
+const LARGE_BYTES: usize = 1 << 20;
+
 pub(super) struct Sender {
     clock: Clock,
+    alerts: Arc<Alerts>,
+    /// In units of [`LARGE_BYTES`]: together, large messages in flight have no more alerts than the memory budget holds.
+    room: Semaphore,
     nflog: Arc<Nflog>,
     arbiter: Arbiter,
     deliveries: Arc<Deliveries>,
@@ -40,6 +47,8 @@ impl Sender {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
         Sender {
             clock: parts.clock.clone(),
+            alerts: parts.alerts.clone(),
+            room: Semaphore::new(room_units(&parts.alerts) as usize),
             nflog: parts.nflog.clone(),
             arbiter: Arbiter::new(parts, deliveries.clone()),
             deliveries,
@@ -69,7 +78,22 @@ impl Sender {
         let _ = self.abandon.subscribe().wait_for(|abandon| *abandon).await;
     }
 
+    /// Waits only if a group that fills much of the budget goes to several integrations.
+    async fn room_for(&self, target: &Target) -> Option<SemaphorePermit<'_>> {
+        if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
+            return None;
+        }
+        let bytes: usize = target.group.lock().members.iter().map(|member| member.entry.weight()).sum();
+        let units = u32::try_from(bytes / LARGE_BYTES).unwrap_or(u32::MAX).min(room_units(&self.alerts));
+        if units == 0 { None } else { self.room.acquire_many(units).await.ok() }
+    }
+
     async fn notify(&self, attempt: &mut Attempt) -> Outcome {
+        let waits_since = self.clock.monotonic();
+        let room = self.room_for(&attempt.target).await;
+        if room.is_some() && self.clock.monotonic() > waits_since + SLOW_REQUEST {
+            attempt.prepared = None;
+        }
         let (content, permit) = match self.arbiter.may_notify(attempt).await {
             Verdict::Go(content, permit) => (content, permit),
             Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
@@ -171,6 +195,10 @@ impl Sender {
             log_notes::write(&self.nflog, &target.key, &content.ends());
         }
     }
+}
+
+fn room_units(alerts: &Alerts) -> u32 {
+    u32::try_from(alerts.memory_max() / LARGE_BYTES).unwrap_or(u32::MAX).clamp(1, 1 << 20)
 }
 
 fn panicked() -> Outcome {

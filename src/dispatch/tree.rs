@@ -17,6 +17,7 @@ use crate::{
         matcher::{Matcher, Matchers},
     },
     config::model::Route,
+    shrink::shrink,
 };
 
 /// From this many children on, a node looks them up by value instead of trying each.
@@ -136,11 +137,7 @@ impl Router {
 
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
-        let mut known = self.lock();
-        if known.by_alert.capacity() > 4 * known.by_alert.len().max(64) {
-            let wanted = 2 * known.by_alert.len();
-            known.by_alert.shrink_to(wanted);
-        }
+        shrink!(self.lock().by_alert);
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {

@@ -129,6 +129,10 @@ metrics! { |options|
     cluster_enabled: IntGauge = gauge("Whether this node runs as part of a cluster.");
 
     // Alertmanager does not have the following.
+    alerts_memory_bytes: IntGauge = gauge("What alerts and their groups take of --alerts.max-memory.");
+    alerts_memory_limit_bytes: IntGauge = gauge("--alerts.max-memory; 0 means no limit.");
+    alerts_refused_total: IntCounter = counter("Posts of new firing alerts that were refused because --alerts.max-memory is full.");
+    alerts_evicted_total: IntCounter = counter("Alerts of the largest alertname that were dropped to make room for others.");
     /// 1 while writes to the durable store fail.
     store_degraded: IntGauge = gauge("1 while the durable store cannot be written, else 0.");
     store_write_errors_total: IntCounter = counter("Failed commits of the durable store.");

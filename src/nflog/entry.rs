@@ -180,7 +180,7 @@ impl History {
     }
 
     /// When the alert was last notified or missed.
-    fn last_noted(&self) -> Option<Time> {
+    pub(super) fn last_noted(&self) -> Option<Time> {
         self.last_notified().max(self.missed)
     }
 
@@ -398,6 +398,17 @@ impl LogEntry {
             history.last_noted().is_some_and(|noted| noted > horizon)
                 || (!matches!(history.last_status(), LastStatus::Resolved(_) | LastStatus::None) && alive(hash))
         })
+    }
+
+    pub(super) fn without(&self, alerts: &HashSet<AlertHash>) -> LogEntry {
+        let mut entry = self.clone();
+        entry.history.retain(|alert, _| !alerts.contains(&alert));
+        entry
+    }
+
+    /// Entries with at most `count` histories each, whose join is this one.
+    pub(super) fn parts(&self, count: usize) -> impl Iterator<Item = LogEntry> {
+        self.history.chunks(count).map(|history| LogEntry { history, memory: self.memory.clone(), ..*self })
     }
 
     /// Whether a clock that was far ahead wrote to it.

@@ -1,10 +1,11 @@
 //! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
-//! `entry` defines entries and their merge, `wire` their protobuf form. This file holds the entries, passes each change
+//! `entry` defines entries and their merge, `past` what they forget, `wire` their protobuf form. This file holds the entries, passes each change
 //! to storage and peers, and removes expired ones.
 
 mod entry;
 mod notified;
+mod past;
 mod wire;
 
 use std::{collections::HashMap, io, sync::Arc, time::Duration};
@@ -15,6 +16,7 @@ pub use entry::{
     AlertHash, Delivered, End, Fired, History, Known, LOWEST_PERIOD, LastStatus, ListedBatch, LogEntry, LogKey, Memory,
     MemoryValue, Note, Resolved, Writer,
 };
+pub use past::PAST_KEPT;
 use prost::Message;
 use wire::{MeshEntry, Read};
 use xxhash_rust::xxh64::xxh64;
@@ -25,12 +27,18 @@ use crate::{
     outbox::{Kind, Outbox},
     storage::{
         Changes, Durable, OpenError, Store, Table, Value,
-        snapshot::{self, SnapshotError},
+        snapshot::{self, SnapshotError, Stored},
     },
 };
 
 /// The snapshot file that Alertmanager reads and writes.
 const SNAPSHOT: &str = "nflog";
+
+/// An entry with more alerts travels in parts, each of at most 4 MiB.
+const PART_ALERTS_MAX: usize = 20_000;
+/// What an entry takes in memory, and each alert in it.
+const ENTRY_BYTES: usize = 600;
+const HISTORY_BYTES: usize = 64;
 
 /// Settings of the log.
 #[derive(Clone, Copy, Debug)]
@@ -52,9 +60,22 @@ pub enum LoadError {
     Snapshot { path: String, source: SnapshotError },
 }
 
+/// What all entries say about one alert.
+#[derive(Clone, Debug, Default)]
+pub struct Logged {
+    /// Some receiver may have it as firing.
+    pub is_open: bool,
+    /// Some receiver is still to get its firing.
+    pub is_missed: bool,
+    /// The newest resolution, of the receivers that last got one.
+    pub end: Option<Box<Resolved>>,
+}
+
 /// The log. Shared by reference; every method is short and never waits.
 pub struct Nflog {
     entries: Entries,
+    /// The newest notification of an entry that [`Nflog::shed`] has dropped.
+    shed_until: Mutex<Option<Time>>,
     config: NflogConfig,
     store: Store,
     outbox: Outbox,
@@ -74,35 +95,44 @@ impl Nflog {
         clock: Clock,
         metrics: Arc<Metrics>,
     ) -> Result<Arc<Self>, LoadError> {
-        let log = Arc::new(Nflog { entries: Entries::default(), config, store, outbox, clock, metrics });
-        log.load_store()?;
-        log.load_snapshot()?;
+        let log = Arc::new(Nflog {
+            entries: Entries::default(),
+            shed_until: Mutex::default(),
+            config,
+            store,
+            outbox,
+            clock,
+            metrics,
+        });
+        log.load_snapshot(&log.load_store()?)?;
         let source = Arc::downgrade(&log);
         log.store
             .set_source(Table::Log, Box::new(move || source.upgrade().map_or_else(Vec::new, |log| log.all_changes())));
         Ok(log)
     }
 
-    fn load_store(&self) -> Result<(), LoadError> {
-        let mut names = Names::default();
-        for (_, bytes) in self.store.load(Table::Log)? {
-            let message = MeshEntry::decode(&*bytes).map_err(|error| self.store.damaged(&error))?;
+    fn load_store(&self) -> Result<Stored, LoadError> {
+        let (mut names, mut stored) = (Names::default(), Stored::default());
+        self.store.load_each(Table::Log, &mut |_, bytes| {
+            let message = MeshEntry::decode(bytes).map_err(|error| self.store.damaged(&error))?;
             let (key, read) = wire::read(message).map_err(|error| self.store.damaged(&error))?;
             let entry = understand(read, None);
             self.hold(&key, &entry);
             self.entries.near(&key).insert(names.share(key), Arc::new(entry));
-        }
-        Ok(())
+            stored.add(bytes);
+            Ok(())
+        })?;
+        Ok(stored)
     }
 
-    fn load_snapshot(&self) -> Result<(), LoadError> {
+    fn load_snapshot(&self, stored: &Stored) -> Result<(), LoadError> {
         let path = self.store.disk().path_of(SNAPSHOT);
         let file = self.store.disk().read(SNAPSHOT);
         let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
         let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
         let mut names = Names::default();
         let mut changes = Vec::new();
-        for message in snapshot::decode::<MeshEntry>(&bytes).map_err(damaged)? {
+        for message in snapshot::decode_new::<MeshEntry>(&bytes, stored).map_err(damaged)? {
             let (key, read) = wire::read(message).map_err(damaged)?;
             let mut entries = self.entries.near(&key);
             let before = entries.get(&key);
@@ -171,11 +201,28 @@ impl Nflog {
         }
     }
 
+    /// Drops the alerts from an entry that have left its group, but for the newest. Every node does that for itself, and
+    /// the disk gets it with the next change. Returns the entry.
+    pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
+        let mut entries = self.entries.near(key);
+        let entry = entries.get_mut(key)?;
+        if let Some(smaller) = entry.without_past(now, is_member) {
+            self.hold(key, &smaller);
+            *entry = Arc::new(smaller);
+        }
+        Some(Arc::clone(entry))
+    }
+
     /// Stores a changed entry, and queues it for disk and peers.
     fn put(&self, entries: &mut Part, key: &LogKey, entry: LogEntry) -> (Arc<LogEntry>, Durable) {
         let entry = Arc::new(entry);
         let (store_key, value) = change(key, &entry);
-        if let Value::Bytes(bytes) = &value {
+        if !Nflog::is_one_record(&entry) {
+            for (number, part) in entry.parts(PART_ALERTS_MAX).enumerate() {
+                let name = [&store_key, &number.to_be_bytes()[..]].concat();
+                self.outbox.push(Kind::Log, &name, || Nflog::encode(key, &part));
+            }
+        } else if let Value::Bytes(bytes) = &value {
             self.outbox.push(Kind::Log, &store_key, || bytes.to_vec());
         }
         self.hold(key, &entry);
@@ -200,12 +247,16 @@ impl Nflog {
         // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
+        let is_dropped =
+            joined.expires_at <= now || (Some(joined.notified_at) <= *self.shed_until.lock() && !joined.is_open());
         // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at worst.
-        if joined.is_from_the_future(now) || (before.is_none() && joined.expires_at <= now) {
+        if joined.is_from_the_future(now) || (before.is_none() && is_dropped) {
             return Ok(None);
         }
         if let Some(before) = before {
+            let theirs = joined.clone();
             joined.join(before);
+            joined.decline_past(before, &theirs, now);
             if joined == **before {
                 return Ok(None);
             }
@@ -223,6 +274,21 @@ impl Nflog {
     #[must_use]
     pub fn encode(key: &LogKey, entry: &LogEntry) -> Vec<u8> {
         wire::message(key, entry).encode_to_vec()
+    }
+
+    /// Whether [`Nflog::encode`] is small enough to be sent.
+    #[must_use]
+    pub fn is_one_record(entry: &LogEntry) -> bool {
+        entry.histories().len() <= PART_ALERTS_MAX
+    }
+
+    /// The records of an entry of any size.
+    #[must_use]
+    pub fn encode_in_parts(key: &LogKey, entry: &LogEntry) -> Vec<Vec<u8>> {
+        if Nflog::is_one_record(entry) {
+            return vec![Nflog::encode(key, entry)];
+        }
+        entry.parts(PART_ALERTS_MAX).map(|part| Nflog::encode(key, &part)).collect()
     }
 
     /// A record without the histories of alerts that were notified as resolved long before its last notification.
@@ -256,21 +322,59 @@ impl Nflog {
         self.len() == 0
     }
 
-    /// The newest resolution of each alert that some receiver last got as resolved.
+    /// What the receivers know of each alert, and what they are still to get.
     #[must_use]
-    pub fn notified_ends(&self) -> HashMap<AlertHash, Resolved> {
-        let mut ends: HashMap<AlertHash, Resolved> = HashMap::new();
+    pub fn by_alert(&self) -> HashMap<AlertHash, Logged> {
+        let mut alerts: HashMap<AlertHash, Logged> = HashMap::new();
         for (_, entry) in self.all() {
             for (hash, history) in entry.histories() {
-                if let LastStatus::Resolved(end) = history.last_status() {
-                    let newest = ends.entry(hash).or_insert(*end);
-                    if (newest.period, newest.done) < (end.period, end.done) {
-                        *newest = *end;
+                let logged = alerts.entry(hash).or_default();
+                logged.is_missed |= history.undelivered_since().is_some();
+                match history.last_status() {
+                    LastStatus::Fired(_) | LastStatus::Unsure => logged.is_open = true,
+                    LastStatus::Resolved(end) => {
+                        if logged
+                            .end
+                            .as_ref()
+                            .is_none_or(|newest| (newest.period, newest.done) < (end.period, end.done))
+                        {
+                            logged.end = Some(Box::new(*end));
+                        }
                     }
+                    LastStatus::None => {}
                 }
             }
         }
-        ends
+        alerts
+    }
+
+    /// About what the entries take in memory.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.entries.parts().map(|part| part.iter().map(|(key, entry)| bytes_of(key, entry)).sum::<usize>()).sum()
+    }
+
+    /// Drops the oldest entries none of whose alerts is `alive`, until those that are left take at most `bytes_max`.
+    pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
+        let mut past = self.all();
+        past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
+        past.sort_unstable_by(|(key, entry), (other_key, other)| {
+            (other.notified_at, other_key).cmp(&(entry.notified_at, key))
+        });
+        let mut bytes = 0;
+        for (key, entry) in past {
+            bytes += bytes_of(&key, &entry);
+            let mut entries = self.entries.near(&key);
+            if bytes > bytes_max && entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &entry)) {
+                entries.remove(&key);
+                self.outbox.hold(Kind::Log, || (wire::store_key(&key), 0), Time::UNIX_EPOCH);
+                self.store.write_unwatched(Table::Log, vec![(wire::store_key(&key), Value::Deleted)]);
+                let mut until = self.shed_until.lock();
+                *until = until.max(Some(entry.notified_at));
+                self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
+            }
+        }
+        self.entries.shrink();
     }
 
     /// Removes expired entries and writes the snapshot file. Blocks on the disk.
@@ -318,6 +422,7 @@ impl Nflog {
             // Queued under the lock, so that a later notification is written later.
             self.store.write_unwatched(Table::Log, std::mem::take(&mut changes));
         }
+        self.entries.shrink();
     }
 
     fn write_snapshot(&self) -> io::Result<()> {
@@ -325,7 +430,9 @@ impl Nflog {
         let entries = self.all();
         let mut buffer = Vec::new();
         let size = self.store.disk().replace(SNAPSHOT, &mut |out| {
-            entries.iter().try_for_each(|(key, entry)| snapshot::encode(&wire::message(key, entry), &mut buffer, out))
+            entries.iter().try_for_each(|(key, entry)| {
+                snapshot::encode(&wire::message(key, entry).fitting_snapshot(), &mut buffer, out)
+            })
         })?;
         self.metrics.nflog_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
         self.metrics.nflog_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
@@ -355,6 +462,13 @@ impl Entries {
         self.0.iter().map(Self::lock)
     }
 
+    /// Frees the capacity that a storm has left behind.
+    fn shrink(&self) {
+        for mut part in self.parts().filter(|part| part.capacity() > 4 * part.len().max(16)) {
+            part.shrink_to_fit();
+        }
+    }
+
     fn lock(part: &Mutex<Part>) -> MutexGuard<'_, Part> {
         part.lock()
     }
@@ -367,7 +481,11 @@ fn kept(entry: &LogEntry, now: Time, retention: Duration, alive: &dyn Fn(AlertHa
     }
     let mut kept = entry.clone();
     kept.trim(now, retention, alive);
-    Some(kept)
+    Some(kept.without_past(now, alive).unwrap_or(kept))
+}
+
+fn bytes_of(key: &LogKey, entry: &LogEntry) -> usize {
+    ENTRY_BYTES + key.group_key.len() + entry.histories().len() * HISTORY_BYTES
 }
 
 fn understand(read: Read, before: Option<&LogEntry>) -> LogEntry {

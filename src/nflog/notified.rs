@@ -25,6 +25,10 @@ impl Histories {
         self.0.len()
     }
 
+    pub fn chunks(&self, count: usize) -> impl Iterator<Item = Histories> {
+        self.0.chunks(count).map(|part| Histories(part.to_vec()))
+    }
+
     /// Keeps what `keep` accepts; returns whether anything went.
     pub fn retain(&mut self, keep: impl Fn(AlertHash, &History) -> bool) -> bool {
         let before = self.0.len();

@@ -336,6 +336,51 @@ mod on_a_store {
         Nflog::open(config, store, Outbox::none(), Clock::simulated(at(1000)), metrics())
     }
 
+    /// One notification at `done` of the alerts with these hashes.
+    fn of_many(done: i64, hashes: std::ops::Range<u64>, fires: bool) -> Delivered {
+        let each = hashes.map(|hash| delivered(at(done), hash.wrapping_mul(0x9E37_79B9_7F4A_7C15), fires));
+        let (firing, resolved): (Vec<_>, Vec<_>) = each.map(|one| (one.firing, one.resolved)).unzip();
+        Delivered { firing: firing.concat(), resolved: resolved.concat(), ..delivered(at(done), 0, fires) }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn past_alerts_are_forgotten_and_a_peer_does_not_bring_them_back() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        drop(log.record(&key(), &of_many(0, 0..2000, false)));
+        let (whole, _) = log.record(&key(), &of_many(60, 2000..2100, true));
+        let size_at = |now| log.forget_past(&key(), at(now), |_| false).unwrap().histories().len();
+        assert_eq!((size_at(70), size_at(1000)), (100 + 512, 100 + PAST_KEPT), "what fired last stays");
+        assert_eq!(log.merge(&Nflog::encode(&key(), &whole)).unwrap(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_entry_of_any_size_reaches_peers_and_lets_alertmanager_start() {
+        let (disk, peer) = (MemoryDisk::new(), open(&MemoryDisk::new()).unwrap());
+        let log = open(&disk).unwrap();
+        let (entry, _) = log.record(&key(), &of_many(900, 0..80_000, true));
+        let parts = Nflog::encode_in_parts(&key(), &entry);
+        assert!(parts.len() == 4 && parts.iter().all(|part| part.len() < snapshot::RECORD_BYTES_MAX));
+        parts.iter().for_each(|part| drop(peer.merge(part).unwrap()));
+        assert!(peer.peek(&key()) == Some(entry));
+
+        log.maintain(at(1000), &|_| true).unwrap();
+        let file = crate::storage::SmallFiles::read(&disk, SNAPSHOT).unwrap().unwrap();
+        assert!(file.len() < snapshot::RECORD_BYTES_MAX);
+        let message = snapshot::decode::<MeshEntry>(&file).unwrap().remove(0).unmarked();
+        assert!(matches!(wire::read(message).unwrap().1, Read::Alertmanager(batch) if batch.firing.len() == 80_000));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_oldest_entries_without_alerts_are_shed() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        let key_of = |index| LogKey { index, ..key() };
+        let record = |index: u32| log.record(&key_of(index), &delivered(at(index.into()), index.into(), false)).0;
+        let entries: Vec<_> = (0..10).map(record).collect();
+        log.shed(log.bytes() * 3 / 10, &|alert| alert == AlertHash(0));
+        assert_eq!(log.merge(&Nflog::encode(&key_of(5), &entries[5])).unwrap(), None);
+        assert_eq!((0..10).filter(|index| log.peek(&key_of(*index)).is_some()).collect::<Vec<_>>(), [0, 7, 8, 9]);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn what_was_notified_survives_a_loss_of_power() {
         let disk = MemoryDisk::new();

@@ -16,13 +16,18 @@ use super::{
 use crate::{
     clock::Time,
     storage::{
-        snapshot::SnapshotError,
+        snapshot::{RECORD_BYTES_MAX, SnapshotError},
         timestamp::{from_time, to_time},
     },
 };
 
 /// With the default `resolve_timeout`, a firing copy that missed a resolution has expired after this long.
 const RECENT_RESOLUTION: TimeDelta = TimeDelta::minutes(5);
+
+/// Room for the small fields of a record.
+const SPARE_BYTES: usize = 64 << 10;
+/// An alert's hash as a varint.
+const HASH_BYTES_MAX: usize = 10;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct MeshEntry {
@@ -307,6 +312,18 @@ fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
 }
 
 impl MeshEntry {
+    /// For the snapshot file, on which Alertmanager has to start. The store has what is left out.
+    pub fn fitting_snapshot(mut self) -> Self {
+        let is_too_large = prost::Message::encoded_len(&self) > RECORD_BYTES_MAX;
+        if let Some(entry) = self.entry.as_mut().filter(|_| is_too_large) {
+            entry.history.clear();
+            let room = RECORD_BYTES_MAX.saturating_sub(entry.group_key.len() + SPARE_BYTES) / HASH_BYTES_MAX;
+            entry.firing_alerts.truncate(room);
+            entry.resolved_alerts.truncate(room - entry.firing_alerts.len());
+        }
+        self
+    }
+
     /// See [`Nflog::without_old_resolutions`](super::Nflog::without_old_resolutions).
     pub fn without_old_resolutions(mut self) -> Option<Self> {
         let entry = self.entry.as_mut()?;

@@ -122,7 +122,7 @@ impl Sweeper {
         }
         drop(state);
         if !unsaved.is_empty() {
-            api.records.persist_changes(&unsaved);
+            api.intake.keeper.persist_changes(&unsaved);
         }
         if !posts.is_empty() {
             api.ingest(&posts, now);

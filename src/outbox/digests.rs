@@ -160,7 +160,11 @@ mod tests {
 
     fn alerts() -> Alerts {
         Alerts::new(
-            AlertsConfig { per_alertname_limit: 0, retention: std::time::Duration::from_secs(3600) },
+            AlertsConfig {
+                per_alertname_limit: 0,
+                memory_max: usize::MAX,
+                retention: std::time::Duration::from_secs(3600),
+            },
             &crate::clock::Clock::system(),
         )
     }

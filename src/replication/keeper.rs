@@ -6,20 +6,26 @@
 //! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
 //! pages. With fingerprints as keys it would touch one page for each alert.
 
-use std::sync::{Arc, Weak};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 
 use super::decode_alert;
 use crate::{
     alert::{Alert, Change, Entry, Fingerprint, FingerprintMap},
-    alert_store::{Alerts, GRACE_MAX},
-    clock::Time,
-    nflog::{AlertHash, Nflog},
+    alert_store::{Alerts, END_DUE_MAX, GRACE_MAX, copies_fire_until},
+    clock::{Time, delta},
+    nflog::{AlertHash, Logged, Nflog},
     outbox::Outbox,
+    shrink::shrink,
     storage::{OpenError, Record, SmallFiles, Store, Table, Value},
 };
 
+/// All alerts are written so often, so that a start can tell an end that is long past from one that is only stale.
+pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
 /// When expired alerts last got a grace period, in seconds since 1970.
 const GRACE_FILE: &str = "carillon.grace";
 
@@ -56,20 +62,30 @@ pub struct AlertKeeper {
 }
 
 impl AlertKeeper {
-    /// For the alerts of this store. Call [`AlertKeeper::restore`] before anything is written.
-    #[must_use]
-    pub fn new(store: Store, outbox: Outbox, alerts: &Arc<Alerts>) -> Self {
-        let numbers = Arc::new(Mutex::new(Keys::default()));
-        let (source, source_numbers) = (Arc::downgrade(alerts), Arc::clone(&numbers));
-        store.set_source(
+    /// Puts the alerts on disk into the store, as far as they still matter and there is room, and deletes the others.
+    ///
+    /// # Errors
+    /// When the file is damaged. A single record that cannot be read is left out and logged.
+    pub fn open(
+        store: Store,
+        outbox: Outbox,
+        alerts: &Arc<Alerts>,
+        nflog: &Nflog,
+        now: Time,
+    ) -> Result<Self, OpenError> {
+        let keeper = AlertKeeper { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
+        keeper.restore(alerts, nflog, now)?;
+        // Only now: a damaged file is rebuilt as soon as every table has a source.
+        let (source, numbers) = (Arc::downgrade(alerts), Arc::clone(&keeper.numbers));
+        keeper.store.set_source(
             Table::Alerts,
             Box::new(move || {
                 let entries = source.upgrade().map_or_else(Vec::new, |alerts| alerts.snapshot());
-                let mut keys = source_numbers.lock();
+                let mut keys = numbers.lock();
                 entries.iter().map(|entry| keys.record(entry)).collect()
             }),
         );
-        AlertKeeper { store, outbox, numbers, alerts: Arc::downgrade(alerts) }
+        Ok(keeper)
     }
 
     pub(super) fn outbox(&self) -> &Outbox {
@@ -94,7 +110,7 @@ impl AlertKeeper {
         }
     }
 
-    /// Writes all entries before a clean stop, so that the next start has their current ends.
+    /// Writes all entries, so that the next start has their current ends.
     pub fn persist_all(&self, entries: &[Arc<Entry>]) {
         self.write(entries.iter());
     }
@@ -123,35 +139,70 @@ impl AlertKeeper {
         }
     }
 
-    /// Puts the alerts on disk into the store.
-    ///
-    /// # Errors
-    /// When the file is damaged. A single record that cannot be read is left out and logged.
-    pub fn restore(&self, alerts: &Alerts, nflog: &Nflog, files: &dyn SmallFiles, now: Time) -> Result<(), OpenError> {
-        let (ends, mut from) = (nflog.notified_ends(), None);
-        alerts.restore(self.load()?, now, |expired| {
-            let is_notified = ends.get(&AlertHash::of(&expired.labels)).is_some_and(|end| end.is_end_of(expired));
-            (!is_notified).then(|| *from.get_or_insert_with(|| grace_begins(files, now)))
-        });
-        Ok(())
+    /// Has the file made smaller if most of it is free.
+    pub fn shrink(&self) {
+        shrink!(self.numbers.lock().by_alert);
+        self.store.shrink();
     }
 
-    fn load(&self) -> Result<Vec<Alert>, OpenError> {
-        let mut alerts = Vec::new();
-        let mut keys = self.numbers.lock();
-        for (key, bytes) in self.store.load(Table::Alerts)? {
-            let number = key.as_slice().try_into().map_or(0, u64::from_be_bytes);
+    fn restore(&self, alerts: &Alerts, nflog: &Nflog, now: Time) -> Result<(), OpenError> {
+        let (log, mut from, mut keys) = (nflog.by_alert(), None, Keys::default());
+        let (mut dropped, mut left_out) = (Vec::new(), 0);
+        self.store.load_each(Table::Alerts, &mut |stored_key, bytes| {
+            let number = stored_key.try_into().map_or(0, u64::from_be_bytes);
+            // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one then.
+            let is_own = number > keys.last;
             keys.last = keys.last.max(number);
-            match decode_alert(&bytes) {
-                Ok(alert) => {
-                    keys.by_alert.insert(alert.fingerprint(), number);
-                    alerts.push(alert);
-                }
-                Err(error) => tracing::error!(%error, "skipping an unreadable alert on disk"),
+            let Ok(alert) = decode_alert(bytes)
+                .inspect_err(|error| tracing::error!(%error, "skipping an unreadable alert on disk"))
+            else {
+                return Ok(());
+            };
+            let logged = alert.resolved_at(now).then(|| log.get(&AlertHash::of(&alert.labels))).flatten();
+            let is_notified = || logged.and_then(|logged| logged.end.as_ref()).is_some_and(|end| end.is_end_of(&alert));
+            let grace =
+                || (!is_notified()).then(|| *from.get_or_insert_with(|| grace_begins(&**self.store.disk(), now)));
+            if is_long_over(&alert, logged, now) {
+                dropped.push(number);
+            } else if alerts.restore(&alert, now, grace) {
+                keys.by_alert.extend(is_own.then(|| (alert.fingerprint(), number)));
+            } else {
+                dropped.push(number);
+                left_out += 1;
             }
+            // Those that gave way are freed at once.
+            for entry in alerts.take_evicted(0, now) {
+                dropped.extend(keys.by_alert.remove(&entry.fingerprint()));
+                left_out += 1;
+            }
+            Ok(())
+        })?;
+        *self.numbers.lock() = keys;
+        if left_out > 0 {
+            tracing::warn!(
+                alerts = left_out,
+                "alerts on disk are left out, because --alerts.max-memory has no room for them"
+            );
         }
-        Ok(alerts)
+        if !dropped.is_empty() {
+            self.store.write_unwatched(
+                Table::Alerts,
+                dropped.into_iter().map(|number| (key(number), Value::Deleted)).collect(),
+            );
+            self.store.shrink();
+        }
+        Ok(())
     }
+}
+
+/// Whether a stored alert has ended long ago, and neither a receiver nor a peer's copy waits for that.
+fn is_long_over(alert: &Alert, logged: Option<&Logged>, now: Time) -> bool {
+    let Some(end) = alert.ends_at else { return false };
+    let kept_for =
+        if logged.is_some_and(|logged| logged.is_missed) { END_DUE_MAX } else { delta(2 * STORED_END_AGE_MAX) };
+    now - end.max(alert.updated_at) > kept_for
+        && !logged.is_some_and(|logged| logged.is_open)
+        && copies_fire_until(alert) <= Some(now)
 }
 
 /// From when the grace period of expired alerts counts. In a restart loop that stays the first start, or dead sources would
@@ -191,16 +242,19 @@ mod tests {
     }
 
     fn start(disk: &MemoryDisk, now: i64) -> Node {
+        start_within(usize::MAX, disk, now)
+    }
+
+    fn start_within(memory_max: usize, disk: &MemoryDisk, now: i64) -> Node {
         let metrics: Arc<Metrics> = testing::metrics();
         let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task).unwrap();
         let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
         let nflog = Nflog::open(config, store.clone(), Outbox::none(), Clock::simulated(at(now)), metrics).unwrap();
         let alerts = Arc::new(Alerts::new(
-            AlertsConfig { per_alertname_limit: 0, retention: RETENTION },
+            AlertsConfig { per_alertname_limit: 0, memory_max, retention: RETENTION },
             &Clock::simulated(at(now)),
         ));
-        let keeper = AlertKeeper::new(store.clone(), Outbox::none(), &alerts);
-        keeper.restore(&alerts, &nflog, disk, at(now)).unwrap();
+        let keeper = AlertKeeper::open(store.clone(), Outbox::none(), &alerts, &nflog, at(now)).unwrap();
         Node { store, nflog, alerts, keeper }
     }
 
@@ -242,6 +296,24 @@ mod tests {
         node.store.flush().await.unwrap();
         drop(node);
         assert_eq!(start(&disk, 30).states(30).len(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_start_drops_what_expired_long_ago_and_what_has_no_room() {
+        let (disk, day) = (MemoryDisk::new(), 86_400);
+        let node = start(&disk, 10);
+        node.insert(&alert("expired", 1000));
+        for instance in 0..100 {
+            let labels = [("alertname", "storm".to_owned()), ("instance", instance.to_string())].into_iter().collect();
+            node.insert(&Alert { labels, ..alert("", 2 * day) });
+        }
+        node.insert(&alert("last", 2 * day));
+        node.store.flush().await.unwrap();
+        let node = start_within(10_000, &disk, day);
+        let states = node.states(day);
+        assert!(states[0].0 == "last" && (10..20).contains(&states.len()), "{states:?}");
+        node.store.flush().await.unwrap();
+        assert_eq!(node.store.load(Table::Alerts).unwrap().len(), states.len());
     }
 
     /// Logs a notification at 60 that the alert's first period expired at 50.

@@ -15,7 +15,7 @@ use std::sync::{
 
 use bytes::Bytes;
 
-pub use keeper::AlertKeeper;
+pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
 pub use wire::{decode_alert, encode_alert};
 use wire::{decode_shared, encode_shared};
 
@@ -23,12 +23,16 @@ use crate::{
     alert::{Change, Entry, Fingerprint},
     alert_store::Alerts,
     clock::{self, Time},
-    cluster::Digest,
+    cluster::{Digest, Missing},
     nflog::{LogKey, Nflog},
     outbox::{Kind, shared_until},
     silence::Silences,
     storage::snapshot::SnapshotError,
 };
+
+/// The annotations of an alert that peers get whole, and beyond that each value that they get.
+const SHARED_BYTES_MAX: usize = 4 << 20;
+const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
 
 /// The effect of merging a peer's record.
 #[derive(Clone, Debug)]
@@ -39,7 +43,7 @@ pub enum Merged {
     Silence,
     /// The log entry with this key changed.
     Log(LogKey),
-    /// An alert changed: inhibitor and dispatcher have to observe it.
+    /// An alert changed: it has to pass the intake.
     Alert(Arc<Entry>, Change),
     /// An unknown alert of a node with another configuration, where the same receiver may be somebody else. It is not taken.
     Foreign,
@@ -56,7 +60,7 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Merges a peer's record and persists any change. The record is not forwarded: its sender delivers it to all
+    /// Merges a peer's record. The record is not forwarded: its sender delivers it to all
     /// peers.
     ///
     /// # Errors
@@ -78,17 +82,23 @@ impl Replica {
                 if !is_known && ![0, self.config_hash.load(Ordering::Relaxed)].contains(&config_hash) {
                     return Ok(Merged::Foreign);
                 }
-                let Some((entry, change)) = self.alerts.insert(&alert, now) else { return Ok(Merged::Known) };
-                self.keeper.persist_merged(&entry, change);
-                Ok(Merged::Alert(entry, change))
+                Ok(self
+                    .alerts
+                    .insert(&alert, now)
+                    .map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change)))
             }
         }
     }
 
-    /// The record of an alert, for peers.
+    /// The record of an alert, for peers. They get one that is too large without its long annotations.
     #[must_use]
     pub fn share(&self, entry: &Entry) -> Vec<u8> {
-        encode_shared(&entry.alert(), self.config_hash.load(Ordering::Relaxed))
+        let mut alert = entry.alert();
+        if alert.annotations.size() > SHARED_BYTES_MAX {
+            alert.annotations =
+                alert.annotations.iter().filter(|(_, value)| value.len() <= SHARED_VALUE_BYTES_MAX).collect();
+        }
+        encode_shared(&alert, self.config_hash.load(Ordering::Relaxed))
     }
 
     /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
@@ -101,27 +111,29 @@ impl Replica {
         }
     }
 
-    /// The records of a kind that the holder of `theirs` lacks, or may lack.
+    /// The records of a kind that the holder of `theirs` lacks, or may lack. Each is encoded when it is taken.
     #[must_use]
-    pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time) -> Vec<Bytes> {
+    pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time) -> Missing<'_> {
         match kind {
             Kind::Silence => {
-                let differs = self.digest(kind, now).differs_from(theirs);
-                let silences = self.silences.all().into_iter().filter(|silence| silence.expires_at > now);
-                let differing = silences.filter(|silence| differs(Digest::hash(silence.id.as_str().as_bytes())));
-                differing.map(|silence| Silences::encode(&silence).into()).collect()
+                let (differs, mut silences) = (self.digest(kind, now).differs_from(theirs), self.silences.all());
+                silences.retain(|silence| {
+                    silence.expires_at > now && differs(Digest::hash(silence.id.as_str().as_bytes()))
+                });
+                Box::new(silences.into_iter().map(|silence| Silences::encode(&silence).into()))
             }
             Kind::Log => {
-                let differs = self.digest(kind, now).differs_from(theirs);
-                let entries = self.nflog.all().into_iter().filter(|(_, entry)| entry.expires_at > now);
-                let differing = entries.filter(|(key, _)| differs(Digest::hash(&Nflog::record_key(key))));
-                differing.map(|(key, entry)| Nflog::encode(&key, &entry).into()).collect()
+                let (differs, mut entries) = (self.digest(kind, now).differs_from(theirs), self.nflog.all());
+                entries.retain(|(key, entry)| entry.expires_at > now && differs(Digest::hash(&Nflog::record_key(key))));
+                Box::new(
+                    entries.into_iter().flat_map(|(key, entry)| Nflog::encode_in_parts(&key, &entry)).map(Bytes::from),
+                )
             }
             Kind::Alert => {
-                let Some(held) = self.keeper.outbox().held() else { return Vec::new() };
-                let lacking = held.alerts_lacking(&self.alerts, now, theirs);
+                let held = self.keeper.outbox().held();
+                let lacking = held.map(|held| held.alerts_lacking(&self.alerts, now, theirs)).unwrap_or_default();
                 let entries = lacking.into_iter().filter_map(|key| self.alerts.get(Fingerprint(key)));
-                entries.map(|entry| self.share(&entry).into()).collect()
+                Box::new(entries.map(|entry| self.share(&entry).into()))
             }
         }
     }

@@ -44,6 +44,12 @@ pub(super) const FLAGS: &[Flag] = &[
     flag("log.silences", Bool("no-log.silences"), "", "Log each change of a silence."),
     flag("alerts.gc-interval", Duration, "30m", "Time between removals of resolved alerts."),
     flag("alerts.per-alertname-limit", Number, "0", "Limit of alerts of one alertname; 0 or less: none."),
+    flag(
+        "alerts.max-memory",
+        Text,
+        "",
+        "Memory for alerts and their groups, such as 512MB; beyond it the alertname that takes the most gives way. By default a quarter of the cgroup's limit or of the machine; 0: no limit.",
+    ),
     flag("dispatch.maintenance-interval", Duration, "30s", "Time between releases of unused dispatcher memory."),
     flag(
         "dispatch.start-delay",
@@ -79,6 +85,12 @@ pub(super) const FLAGS: &[Flag] = &[
         Number,
         "0",
         "Limit of GET requests under way; 0 or less: the number of CPUs, at least 8.",
+    ),
+    flag(
+        "web.max-request-size",
+        Text,
+        "",
+        "Limit of the body of one API request. By default half of --alerts.max-memory, from 32MB to 256MB; 0: no limit.",
     ),
     flag("web.timeout", Duration, "0", "Limit of the time for one request; 0 or less: none."),
     flag(

@@ -47,6 +47,8 @@ pub struct Options {
     pub alerts_gc_interval: Duration,
     /// 0: no limit.
     pub per_alertname_limit: usize,
+    /// In bytes; 0: no limit. `None`: a share of what is available.
+    pub alerts_memory_max: Option<u64>,
     pub dispatch_maintenance_interval: Duration,
     pub dispatch_start_delay: Duration,
     pub decisions: DecisionsConfig,
@@ -73,6 +75,8 @@ pub struct WebOptions {
     pub cors_origin: Option<Anchored>,
     /// 0: the number of CPUs, at least 8.
     pub get_concurrency: usize,
+    /// 0: no limit. `None`: it follows from the memory for alerts.
+    pub body_bytes_max: Option<u64>,
     /// Zero: no limit.
     pub timeout: Duration,
 }
@@ -274,18 +278,18 @@ pub struct ShownFlag {
     pub is_default: bool,
 }
 
-/// A smaller decision log would hold too little to be useful.
-const DECISIONS_BYTES_MIN: u64 = 1 << 20;
+/// A smaller size is more likely a forgotten unit than a wish.
+const BYTES_MIN: u64 = 1 << 20;
 
-/// `64MB`, `64MiB` (the same, since units are powers of 1024) or a plain number.
+/// `64MB`, `64MiB`, `64Mi` (the same, since units are powers of 1024) or a plain number.
 fn parse_bytes(text: &str) -> Option<u64> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let shift = match text.get(digits.len()..)? {
         "" | "B" => 0,
-        "KB" | "KiB" => 10,
-        "MB" | "MiB" => 20,
-        "GB" | "GiB" => 30,
-        "TB" | "TiB" => 40,
+        "KB" | "KiB" | "Ki" => 10,
+        "MB" | "MiB" | "Mi" => 20,
+        "GB" | "GiB" | "Gi" => 30,
+        "TB" | "TiB" | "Ti" => 40,
         _ => return None,
     };
     digits.parse::<u64>().ok()?.checked_mul(1 << shift)
@@ -359,15 +363,20 @@ impl Values<'_> {
         Ok(duration)
     }
 
-    /// A number of bytes, with or without a unit: 0, or at least `min`.
-    fn bytes(&self, name: &str, min: u64) -> Result<u64, CliError> {
+    /// A number of bytes, with or without a unit: 0, or at least [`BYTES_MIN`].
+    fn bytes(&self, name: &str) -> Result<u64, CliError> {
         let text = self.text(name);
         let bytes = parse_bytes(&text)
             .ok_or_else(|| CliError(format!("--{name}: {text:?} is no size like 64MB or 1000000")))?;
-        if bytes > 0 && bytes < min {
-            return Err(CliError(format!("--{name} must be 0 or at least {}MB", min >> 20)));
+        if bytes > 0 && bytes < BYTES_MIN {
+            return Err(CliError(format!("--{name} must be 0 or at least {}MB", BYTES_MIN >> 20)));
         }
         Ok(bytes)
+    }
+
+    /// `None` if the value is empty.
+    fn optional_bytes(&self, name: &str) -> Result<Option<u64>, CliError> {
+        self.optional(name).map(|_| self.bytes(name)).transpose()
     }
 
     /// A count where 0 means "no limit", as does a negative number. A fraction is cut off, as in Alertmanager.
@@ -413,10 +422,11 @@ impl Options {
             log_silences: values.bool("log.silences"),
             alerts_gc_interval: values.positive("alerts.gc-interval")?,
             per_alertname_limit: values.limit("alerts.per-alertname-limit")?,
+            alerts_memory_max: values.optional_bytes("alerts.max-memory")?,
             dispatch_maintenance_interval: values.positive("dispatch.maintenance-interval")?,
             dispatch_start_delay: values.duration("dispatch.start-delay")?,
             decisions: DecisionsConfig {
-                bytes_max: values.bytes("decisions.max-size", DECISIONS_BYTES_MIN)?,
+                bytes_max: values.bytes("decisions.max-size")?,
                 age_max: values.duration("decisions.max-age")?,
             },
             web: WebOptions {
@@ -428,6 +438,7 @@ impl Options {
                 route_prefix: values.optional("web.route-prefix"),
                 cors_origin: values.regex("web.cors.origin")?,
                 get_concurrency: values.limit("web.get-concurrency")?,
+                body_bytes_max: values.optional_bytes("web.max-request-size")?,
                 timeout: values.duration("web.timeout")?,
             },
             cluster: ClusterOptions::from_matches(values)?,

@@ -48,7 +48,7 @@ use crate::{
     random::Random,
     storage::{
         Changes, Durable, OpenError, Store, Table, Value, WriteError,
-        snapshot::{self, SnapshotError},
+        snapshot::{self, SnapshotError, Stored},
     },
 };
 
@@ -195,8 +195,7 @@ impl Silences {
             random,
             metrics,
         });
-        silences.load_store()?;
-        silences.load_snapshot()?;
+        silences.load_snapshot(&silences.load_store()?)?;
         silences.note_sizes(&silences.ledger());
         let source = Arc::downgrade(&silences);
         silences.store.set_source(
@@ -206,25 +205,27 @@ impl Silences {
         Ok(silences)
     }
 
-    fn load_store(&self) -> Result<(), LoadError> {
+    fn load_store(&self) -> Result<Stored, LoadError> {
+        let mut stored = Stored::default();
         let (mut ledger, now) = self.ledger_at(self.clock.now());
         for (_, bytes) in self.store.load(Table::Silences)? {
             let silence = wire::decode(&bytes).map_err(|error| self.store.damaged(&error))?;
             self.note_broken(&silence, "load_snapshot");
             self.hold(&silence);
             ledger.put(Arc::new(silence), now);
+            stored.add(&bytes);
         }
-        Ok(())
+        Ok(stored)
     }
 
-    fn load_snapshot(&self) -> Result<(), LoadError> {
+    fn load_snapshot(&self, stored: &Stored) -> Result<(), LoadError> {
         let path = self.store.disk().path_of(SNAPSHOT);
         let file = self.store.disk().read(SNAPSHOT);
         let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
         let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
         let mut changes = Vec::new();
         let (mut ledger, now) = self.ledger_at(self.clock.now());
-        for message in snapshot::decode::<MeshSilence>(&bytes).map_err(damaged)? {
+        for message in snapshot::decode_new::<MeshSilence>(&bytes, stored).map_err(damaged)? {
             let silence = wire::read(message).map_err(damaged)?;
             if ledger.get(silence.id.as_str()).is_none_or(|mine| is_newer(&silence, mine)) {
                 self.note_broken(&silence, "load_snapshot");

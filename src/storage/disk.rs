@@ -4,6 +4,7 @@
 use std::{
     fs::{self, File, TryLockError},
     io::{self, BufWriter, ErrorKind, Seek, SeekFrom, Write},
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -11,7 +12,7 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 use redb::{Builder, Database, DatabaseError, StorageBackend, backends::FileBackend};
 
-use super::{OpenError, journal::JOURNAL_BYTES, write_buffer::WriteBuffer};
+use super::{OpenError, journal::JOURNAL_BYTES, overlay::Overlay, write_buffer::WriteBuffer};
 
 /// The database file inside the storage path.
 pub const DATABASE: &str = "carillon.redb";
@@ -51,11 +52,14 @@ pub trait Disk: SmallFiles {
     /// Those of the database.
     fn open_database(&self, builder: &Builder) -> Result<Database, DatabaseError>;
 
-    /// The bytes of the database file, `None` if there is none. Used when it cannot be opened for writing.
+    /// The database file without the need to write to it, `None` if there is none or it is empty.
     ///
     /// # Errors
     /// When it cannot be read.
-    fn database_bytes(&self) -> io::Result<Option<Vec<u8>>>;
+    fn database_overlay(&self) -> io::Result<Option<Overlay>>;
+
+    /// The length of the database file in bytes; 0 if that cannot be told.
+    fn database_size(&self) -> u64;
 
     /// Creates an empty database beside the existing one.
     ///
@@ -233,13 +237,15 @@ impl Disk for Directory {
         builder.create_with_backend(WriteBuffer::new(file)?)
     }
 
-    fn database_bytes(&self) -> io::Result<Option<Vec<u8>>> {
+    fn database_overlay(&self) -> io::Result<Option<Overlay>> {
         let path = self.file(DATABASE);
-        match fs::read(&path) {
-            // An empty file that cannot be read holds no data.
-            Err(error) if error.kind() == ErrorKind::PermissionDenied && is_empty(&path) => Ok(None),
-            other => optional(other),
-        }
+        // An empty file holds no data, also if it cannot be read.
+        let Some(file) = (if is_empty(&path) { None } else { optional(File::open(&path))? }) else { return Ok(None) };
+        Ok(Some(Overlay::new(file.metadata()?.len(), move |offset, out| file.read_exact_at(out, offset))))
+    }
+
+    fn database_size(&self) -> u64 {
+        fs::metadata(self.file(DATABASE)).map_or(0, |about| about.len())
     }
 
     fn new_database(&self, builder: &Builder) -> Result<Database, DatabaseError> {

@@ -8,12 +8,12 @@ use std::{
 };
 
 use redb::{
-    Builder, Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend, StorageError, TableDefinition,
-    TableError, WriteTransaction, backends::InMemoryBackend,
+    Builder, Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition, TableError,
+    WriteTransaction,
 };
 
 use super::{
-    DATABASE, Disk, JOURNAL, OpenError, Records, Source, Table, Value,
+    DATABASE, Disk, JOURNAL, OpenError, Overlay, Source, Table, Take, Value,
     disk::FailedSync,
     journal::{self, Position},
     queue::Batch,
@@ -21,6 +21,10 @@ use super::{
 
 /// Cache for pages of the database. Small, since after the start only commits read any.
 const CACHE_BYTES: usize = 1 << 20;
+
+/// A file is compacted if it is larger than this, and [`FREE_FACTOR`] times its records.
+const SIZE_MIN: u64 = 8 << 20;
+const FREE_FACTOR: u64 = 4;
 
 pub(super) type Sources = BTreeMap<Table, Source>;
 type Definition = TableDefinition<'static, &'static [u8], &'static [u8]>;
@@ -71,7 +75,7 @@ macro_rules! from_redb {
         })*
     };
 }
-from_redb!(DatabaseError, StorageError, TableError, redb::TransactionError, redb::CommitError);
+from_redb!(DatabaseError, StorageError, TableError, redb::TransactionError, redb::CommitError, redb::CompactionError);
 
 pub(super) struct Engine {
     disk: Arc<dyn Disk>,
@@ -79,7 +83,7 @@ pub(super) struct Engine {
     database: Option<Database>,
     /// Why the file has to be rebuilt.
     damage: Option<Damage>,
-    /// A copy in memory of a file that could be read but not opened for writing.
+    /// A file that could be read but not opened for writing.
     copy: Option<Database>,
     /// Where the journal continues after the start.
     position: Position,
@@ -168,13 +172,13 @@ impl Engine {
     }
 
     fn open_copy(mut self, path: String, reason: String) -> Result<(Self, Option<String>), OpenError> {
-        let bytes = self.disk.database_bytes().map_err(|source| OpenError::Read { path: path.clone(), source })?;
-        let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) else {
+        let file = self.disk.database_overlay().map_err(|source| OpenError::Read { path: path.clone(), source })?;
+        let Some(file) = file else {
             // A first start: no data can be lost, and the server can notify without a file.
             self.read_journal()?;
             return Ok((self, Some(reason)));
         };
-        match guarded(|| in_memory(&bytes)) {
+        match guarded(|| Ok(builder().create_with_backend(file)?)) {
             Ok(copy) => self.copy = Some(copy),
             // The disk's error is the one to report, since it kept the file from being repaired.
             Err(_) => return Err(OpenError::Unusable { path, reason }),
@@ -185,8 +189,9 @@ impl Engine {
 
     /// Uses what can be read of a damaged file, and has it rebuilt as soon as everything is in memory.
     fn open_damaged(mut self, path: String, reason: String) -> Result<(Self, Option<String>), OpenError> {
-        let bytes = self.disk.database_bytes().map_err(|source| OpenError::Read { path: path.clone(), source })?;
-        let Ok(mut copy) = guarded(|| in_memory(&bytes.unwrap_or_default())) else {
+        let file = self.disk.database_overlay().map_err(|source| OpenError::Read { path: path.clone(), source })?;
+        let file = file.unwrap_or_else(|| Overlay::of_bytes(Vec::new()));
+        let Ok(mut copy) = guarded(|| Ok(builder().create_with_backend(file)?)) else {
             return Err(OpenError::Damaged { path, reason });
         };
         // This fails, and after that redb does not write to the copy any more. Writing, even on close, could end the
@@ -214,18 +219,40 @@ impl Engine {
         Ok(())
     }
 
-    /// All records of a table, sorted by key.
-    pub fn load(&self, table: Table) -> Result<Records, OpenError> {
-        let Some(database) = self.database.as_ref().or(self.copy.as_ref()) else { return Ok(Vec::new()) };
-        let mut records = guarded(|| read_all(database, table))
-            .map_err(|error| OpenError::Damaged { path: self.disk.path_of(DATABASE), reason: error.to_string() })?;
-        for ((_, key), value) in self.unapplied.iter().filter(|((of, _), _)| *of == table) {
-            records.remove(&**key);
-            if let Value::Bytes(bytes) = value {
-                records.insert(key.to_vec(), bytes.to_vec());
+    /// Passes each record of a table to `take`.
+    pub fn load(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
+        let Some(database) = self.database.as_ref().or(self.copy.as_ref()) else { return Ok(()) };
+        let newer = self.unapplied.iter().filter(|((of, _), _)| *of == table);
+        let newer: BTreeMap<&[u8], &Value> = newer.map(|((_, key), value)| (&**key, value)).collect();
+        let mut take_unless_newer =
+            |key: &[u8], value: &[u8]| if newer.contains_key(key) { Ok(()) } else { take(key, value) };
+        guarded(|| read_each(database, table, &mut take_unless_newer))
+            .map_err(|error| OpenError::Damaged { path: self.disk.path_of(DATABASE), reason: error.to_string() })??;
+        newer
+            .into_iter()
+            .try_for_each(|(key, value)| if let Value::Bytes(bytes) = value { take(key, bytes) } else { Ok(()) })
+    }
+
+    /// Compacts the file if it is more than [`FREE_FACTOR`] times its content. redb alone frees only the file's end.
+    pub fn shrink(&mut self) {
+        let size = self.disk.database_size();
+        let Some(database) = self.database.as_mut().filter(|_| size > SIZE_MIN && self.damage.is_none()) else {
+            return;
+        };
+        let compacted = guarded(|| {
+            let transaction = database.begin_write()?;
+            let stats = transaction.stats()?;
+            transaction.abort()?;
+            if size > SIZE_MIN + FREE_FACTOR * (stats.stored_bytes() + stats.metadata_bytes()) {
+                database.compact()?;
             }
+            Ok(())
+        });
+        if let Err(error) = compacted {
+            tracing::warn!(%error, "cannot compact the database file");
+            // The next commit opens it again.
+            discard(self.database.take());
         }
-        Ok(records.into_iter().collect())
     }
 
     /// Where the journal continues after the start.
@@ -377,13 +404,6 @@ fn checked(mut database: Database) -> Result<Database, EngineError> {
     Ok(database)
 }
 
-fn in_memory(bytes: &[u8]) -> Result<Database, EngineError> {
-    let backend = InMemoryBackend::new();
-    let length = u64::try_from(bytes.len()).map_err(io::Error::other)?;
-    backend.set_len(length).and_then(|()| backend.write(0, bytes)).map_err(io::Error::other)?;
-    Ok(builder().create_with_backend(backend)?)
-}
-
 fn read_applied(database: &Database) -> Result<u64, EngineError> {
     match database.begin_read()?.open_table(META) {
         Ok(table) => Ok(table.get(APPLIED)?.map_or(0, |number| number.value())),
@@ -392,18 +412,20 @@ fn read_applied(database: &Database) -> Result<u64, EngineError> {
     }
 }
 
-fn read_all(database: &Database, table: Table) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, EngineError> {
+/// The inner error is that of `take`.
+fn read_each(database: &Database, table: Table, take: Take<'_>) -> Result<Result<(), OpenError>, EngineError> {
     let table = match database.begin_read()?.open_table(definition(table)) {
         Ok(table) => table,
-        Err(TableError::TableDoesNotExist(_)) => return Ok(BTreeMap::new()),
+        Err(TableError::TableDoesNotExist(_)) => return Ok(Ok(())),
         Err(error) => return Err(error.into()),
     };
-    let mut records = BTreeMap::new();
     for record in table.iter()? {
         let (key, value) = record?;
-        records.insert(key.value().to_vec(), value.value().to_vec());
+        if let Err(error) = take(key.value(), value.value()) {
+            return Ok(Err(error));
+        }
     }
-    Ok(records)
+    Ok(Ok(()))
 }
 
 fn write_stale(transaction: &WriteTransaction, stale: &[Table], sources: &Sources) -> Result<(), EngineError> {

@@ -7,6 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use redb::{Builder, Database, DatabaseError, StorageBackend};
 
 use super::{
+    Overlay,
     disk::{DATABASE, Disk, FailedSync, Fill, SmallFiles},
     journal::JOURNAL_BYTES,
 };
@@ -120,6 +121,12 @@ impl MemoryDisk {
     /// Overwrites the database file.
     pub fn set_database(&self, bytes: Vec<u8>) {
         *self.image().database() = FileImage::durable(bytes);
+    }
+
+    /// The content of the database file, if there is one.
+    #[must_use]
+    pub fn database_bytes(&self) -> Option<Vec<u8>> {
+        self.image().database().bytes.clone()
     }
 
     fn handle(&self, which: Which) -> Handle {
@@ -300,8 +307,12 @@ impl Disk for MemoryDisk {
         self.database(builder, slot)
     }
 
-    fn database_bytes(&self) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.image().database().bytes.clone())
+    fn database_overlay(&self) -> io::Result<Option<Overlay>> {
+        Ok(self.database_bytes().filter(|bytes| !bytes.is_empty()).map(Overlay::of_bytes))
+    }
+
+    fn database_size(&self) -> u64 {
+        self.image().database().bytes.as_ref().map_or(0, |bytes| bytes.len() as u64)
     }
 
     fn new_database(&self, builder: &Builder) -> Result<Database, DatabaseError> {

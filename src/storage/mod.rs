@@ -19,6 +19,7 @@ mod disk;
 mod engine;
 mod journal;
 mod memory;
+mod overlay;
 mod queue;
 mod replies;
 pub mod snapshot;
@@ -27,6 +28,7 @@ mod write_buffer;
 mod writer;
 
 use std::{
+    collections::BTreeMap,
     fmt,
     future::Future,
     io,
@@ -40,6 +42,7 @@ use std::{
 pub use background::Background;
 pub use disk::{DATABASE, Directory, Disk, JOURNAL, SmallFiles};
 pub use memory::MemoryDisk;
+pub use overlay::Overlay;
 use tokio::sync::oneshot;
 use writer::Shared;
 
@@ -91,6 +94,9 @@ pub type Changes = Vec<(Box<[u8]>, Value)>;
 
 /// Keys with their values as they are on disk.
 pub type Records = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// Gets the key and the value of a record that is loaded.
+pub type Take<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), OpenError>;
 
 /// Returns the whole content of a table from memory, in case the file has to be rebuilt.
 pub type Source = Box<dyn Fn() -> Changes + Send + Sync>;
@@ -237,7 +243,25 @@ impl Store {
     /// # Errors
     /// When the file is damaged.
     pub fn load(&self, table: Table) -> Result<Records, OpenError> {
-        self.0.shared.load(table)
+        let mut records = BTreeMap::new();
+        self.load_each(table, &mut |key, value| {
+            records.insert(key.to_vec(), value.to_vec());
+            Ok(())
+        })?;
+        Ok(records.into_iter().collect())
+    }
+
+    /// The same one by one, so that a table need not fit into memory. `take` must not wait for the disk.
+    ///
+    /// # Errors
+    /// When the file is damaged, or the first of `take`.
+    pub fn load_each(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
+        self.0.shared.load(table, take)
+    }
+
+    /// Has the file made smaller, after the changes that are queued, if most of it is free.
+    pub fn shrink(&self) {
+        self.0.shared.shrink();
     }
 
     /// The error for a loaded record that cannot be decoded.

@@ -1,9 +1,16 @@
 //! The framing of Alertmanager's snapshot files: records one after the other, each with its length before it
 //! as an unsigned varint. No header, no checksum; an empty file holds nothing (docs/alertmanager/cluster.md).
 
-use std::io::{self, Write};
+use std::{
+    collections::HashSet,
+    io::{self, Write},
+};
 
 use prost::Message;
+use xxhash_rust::xxh64::xxh64;
+
+/// Alertmanager does not start on a file with a larger record.
+pub const RECORD_BYTES_MAX: usize = 4 << 20;
 
 /// Why a snapshot cannot be read. The texts are Alertmanager's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,23 +27,48 @@ pub enum SnapshotError {
 ///
 /// # Errors
 /// When a record is cut off or cannot be decoded.
-pub fn decode<M: Message + Default>(mut bytes: &[u8]) -> Result<Vec<M>, SnapshotError> {
+pub fn decode<M: Message + Default>(bytes: &[u8]) -> Result<Vec<M>, SnapshotError> {
+    decode_new(bytes, &Stored::default())
+}
+
+/// The records that were loaded from the store. The snapshot file usually has the same.
+#[derive(Debug, Default)]
+pub struct Stored(HashSet<u64>);
+
+impl Stored {
+    pub fn add(&mut self, record: &[u8]) {
+        self.0.insert(xxh64(record, 0));
+    }
+}
+
+/// Reads the records that are not `stored`.
+///
+/// # Errors
+/// As [`decode`].
+pub fn decode_new<M: Message + Default>(mut bytes: &[u8], stored: &Stored) -> Result<Vec<M>, SnapshotError> {
     let mut records = Vec::new();
     while !bytes.is_empty() {
         let length = prost::encoding::decode_varint(&mut bytes).map_err(|_| SnapshotError::Truncated)?;
         let length = usize::try_from(length).map_err(|_| SnapshotError::Truncated)?;
         let Some((record, rest)) = bytes.split_at_checked(length) else { return Err(SnapshotError::Truncated) };
-        records.push(M::decode(record).map_err(|error| SnapshotError::Decode(error.to_string()))?);
+        if !stored.0.contains(&xxh64(record, 0)) {
+            records.push(M::decode(record).map_err(|error| SnapshotError::Decode(error.to_string()))?);
+        }
         bytes = rest;
     }
     Ok(records)
 }
 
-/// Writes one record; `buffer` is scratch space.
+/// Writes one record, unless it is larger than [`RECORD_BYTES_MAX`]; `buffer` is scratch space.
 ///
 /// # Errors
 /// Those of `out`.
 pub fn encode(record: &impl Message, buffer: &mut Vec<u8>, out: &mut dyn Write) -> io::Result<()> {
+    let bytes = record.encoded_len();
+    if bytes > RECORD_BYTES_MAX {
+        tracing::warn!(bytes, "a record is left out of a snapshot file, because Alertmanager would not start on it");
+        return Ok(());
+    }
     buffer.clear();
     // Cannot fail, since a `Vec` grows as needed.
     record.encode_length_delimited(buffer).map_err(io::Error::other)?;

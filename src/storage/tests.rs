@@ -35,6 +35,21 @@ async fn changes_survive_a_restart() {
     assert_eq!(content(&store, Table::Silences), BTreeMap::new());
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_file_shrinks_when_most_records_are_gone() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    let all = |value: Value| (0..3000).filter(|n| n % 500 != 499).map(|n| (key(n), value.clone())).collect();
+    let kept = (0..3000).map(|n| (key(n), Value::Bytes(vec![1; 4000].into()))).collect();
+    store.write(Table::Alerts, kept).await.unwrap();
+    assert!(disk.database_size() > 12_000_000);
+    store.write_unwatched(Table::Alerts, all(Value::Deleted));
+    store.shrink();
+    store.flush().await.unwrap();
+    assert!(disk.database_size() < 2 << 20, "{}", disk.database_size());
+    assert_eq!(content(&store, Table::Alerts).len(), 6);
+}
+
 /// `kill -9` ends the process, not the system: what was written reaches the disk without a sync.
 #[tokio::test(start_paused = true)]
 async fn a_log_entry_survives_the_process_before_it_is_synced() {
@@ -218,7 +233,7 @@ async fn database() -> Vec<u8> {
         store.flush().await.unwrap();
     }
     store.close().await.unwrap();
-    disk.database_bytes().unwrap().unwrap()
+    disk.database_bytes().unwrap()
 }
 
 /// One wrong byte at a time, in a part of the file where some of them break writing but not reading.

@@ -7,7 +7,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::{
-    Changes, Disk, Durable, OpenError, Records, Source, Table, WriteError, WriterMode,
+    Changes, Disk, Durable, OpenError, Source, Table, Take, WriteError, WriterMode,
     engine::{Engine, EngineError, Sources},
     journal::{Journal, Unwritten},
     queue::{Batch, Queue, Waiter},
@@ -58,13 +58,15 @@ struct State {
     failures: u32,
     /// The last batch held urgent changes only.
     urgent_last: bool,
+    /// See [`super::Store::shrink`].
+    wants_shrinking: bool,
     stopped: bool,
 }
 
 impl State {
     fn is_ready(&self) -> bool {
         (self.queue.has_urgent() && self.degraded.is_none())
-            || (self.due && (self.degraded.is_some() || !self.queue.is_empty()))
+            || (self.due && (self.degraded.is_some() || !self.queue.is_empty() || self.wants_shrinking))
     }
 
     /// Urgent changes are taken alone, since then a sync of the journal is enough. They alternate with alerts, so that
@@ -76,6 +78,11 @@ impl State {
         let batch = Batch { unwritten: std::mem::take(&mut self.unwritten), ..self.queue.take(later) };
         self.due = self.due && self.queue.has_later();
         batch
+    }
+
+    /// Whether to shrink the file now. Queued deletions come first.
+    fn take_shrinking(&mut self) -> bool {
+        !self.queue.has_later() && std::mem::take(&mut self.wants_shrinking)
     }
 
     /// Time until alerts are written, or until the next attempt after a failure.
@@ -226,6 +233,9 @@ impl Shared {
             Ok(()) => {
                 self.note_success();
                 self.answer(waiters, Ok(()));
+                if self.state.lock().take_shrinking() {
+                    self.engine.lock().shrink();
+                }
             }
             Err(error) => self.fail(&error, batch, waiters),
         }
@@ -391,8 +401,13 @@ impl Shared {
         }
     }
 
-    pub fn load(&self, table: Table) -> Result<Records, OpenError> {
-        self.engine.lock().load(table)
+    pub fn load(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
+        self.engine.lock().load(table, take)
+    }
+
+    pub fn shrink(&self) {
+        self.state.lock().wants_shrinking = true;
+        self.start_timer.notify_one();
     }
 
     pub fn set_source(&self, table: Table, source: Source) {

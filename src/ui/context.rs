@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     alert::{Labels, matcher::ParseMode},
+    alert_store::Usage,
     api::{Answer, ClusterStatus, Handles},
     clock::Time,
     config::Config,
@@ -36,6 +37,10 @@ pub struct Context<'a> {
 impl<'a> Context<'a> {
     pub fn new(handles: &'a Handles, config: &'a Config, request: &'a PageRequest, snapshot: &'a Snapshot) -> Self {
         Context { request, snapshot, config, mode: handles.mode, started_at: handles.started_at, handles }
+    }
+
+    pub fn memory(&self) -> Usage {
+        self.handles.alerts.usage()
     }
 
     pub fn cluster(&self) -> ClusterStatus {

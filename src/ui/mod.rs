@@ -34,6 +34,7 @@ mod failing;
 mod filter;
 mod forecast;
 mod form_body;
+mod full;
 mod group_scopes;
 mod grouping;
 mod help;

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::HashMap};
 
 use super::{
     context::Context,
-    failing,
+    failing, full,
     grouping::Member,
     html::{Html, Icon, count, cut, number, shown_text},
     list_query::ListQuery,
@@ -121,7 +121,9 @@ impl Overview {
         });
         let (critical, critical_cutoff) = newest_critical(&counted);
         Overview {
-            failing: failing::headline(request, &cx.snapshot.failing),
+            failing: Html(
+                full::headline(cx.memory(), cx.snapshot.now).0 + &failing::headline(request, &cx.snapshot.failing).0,
+            ),
             title,
             severities: severity_links(request, query, &counts),
             suppressed: suppressed.collect(),

@@ -88,7 +88,7 @@ impl Target for Records {
                     assert!(matches!(known, Merged::Known), "{kind:?}: our own record is known");
                 }
                 let own = replica.digest(kind, now);
-                assert!(replica.missing(kind, &own, now).is_empty(), "{kind:?}: nothing is missing to us");
+                assert!(replica.missing(kind, &own, now).next().is_none(), "{kind:?}: nothing is missing to us");
                 replica.silences.maintain(now).expect("memory does not fail");
                 replica.nflog.maintain(now, &|_| false).expect("memory does not fail");
                 replica.alerts.gc(now, &|_| false);

@@ -107,7 +107,7 @@ impl Starter {
         for (silence, _) in silences.query(&Query::default()) {
             let _ = (silence.matches(&self.labels), silences.get(silence.id.as_str()));
         }
-        let _ = (silences.silenced_by(Fingerprint(1), &self.labels, now), silences.counts(now), nflog.notified_ends());
+        let _ = (silences.silenced_by(Fingerprint(1), &self.labels, now), silences.counts(now), nflog.by_alert());
         // So long ago that only what ends at the edge of the calendar is forgotten.
         silences.maintain(Time::MIN_UTC).expect("memory does not fail");
         nflog.maintain(Time::MIN_UTC, &|_| true).expect("memory does not fail");
@@ -180,7 +180,7 @@ fn whole_database() -> &'static [u8] {
                 }
                 store.close().await.expect("memory does not fail");
             });
-            disk.database_bytes().expect("memory does not fail").unwrap_or_default()
+            disk.database_bytes().unwrap_or_default()
         })
         .join()
         .expect("the database is made")

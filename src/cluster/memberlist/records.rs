@@ -25,7 +25,7 @@ pub(in crate::cluster) fn key_of(env: &Env, kind: Kind) -> Option<&'static str> 
 pub(super) fn full_state(env: &Env) -> FullState {
     let (mut parts, mut bytes) = (Vec::new(), 0);
     for (kind, key) in KEYS.into_iter().filter_map(|key| kind_of(env, key)) {
-        let mut records = env.state.missing(kind, &Digest::default());
+        let mut records: Vec<_> = env.state.missing(kind, &Digest::default()).collect();
         // The state has no order of its own, and a simulation must be repeatable.
         records.sort_unstable();
         let shortened = records.into_iter().map(|record| env.state.for_alertmanager(kind, record));

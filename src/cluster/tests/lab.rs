@@ -82,11 +82,11 @@ impl State for Records {
         Digest::of(records.map(|((_, key), (_, record))| (key.as_bytes(), &record[..])))
     }
 
-    fn missing(&self, kind: Kind, theirs: &Digest) -> Vec<Bytes> {
+    fn missing(&self, kind: Kind, theirs: &Digest) -> crate::cluster::Missing<'_> {
         let differs = self.digest(kind).differs_from(theirs);
         let held = self.held();
         let lacking = held.iter().filter(|((of, key), _)| *of == kind && differs(Digest::hash(key.as_bytes())));
-        lacking.map(|(_, (_, record))| record.clone()).collect()
+        Box::new(lacking.map(|(_, (_, record))| record.clone()).collect::<Vec<_>>().into_iter())
     }
 
     fn merge(&self, kind: Kind, record: &[u8], _: &str) -> Merge {

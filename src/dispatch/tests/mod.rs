@@ -7,6 +7,7 @@ mod floor;
 mod lifecycle;
 mod orphaned;
 mod pacing;
+mod past;
 mod scripted_peers;
 mod timelines;
 mod traces;

@@ -551,7 +551,7 @@ fn a_permanent_refusal_is_forgotten_although_nothing_releases_it() {
     let (now, mut three) = (now(), Three::new());
     refuse(&mut three, 0, true, now);
     for (_, claims) in &mut three.0 {
-        claims.sweep(now + secs(124.0));
+        claims.sweep(now + secs(119.0));
         assert_eq!(claims.len(), 1);
         claims.sweep(now + secs(125.0));
         assert!(claims.is_empty());

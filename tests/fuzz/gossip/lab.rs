@@ -67,11 +67,11 @@ impl State for Records {
         Digest::of(self.all().iter().map(|(key, record)| (std::slice::from_ref(key), &record[..])))
     }
 
-    fn missing(&self, kind: Kind, theirs: &Digest) -> Vec<bytes::Bytes> {
+    fn missing(&self, kind: Kind, theirs: &Digest) -> carillon::cluster::Missing<'_> {
         let differs = self.digest(kind).differs_from(theirs);
         let all = self.all();
         let lacking = all.iter().filter(|(key, _)| differs(Digest::hash(&[**key])));
-        lacking.map(|(_, record)| record.clone().into()).collect()
+        Box::new(lacking.map(|(_, record)| record.clone().into()).collect::<Vec<_>>().into_iter())
     }
 
     fn merge(&self, _: Kind, record: &[u8], _: &str) -> Merge {

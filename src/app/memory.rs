@@ -1,0 +1,125 @@
+//! How much memory this process may use, and how it is shared out.
+
+use std::path::Path;
+
+use crate::server_flags::Options;
+
+/// The alerts' share of the memory. A message about all of them takes as much again, and so may requests and the traffic
+/// between nodes.
+const ALERTS_SHARE: u64 = 4;
+/// The default limit of a request body is half the alerts' budget, within these bounds.
+const BODY_BYTES_MIN: usize = 32 << 20;
+const BODY_BYTES_MAX: usize = 256 << 20;
+/// Of the budget, for each attempt that may be in flight: a connection has buffers.
+const BUDGET_PER_ATTEMPT: usize = 64 << 10;
+
+/// Limits in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Memory {
+    pub alerts: usize,
+    pub body: usize,
+}
+
+impl Memory {
+    /// `available` is `None` if it is not known.
+    pub fn of(options: &Options, available: Option<u64>) -> Self {
+        let limit = |bytes: u64| usize::try_from(bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(usize::MAX);
+        let alerts =
+            options.alerts_memory_max.or(available.map(|bytes| bytes / ALERTS_SHARE)).map_or(usize::MAX, limit);
+        let body = options.web.body_bytes_max.map_or((alerts / 2).clamp(BODY_BYTES_MIN, BODY_BYTES_MAX), limit);
+        Memory { alerts, body }
+    }
+
+    /// For log entries whose alerts are gone. Those of a storm would keep its memory from returning.
+    pub fn past_log_entries(self, is_crowded: bool) -> usize {
+        self.alerts / if is_crowded { 128 } else { 8 }
+    }
+
+    /// How many attempts may be in flight.
+    pub fn attempts(self) -> usize {
+        (self.alerts / BUDGET_PER_ATTEMPT).max(256)
+    }
+}
+
+/// The lowest limit of the process's cgroups (v1 or v2) and of the machine. `root` is `/`.
+pub(super) fn available(root: &Path) -> Option<u64> {
+    let read = |path: &Path| std::fs::read_to_string(root.join(path)).unwrap_or_default();
+    let machine = read(Path::new("proc/meminfo"));
+    let kibibytes =
+        machine.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok());
+    let mut limits = Vec::from_iter(kibibytes.map(|count| count.saturating_mul(1024)));
+    for line in read(Path::new("proc/self/cgroup")).lines() {
+        let mut fields = line.splitn(3, ':').skip(1);
+        let (Some(controllers), Some(group)) = (fields.next(), fields.next()) else { continue };
+        let (mount, files): (_, &[&str]) = match controllers {
+            "" => ("sys/fs/cgroup", &["memory.max", "memory.high"]),
+            _ if controllers.split(',').any(|name| name == "memory") => {
+                ("sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
+            }
+            _ => continue,
+        };
+        // A parent's limit counts too. In a container the path may be the host's, and the mount's root is the own group.
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let limit = |file: &&str| read(&Path::new(mount).join(group).join(file)).trim().parse::<u64>().ok();
+            limits.extend(files.iter().filter_map(limit));
+        }
+    }
+    limits.into_iter().min()
+}
+
+/// Has the allocator return what was freed to the system; that takes two calls, a second apart. mimalloc does it for a
+/// thread only every 10,000 large allocations, which an idle one never makes, and its call for that is `unsafe`.
+pub(super) fn release() {
+    for _ in 0..2 * tokio::runtime::Handle::current().metrics().num_workers() {
+        tokio::spawn(async {
+            (0..11_000).for_each(|_| drop(std::hint::black_box(Vec::<u8>::with_capacity(2048))));
+            // So that other workers take the other tasks.
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn available_with(files: &[(&str, &str)]) -> Option<u64> {
+        let root = tempfile::tempdir().unwrap();
+        for (name, text) in files.iter().chain(&[("proc/meminfo", "MemTotal:        8000 kB\nMemFree: 1 kB\n")]) {
+            let path = root.path().join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        }
+        available(root.path())
+    }
+
+    #[test]
+    fn the_lowest_limit_of_any_cgroup_and_of_the_machine_counts() {
+        let (groups, machine) = ("proc/self/cgroup", Some(8000 * 1024));
+        assert_eq!(available_with(&[]), machine);
+        assert_eq!(available_with(&[(groups, "0::/\n"), ("sys/fs/cgroup/memory.max", "max\n")]), machine);
+        assert_eq!(available_with(&[(groups, "0::/\n"), ("sys/fs/cgroup/memory.max", "5000\n")]), Some(5000));
+        let nested = [
+            (groups, "0::/a/b:c\n"),
+            ("sys/fs/cgroup/a/memory.high", "4000\n"),
+            ("sys/fs/cgroup/a/b:c/memory.max", "6000\n"),
+        ];
+        assert_eq!(available_with(&nested), Some(4000));
+        let (v1, limit) =
+            ((groups, "5:cpu:/x\n4:memory:/docker/1f\n0::/\n"), "sys/fs/cgroup/memory/memory.limit_in_bytes");
+        assert_eq!(available_with(&[v1, (limit, "3000\n")]), Some(3000));
+        assert_eq!(available_with(&[v1, (limit, "9223372036854771712\n")]), machine);
+    }
+
+    #[test]
+    fn flags_win_over_the_share_and_zero_is_no_limit() {
+        let of = |flags: &str, available| Memory::of(&Options::of_line(flags).unwrap(), available);
+        assert_eq!(of("", Some(256 << 20)), Memory { alerts: 64 << 20, body: 32 << 20 });
+        assert_eq!(of("", Some(1 << 30)), Memory { alerts: 256 << 20, body: 128 << 20 });
+        assert_eq!(of("--alerts.max-memory=0", Some(256 << 20)), Memory { alerts: usize::MAX, body: 256 << 20 });
+        assert_eq!(
+            of("--alerts.max-memory=8Mi --web.max-request-size=1MB", None),
+            Memory { alerts: 8 << 20, body: 1 << 20 }
+        );
+    }
+}
