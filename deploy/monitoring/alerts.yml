@@ -55,6 +55,21 @@ groups:
           summary: "{{ $labels.instance }} had to force a notification"
           description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
 
+      - alert: CarillonAlertsRefused
+        expr: increase(alertmanager_alerts_refused_total[10m]) + increase(alertmanager_alerts_evicted_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for all alerts"
+          description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+
+      - alert: CarillonAlertMemoryNearlyFull
+        expr: alertmanager_alerts_memory_bytes / (alertmanager_alerts_memory_limit_bytes > 0) > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Alerts take over 80% of their memory on {{ $labels.instance }}"
+          description: Beyond it, alerts of the largest alertname are refused. Raise the memory limit or --alerts.max-memory.
+
       - alert: CarillonStoreDegraded
         expr: alertmanager_store_degraded == 1
         for: 2m

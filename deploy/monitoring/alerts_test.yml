@@ -88,6 +88,33 @@ tests:
               summary: The nodes of am have different configurations
               description: Groups of one are not those of another, and notifications may come twice.
 
+  - name: a refusal is reported at once, and memory that stays nearly full if it has a limit
+    interval: 1m
+    input_series:
+      - {series: 'alertmanager_alerts_refused_total{job="am",instance="a"}', values: 0x4 500x20}
+      - {series: 'alertmanager_alerts_evicted_total{job="am",instance="a"}', values: 0x25}
+      - {series: 'alertmanager_alerts_memory_bytes{job="am",instance="a"}', values: 90x25}
+      - {series: 'alertmanager_alerts_memory_limit_bytes{job="am",instance="a"}', values: 100x25}
+      - {series: 'alertmanager_alerts_memory_bytes{job="am",instance="b"}', values: 90x25}
+      - {series: 'alertmanager_alerts_memory_limit_bytes{job="am",instance="b"}', values: 0x25}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CarillonAlertsRefused
+      - eval_time: 5m
+        alertname: CarillonAlertsRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, job: am, instance: a}
+            exp_annotations:
+              summary: a has no room for all alerts
+              description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+      - eval_time: 16m
+        alertname: CarillonAlertMemoryNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: am, instance: a}
+            exp_annotations:
+              summary: Alerts take over 80% of their memory on a
+              description: Beyond it, alerts of the largest alertname are refused. Raise the memory limit or --alerts.max-memory.
+
   - name: one forced notification is reported at once, and for half an hour
     interval: 1m
     input_series:
