@@ -80,8 +80,9 @@ impl Alert {
     /// Over by `now`: `ends_at` is not after it, or a sender has ended it and this clock has not come that far.
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {
-        // To a clock that was far ahead, every post looked like an end.
-        self.ends_at.is_some_and(|end| end <= now || (self.explicit && self.updated_at - now <= crate::clock::WRONG))
+        // To a clock that was far ahead, every post looked like an end. A true one has cut a firing short.
+        let is_true = |end: Time| self.updated_at - now <= crate::clock::WRONG || self.fires_until() > Some(end);
+        self.ends_at.is_some_and(|end| end <= now || (self.explicit && is_true(end)))
     }
 
     /// Over by `now` only because no post came. Unlike a sender's end, that can be wrong.

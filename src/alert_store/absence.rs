@@ -44,7 +44,10 @@ impl Hearing {
 
     pub fn doubts(&self, clock: &Clock) -> Doubts {
         let has_heard_enough = self.first_post.get().is_some_and(|first| clock.monotonic() >= *first + HOLD);
-        Doubts { unheard_before: (!has_heard_enough).then_some(self.started_at) }
+        Doubts {
+            unheard_before: (!has_heard_enough).then_some(self.started_at),
+            hears_nobody: self.first_post.get().is_none(),
+        }
     }
 }
 
@@ -53,6 +56,7 @@ impl Hearing {
 pub struct Doubts {
     /// The start of the process, until it has received posts for [`HOLD`].
     unheard_before: Option<Time>,
+    hears_nobody: bool,
 }
 
 impl Doubts {
@@ -61,6 +65,12 @@ impl Doubts {
     pub fn hold(&self, entry: &Entry, alert: &Alert, now: Time) -> bool {
         let is_unheard = || self.unheard_before.is_some_and(|start| alert.updated_at < start);
         alert.has_expired(now) && (is_unheard() || entry.grace_until().is_some_and(|until| now < until))
+    }
+
+    /// Whether no sender has posted since the start.
+    #[must_use]
+    pub fn hears_nobody(&self) -> bool {
+        self.hears_nobody
     }
 
     /// Since when the alerts are held that were last posted before this process started.

@@ -364,6 +364,15 @@ impl View {
         self.all().iter().filter(|(member, _)| member.is_live()).position(|(member, _)| member.is_self).unwrap_or(0)
     }
 
+    /// How far the corrected clock is ahead of the slowest live peer's, if one of the two is plainly wrong.
+    #[must_use]
+    pub fn clock_lead(&self) -> Duration {
+        let slowest =
+            self.live().filter_map(|member| member.clock_offset).min().filter(|offset| -*offset > crate::clock::WRONG);
+        let lead = slowest.map(|offset| self.clock_correction() - offset).filter(|lead| *lead > crate::clock::WRONG);
+        lead.and_then(|lead| lead.to_std().ok()).unwrap_or_default()
+    }
+
     /// What to add to this node's clock: the median of the members' offsets, or the lower of the two middle ones.
     /// Nothing, if that is far off and no majority of the members agrees with it.
     #[must_use]

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     alert_store::HOLD,
     clock::Clock,
-    cluster::{self, View},
+    cluster::{self, Member, View},
     notify::peer::{
         Answers, Question,
         claims::{KeyId, Name, Roster},
@@ -34,8 +34,6 @@ const ASK_LIMIT: Duration = Duration::from_secs(1);
 const WINDOW: Duration = Duration::from_millis(2);
 /// Questions in one message.
 const BATCH_MAX: usize = 512;
-/// The hold if a live peer did not answer.
-const HOLD_SHORT: Duration = Duration::from_secs(30);
 
 pub(super) struct Asker {
     clock: Clock,
@@ -181,15 +179,9 @@ impl Asker {
     }
 }
 
-/// How long to hold back "resolved" for alerts that merely expired. A peer that is down may be receiving
-/// posts that this side of a partition is not.
+/// How long to hold back "resolved" for alerts that merely expired. A peer that has not answered may be receiving posts
+/// that this side of a partition is not.
 fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
-    let others = || view.members.iter().filter(|member| !member.is_self);
-    if others().any(|member| !member.is_live()) {
-        HOLD
-    } else if others().any(|member| !answered.contains(&member.name)) {
-        HOLD_SHORT
-    } else {
-        Duration::ZERO
-    }
+    let is_silent = |member: &Member| !member.is_self && !answered.contains(&member.name);
+    if view.members.iter().any(is_silent) { HOLD } else { Duration::ZERO }
 }

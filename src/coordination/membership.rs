@@ -82,6 +82,7 @@ impl Membership {
             wait: self.peer_timeout.saturating_mul(count(place)),
             peer_timeout: self.peer_timeout,
             others: count(others),
+            clock_lead: self.view().map(|view| view.clock_lead()).unwrap_or_default(),
         }
     }
 

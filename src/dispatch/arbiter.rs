@@ -265,7 +265,12 @@ impl Arbiter {
         let waited =
             Some(instant - attempt.since).filter(|waited| attempt.failures == 0 && *waited <= ATTEMPT_LIMIT + OVERDUE);
         let due_at = now - delta(waited.unwrap_or_default());
-        let mut batch = Batch::fresh(&target.group, &self.silences, (due_at, now), Holds { own, for_peers: hold })?;
+        let mut batch = Batch::fresh(
+            &target.group,
+            &self.silences,
+            (due_at, now),
+            Holds { own, for_peers: hold, clock_lead: self.peer.position().clock_lead },
+        )?;
         if self.alerts.pauses().woke_at().is_some() {
             for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
                 let handled = instant.checked_sub((now - fact.updated_at).to_std().unwrap_or_default());

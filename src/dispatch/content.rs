@@ -58,12 +58,19 @@ pub(super) struct Holds {
     pub own: Doubts,
     /// For this long after their end, because a peer may have later posts.
     pub for_peers: Duration,
+    /// See [`crate::notify::peer::Position::clock_lead`].
+    pub clock_lead: Duration,
 }
 
 /// The state of a member at `now`, but for the mute stages.
 pub(super) fn fact_of(member: &Member, alert: &Alert, doubts: Doubts, now: Time) -> Fact {
-    let unconfirmed = member.entry.unconfirmed_until().is_some_and(|until| now < until);
-    Fact { unconfirmed, held: doubts.hold(&member.entry, alert, now), ..Fact::of(alert, member.hash, now) }
+    let until = member.entry.unconfirmed_until();
+    Fact {
+        unconfirmed: until.is_some_and(|until| now < until),
+        unheard: until.is_some() && doubts.hears_nobody(),
+        held: doubts.hold(&member.entry, alert, now),
+        ..Fact::of(alert, member.hash, now)
+    }
 }
 
 /// One notification, ready to be sent.
@@ -130,7 +137,14 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, doubts: Doub
 impl Batch {
     /// The current alerts, without those that the last [`evaluate`] found muted.
     pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush, own: Doubts) -> Self {
-        Self::collect(group, state, now, flush, Holds { own, for_peers: Duration::ZERO }, |member| member.muted)
+        Self::collect(
+            group,
+            state,
+            now,
+            flush,
+            Holds { own, for_peers: Duration::ZERO, clock_lead: Duration::ZERO },
+            |member| member.muted,
+        )
     }
 
     /// The current alerts, with the mute stages run again; time intervals mute only if they did at `due_at` too. `None` if
@@ -166,6 +180,9 @@ impl Batch {
             let alert = member.entry.alert();
             let mut fact = fact_of(member, &alert, holds.own, now);
             fact.held |= alert.has_expired(now) && !alert.resolved_at(now - delta(holds.for_peers));
+            // An end that a peer's clock has not reached, and that is nearer to that clock than to this one.
+            let (lead, age) = (holds.clock_lead, || alert.ends_at.and_then(|end| (now - end).to_std().ok()));
+            fact.held |= !lead.is_zero() && age().is_some_and(|age| lead / 2 < age && age < lead);
             alerts.push(alert);
             facts.push(fact);
         }
@@ -195,7 +212,8 @@ impl Batch {
 
     /// The expiries that are held only for the peers' sake. This node has seen them, so what follows is another firing.
     pub fn ends_held_for_peers(&self, own: Doubts) -> Vec<Fact> {
-        let is_seen = |fact: &&Fact| fact.held && own.since().is_none_or(|start| fact.updated_at >= start);
+        let is_seen =
+            |fact: &&Fact| fact.held && !fact.explicit && own.since().is_none_or(|start| fact.updated_at >= start);
         if self.hold.is_zero() {
             Vec::new()
         } else {

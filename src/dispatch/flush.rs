@@ -95,12 +95,7 @@ impl Flusher {
         for candidate in not_due.iter().filter(|candidate| !candidate.integration.send_resolved) {
             log_notes::ends(&self.nflog, &candidate.key, candidate.entry.as_deref(), &found.facts);
         }
-        // What was posted once is an event, and the next post is another one, even while this expiry is held.
-        let is_event = |fact: &&Fact| fact.held && !fact.unconfirmed && fact.updated_at == fact.accepted_at;
-        let events: Vec<Fact> = found.facts.iter().filter(is_event).map(|fact| Fact { held: false, ..*fact }).collect();
-        for candidate in due.iter().chain(&not_due).filter(|_| !events.is_empty()) {
-            log_notes::ends(&self.nflog, &candidate.key, candidate.entry.as_deref(), &events);
-        }
+        self.note_events(group, state, found.facts.iter().copied().filter(|fact| fact.held));
         let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
         let span = self.reporter.flush(group, state, &found, tick, not_due);
         let attempts = self.submit(group, state, due, &found, flush, &span);
@@ -118,8 +113,28 @@ impl Flusher {
     /// Removes the resolved alerts that were only waiting for the notification that has just been sent.
     pub fn notified(&self, group: &Arc<Group>) {
         let mut state = group.lock();
-        if !state.removed {
-            self.remove_resolved(group, &mut state, None, self.clock.now());
+        if state.removed {
+            return;
+        }
+        let (now, doubts) = (self.clock.now(), self.alerts.doubts());
+        if self.remove_resolved(group, &mut state, None, now) {
+            // The notification has listed them as firing once more.
+            self.note_events(
+                group,
+                &state,
+                state.members.iter().map(|member| content::fact_of(member, &member.entry.lock(), doubts, now)),
+            );
+        }
+    }
+
+    /// What was posted once is an event. Its expiry is noted even while it is held, so that the next post is another one.
+    fn note_events(&self, group: &Group, state: &GroupState, facts: impl Iterator<Item = Fact>) {
+        let is_event =
+            |fact: &Fact| fact.resolved && !fact.explicit && !fact.unconfirmed && fact.updated_at == fact.accepted_at;
+        let events: Vec<Fact> = facts.filter(is_event).map(|fact| Fact { held: false, ..fact }).collect();
+        for integration in state.route.integrations.iter().filter(|_| !events.is_empty()) {
+            let key = integration.log_key(&group.key);
+            log_notes::ends(&self.nflog, &key, self.nflog.peek(&key).as_deref(), &events);
         }
     }
 
@@ -198,10 +213,12 @@ impl Flusher {
 
     /// Removes resolved alerts that are due for no integration, and the group if that empties it. All stay while a
     /// delivery is in progress, because its next attempt sends the whole group. So do those that ended after `keep_after`.
-    fn remove_resolved(&self, group: &Arc<Group>, state: &mut GroupState, keep_after: Option<Time>, now: Time) {
+    /// Returns whether any stays.
+    fn remove_resolved(&self, group: &Arc<Group>, state: &mut GroupState, keep_after: Option<Time>, now: Time) -> bool {
         let resolved = state.members.iter().filter(|member| member.entry.resolved_at(now)).count();
+        let firing = state.members.len() - resolved;
         if resolved > 0 {
-            let any_firing = resolved < state.members.len();
+            let any_firing = firing > 0;
             let (route, doubts) = (&state.route, self.alerts.doubts());
             let key = |integration: &Arc<IntegrationInfo>| integration.log_key(&group.key);
             let is_busy = self.deliveries.contains_any(route.integrations.iter().map(key));
@@ -232,6 +249,7 @@ impl Flusher {
         if state.members.is_empty() {
             self.groups.remove(group, state);
         }
+        state.members.len() > firing
     }
 
     fn schedule_next(&self, group: &Arc<Group>, state: &mut GroupState, now: Time) {

@@ -63,10 +63,10 @@ pub use self::{
     views::{DeliveryStatus, GroupSnapshot, GroupView, HeldEnds, IntegrationLog, IntegrationStatus, Selection},
 };
 use crate::{
-    alert::{Alert, Change, Entry, Fingerprint, Labels},
+    alert::{Change, Entry, Fingerprint, Labels},
     alert_store::Alerts,
     blocking,
-    clock::{self, Clock, Time},
+    clock::{Clock, Time},
     config::Receiver,
     decision_log::Decisions,
     event_recorder::Events,
@@ -250,14 +250,7 @@ impl Dispatcher {
     /// `current` looks one up in the store.
     pub fn reopen(&self, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
         let open = self.0.groups.finished.open_in(logged).into_iter().filter_map(current);
-        // To a clock that is far ahead a firing post looks like an end, which a peer has as the end of that firing.
-        let is_ended = |alert: &Alert| {
-            let ended = |end: Time| {
-                alert.updated_at - end <= clock::WRONG || alert.fires_until().is_some_and(|until| until != end)
-            };
-            alert.explicit && alert.ends_at.is_none_or(ended)
-        };
-        for entry in open.filter(|entry| is_ended(&entry.lock())) {
+        for entry in open.filter(|entry| entry.lock().explicit) {
             self.0.placer.place_if_due(&blocking::read(&self.0.epoch), &entry);
         }
     }

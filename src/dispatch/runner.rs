@@ -16,7 +16,7 @@ use super::{
     send::Sender,
     timers::{Next, Timer, Timers},
 };
-use crate::{clock::Clock, pauses::Pauses};
+use crate::{clock::Clock, nflog::LogEntry, notify::due, pauses::Pauses};
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
@@ -136,7 +136,11 @@ impl Runner {
         self.reporter.attempt(&record, &span);
         // After the report, because the shutdown only waits for slots.
         self.deliveries.release_slot(&attempt.target.integration.lane);
-        if matches!(record.outcome, Outcome::Notified { .. }) {
+        // A group whose alert ended before its first notification is over too, and starts anew with the next.
+        let is_closed = |entry: &Option<Arc<LogEntry>>| entry.as_deref().is_none_or(|entry| !due::says_firing(entry));
+        if matches!(&record.outcome, Outcome::Notified { .. })
+            || matches!(&record.outcome, Outcome::NotDue(not_due) if is_closed(&not_due.entry))
+        {
             self.flusher.notified(&attempt.target.group);
         }
     }

@@ -38,6 +38,8 @@ pub struct Fact {
     pub muted: bool,
     /// It was read from disk at the start, and no sender has said since that it still fires.
     pub unconfirmed: bool,
+    /// The same after its grace period, while no sender has posted anything. This node may be a copy that nobody posts to.
+    pub unheard: bool,
     /// It is resolved, but fired when a still undelivered notification became due.
     pub was_due: bool,
     /// It fires, but was resolved when an unconfirmed notification became due. The receiver may believe that it is
@@ -66,6 +68,7 @@ impl Fact {
             held: false,
             muted: false,
             unconfirmed: false,
+            unheard: false,
             was_due: false,
             was_over: false,
         }
@@ -193,7 +196,9 @@ fn after_known_end(history: Option<&History>, fact: &Fact) -> Fact {
 fn is_ended_by(known: &Known, fact: &Fact) -> bool {
     // Nodes may number the same firing differently, so the times decide.
     let began_before = fact.accepted_at <= known.ends_at && fact.newest_start <= known.ends_at;
-    known.explicit && known.period <= fact.period && began_before
+    // The end of this very firing post looked like a resolution to a clock that is ahead.
+    let is_same_post = !fact.resolved && fact.ends_at == Some(known.ends_at);
+    known.explicit && known.period <= fact.period && began_before && !is_same_post
 }
 
 /// [`standing`], with the history and the known end from `entry`.
@@ -332,7 +337,7 @@ impl Sum {
             Standing::Missed => (self.firing, self.firing_due) = (true, true),
             Standing::Due | Standing::Current if !fact.resolved => {
                 self.firing = true;
-                self.repeatable |= !fact.unconfirmed;
+                self.repeatable |= !fact.unconfirmed && !fact.unheard;
                 self.firing_due |= standing == Standing::Due;
             }
             Standing::Due => self.resolved_due = true,

@@ -26,6 +26,8 @@ use crate::{
 
 /// All alerts are written so often, so that a start can tell an end that is long past from one that is only stale.
 pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
+/// An alert that has expired for so long gets no grace period.
+const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
 /// When expired alerts last got a grace period, in seconds since 1970.
 const GRACE_FILE: &str = "carillon.grace";
 
@@ -160,8 +162,10 @@ impl AlertKeeper {
             };
             let logged = alert.resolved_at(now).then(|| log.get(&AlertHash::of(&alert.labels))).flatten();
             let is_notified = || logged.and_then(|logged| logged.end.as_ref()).is_some_and(|end| end.is_end_of(&alert));
-            let grace =
-                || (!is_notified()).then(|| *from.get_or_insert_with(|| grace_begins(&**self.store.disk(), now)));
+            let grace = || {
+                (!is_notified() && !has_ended_before(&alert, now - delta(LONG_AGO)))
+                    .then(|| *from.get_or_insert_with(|| grace_begins(&**self.store.disk(), now)))
+            };
             if is_long_over(&alert, logged, now) {
                 dropped.push(number);
             } else if alerts.restore(&alert, now, grace) {
@@ -197,12 +201,14 @@ impl AlertKeeper {
 
 /// Whether a stored alert has ended long ago, and neither a receiver nor a peer's copy waits for that.
 fn is_long_over(alert: &Alert, logged: Option<&Logged>, now: Time) -> bool {
-    let Some(end) = alert.ends_at else { return false };
-    let kept_for =
-        if logged.is_some_and(|logged| logged.is_missed) { END_DUE_MAX } else { delta(2 * STORED_END_AGE_MAX) };
-    now - end.max(alert.updated_at) > kept_for
+    let kept_for = if logged.is_some_and(|logged| logged.is_missed) { END_DUE_MAX } else { delta(LONG_AGO) };
+    has_ended_before(alert, now - kept_for)
         && !logged.is_some_and(|logged| logged.is_open)
         && copies_fire_until(alert) <= Some(now)
+}
+
+fn has_ended_before(alert: &Alert, at: Time) -> bool {
+    alert.ends_at.is_some_and(|end| end.max(alert.updated_at) < at)
 }
 
 /// From when the grace period of expired alerts counts. In a restart loop that stays the first start, or dead sources would

@@ -12,7 +12,7 @@
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
 //! | `CARILLON_SHRINK` | in the class `twin`: how many failing seeds of each harm are shrunk, 1 |
-//! | `CARILLON_NODES` | `alertmanagers`: a migration replaces Alertmanager by itself |
+//! | `CARILLON_NODES` | `alertmanagers`: all nodes are models of Alertmanager |
 //! | `CARILLON_LOG` | with one seed: the log of the nodes, a filter like `debug` or `carillon::cluster=trace` |
 //!
 //! The nodes are those of the product (`app::Node`) on a simulated machine: clock, network, disk and receivers.

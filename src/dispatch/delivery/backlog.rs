@@ -82,6 +82,7 @@ mod tests {
             held: false,
             muted: false,
             unconfirmed: false,
+            unheard: false,
             was_due: false,
             was_over: false,
         }

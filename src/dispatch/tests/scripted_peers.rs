@@ -66,7 +66,12 @@ impl Neighbours for Scripted {
     }
 
     fn position(&self) -> Position {
-        Position { wait: Duration::from_secs(15), peer_timeout: Duration::from_secs(15), others: 1 }
+        Position {
+            wait: Duration::from_secs(15),
+            peer_timeout: Duration::from_secs(15),
+            others: 1,
+            ..Position::default()
+        }
     }
 
     fn limit(&self, _: &LogKey) -> Option<Duration> {

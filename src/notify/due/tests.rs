@@ -21,6 +21,7 @@ fn fact(hash: u64, ended: Option<i64>) -> Fact {
         held: false,
         muted: false,
         unconfirmed: false,
+        unheard: false,
         was_due: false,
         was_over: false,
     }

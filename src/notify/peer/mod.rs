@@ -69,6 +69,8 @@ pub struct Position {
     pub peer_timeout: Duration,
     /// The live members besides this node.
     pub others: u32,
+    /// How far this node's clock is ahead of a live peer's, if one of the two is plainly wrong.
+    pub clock_lead: Duration,
 }
 
 /// Asks a peer for permission to notify, and for any state of the group that this node lacks.
