@@ -146,17 +146,16 @@ impl Janitor {
                 || self.sweeper.holds(entry)
         };
         let gone = self.alerts.gc(now, &is_needed);
-        self.intake.keep_budget(now);
-        if gone.is_empty() {
-            return;
-        }
         self.intake.removed(&gone);
+        self.intake.keep_budget(now);
         let bytes_max = self.memory.past_log_entries(self.alerts.is_crowded(now));
         if self.nflog.bytes() > bytes_max {
             let alive = self.alive();
             self.nflog.shed(bytes_max, &|alert| alive.contains(&alert));
         }
-        self.intake.keeper.shrink();
+        if !gone.is_empty() {
+            self.intake.keeper.shrink();
+        }
     }
 
     fn alive(&self) -> HashSet<AlertHash> {

@@ -77,6 +77,9 @@ const QUEUE_BYTES_MAX: usize = 8 << 20;
 const BLOCK_BYTES: usize = 128 << 10;
 /// Time between removals of old files.
 const CLEAN_UP_INTERVAL: Duration = Duration::from_secs(600);
+/// With so many runs, those that have ended are dropped much more often. A storm's would pin the memory around them.
+const MANY_RUNS: usize = 1024;
+const BUSY_CLEAN_UP_INTERVAL: Duration = Duration::from_secs(15);
 /// Concurrent searches, each of which holds a file in memory.
 const SEARCHES_MAX: usize = 2;
 /// Limit in bytes of what one search returns.
@@ -412,9 +415,14 @@ impl Inner {
         (blocks, begins)
     }
 
+    fn clean_up_interval(&self) -> Duration {
+        if self.runs.lock().count() > MANY_RUNS { BUSY_CLEAN_UP_INTERVAL } else { CLEAN_UP_INTERVAL }
+    }
+
     fn is_clean_up_due(&self, now: Time) -> bool {
+        let interval = delta(self.clean_up_interval());
         let mut queue = self.queue.lock();
-        let is_due = queue.cleaned_up.is_none_or(|at| now - at >= delta(CLEAN_UP_INTERVAL) || now < at);
+        let is_due = queue.cleaned_up.is_none_or(|at| now - at >= interval || now < at);
         if is_due {
             queue.cleaned_up = Some(now);
         }
@@ -467,7 +475,8 @@ impl Inner {
 async fn write_in_batches(inner: Weak<Inner>, wake: Arc<Wake>) {
     loop {
         // Old files are removed even if there are no decisions.
-        let _ = tokio::time::timeout(CLEAN_UP_INTERVAL, wake.queued.notified()).await;
+        let interval = inner.upgrade().map_or(CLEAN_UP_INTERVAL, |inner| inner.clean_up_interval());
+        let _ = tokio::time::timeout(interval, wake.queued.notified()).await;
         let _ = tokio::time::timeout(WRITE_DELAY, wake.write_now.notified()).await;
         let Some(inner) = inner.upgrade() else { return };
         inner.run_blocking(Inner::write).await;

@@ -133,6 +133,11 @@ pub struct Runs {
 
 impl Runs {
     #[must_use]
+    pub fn count(&self) -> usize {
+        self.counters.len()
+    }
+
+    #[must_use]
     pub fn is_full(&self) -> bool {
         self.counters.len() >= RUNS_MAX
     }

@@ -8,7 +8,7 @@ mod notified;
 mod past;
 mod wire;
 
-use std::{collections::HashMap, io, sync::Arc, time::Duration};
+use std::{cmp::Reverse, collections::HashMap, io, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
 
@@ -74,7 +74,7 @@ pub struct Logged {
 /// The log. Shared by reference; every method is short and never waits.
 pub struct Nflog {
     entries: Entries,
-    /// The newest notification of an entry that [`Nflog::shed`] has dropped.
+    /// The last change of the newest entry that [`Nflog::shed`] has dropped. Peers do not bring such entries back.
     shed_until: Mutex<Option<Time>>,
     config: NflogConfig,
     store: Store,
@@ -247,10 +247,9 @@ impl Nflog {
         // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
-        let is_dropped =
-            joined.expires_at <= now || (Some(joined.notified_at) <= *self.shed_until.lock() && !joined.is_open());
+        let is_shed = || self.shed_until.lock().is_some_and(|until| joined.last_noted() <= until);
         // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at worst.
-        if joined.is_from_the_future(now) || (before.is_none() && is_dropped) {
+        if joined.is_from_the_future(now) || (before.is_none() && (joined.expires_at <= now || is_shed())) {
             return Ok(None);
         }
         if let Some(before) = before {
@@ -358,9 +357,7 @@ impl Nflog {
     pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
         let mut past = self.all();
         past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
-        past.sort_unstable_by(|(key, entry), (other_key, other)| {
-            (other.notified_at, other_key).cmp(&(entry.notified_at, key))
-        });
+        past.sort_by_cached_key(|(key, entry)| (Reverse(entry.last_noted()), key.clone()));
         let mut bytes = 0;
         for (key, entry) in past {
             bytes += bytes_of(&key, &entry);
@@ -370,7 +367,7 @@ impl Nflog {
                 self.outbox.hold(Kind::Log, || (wire::store_key(&key), 0), Time::UNIX_EPOCH);
                 self.store.write_unwatched(Table::Log, vec![(wire::store_key(&key), Value::Deleted)]);
                 let mut until = self.shed_until.lock();
-                *until = until.max(Some(entry.notified_at));
+                *until = until.max(Some(entry.last_noted()));
                 self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
             }
         }

@@ -39,6 +39,11 @@ impl LogEntry {
         }
     }
 
+    /// When any alert was last notified or missed.
+    pub(super) fn last_noted(&self) -> Time {
+        self.histories().filter_map(|(_, history)| history.last_noted()).fold(self.notified_at, Time::max)
+    }
+
     fn is_in_last(&self, noted: Time) -> bool {
         noted >= self.due_at.min(self.notified_at) - TOLERANCE
     }
