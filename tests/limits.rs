@@ -95,7 +95,7 @@ fn silences_above_the_limits_are_refused_and_those_that_are_there_can_be_changed
 #[test]
 fn a_body_that_is_too_large_is_refused_by_its_length_or_when_it_grows_too_large() {
     let dir = quiet();
-    let server = Server::start(dir.path(), &[]);
+    let server = Server::start(dir.path(), &["--web.max-request-size=32MB"]);
     let before = memory(&server);
     // With a `Content-Length`, the body is not read.
     let mut stream = TcpStream::connect(&server.address).unwrap();
@@ -121,8 +121,8 @@ fn a_body_that_is_too_large_is_refused_by_its_length_or_when_it_grows_too_large(
 #[test]
 fn many_large_bodies_at_once_take_bounded_memory() {
     let dir = quiet();
-    let server = Server::start(dir.path(), &[]);
-    // Each claims 30 MiB and stays unfinished; four have room.
+    let server = Server::start(dir.path(), &["--web.max-request-size=112MB"]);
+    // Each claims 30 MiB and stays unfinished; four have room in 112 + 16.
     let mut streams: Vec<TcpStream> = (0..10).map(|_| TcpStream::connect(&server.address).unwrap()).collect();
     let piece = vec![b' '; 1 << 20];
     for stream in &mut streams {

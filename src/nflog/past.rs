@@ -44,8 +44,10 @@ impl LogEntry {
         self.histories().filter_map(|(_, history)| history.last_noted()).fold(self.notified_at, Time::max)
     }
 
-    fn is_in_last(&self, noted: Time) -> bool {
-        noted >= self.due_at.min(self.notified_at) - TOLERANCE
+    /// Whether what was noted then is as new as the last notification.
+    #[must_use]
+    pub fn is_in_last(&self, noted: Time) -> bool {
+        self.due_at.min(self.notified_at) - noted <= TOLERANCE
     }
 
     fn surplus(&self, now: Time, stays: impl Fn(AlertHash, &History) -> bool) -> HashSet<AlertHash> {
@@ -53,7 +55,7 @@ impl LogEntry {
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
         let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(at(history)), alert)).collect();
         past.sort_unstable();
-        let recent = past.partition_point(|(Reverse(at), _)| *at > Some(now - RECENT));
+        let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT));
         past.iter().skip(recent.clamp(PAST_KEPT, RECENT_KEPT)).map(|(_, alert)| *alert).collect()
     }
 }

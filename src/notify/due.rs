@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::{Reason, mixed};
 use crate::{
     alert::Alert,
-    clock::{TOLERANCE, Time, delta},
+    clock::{Time, delta},
     nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved, Writer},
 };
 
@@ -214,7 +214,7 @@ fn standing_among(entry: Option<&LogEntry>, fact: &Fact, history: Option<&Histor
     let is_back = || {
         let last = entry.zip(history.and_then(|history| history.fired.as_ref()));
         last.is_some_and(|(entry, fired)| {
-            fired.done < fact.accepted_at && fired.done + TOLERANCE < entry.due_at && fired.writer != Writer::UNKNOWN
+            fired.done < fact.accepted_at && !entry.is_in_last(fired.done) && fired.writer != Writer::UNKNOWN
         })
     };
     match standing(fact, history) {
@@ -280,8 +280,7 @@ fn was_notified_at(entry: &LogEntry, flush: Flush, group_interval: Duration) -> 
 
 /// Whether the last notification had one of these alerts. A node with another configuration has the same keys.
 pub fn is_about(entry: &LogEntry, mut alerts: impl Iterator<Item = AlertHash>) -> bool {
-    let since = entry.due_at.min(entry.notified_at) - TOLERANCE;
-    alerts.any(|alert| entry.history(alert).and_then(History::last_notified) >= Some(since))
+    alerts.any(|alert| entry.history(alert).and_then(History::last_notified).is_some_and(|at| entry.is_in_last(at)))
 }
 
 fn is_repeat_due(
