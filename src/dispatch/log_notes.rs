@@ -18,7 +18,7 @@ pub(super) fn ends(nflog: &Nflog, key: &LogKey, seen: Option<&LogEntry>, facts: 
     write(nflog, key, &notes);
 }
 
-/// Notes that these alerts were due and not delivered, except those that are already notified as firing or noted.
+/// Notes that these alerts were due and not delivered, except those whose firing is already notified or noted.
 pub(super) fn missed(nflog: &Nflog, key: &LogKey, alerts: impl Iterator<Item = AlertHash>, now: Time) {
     let mut alerts = alerts.peekable();
     if alerts.peek().is_none() {
@@ -26,9 +26,15 @@ pub(super) fn missed(nflog: &Nflog, key: &LogKey, alerts: impl Iterator<Item = A
     }
     let entry = nflog.peek(key);
     let is_noted = |record: &History| record.missed.is_some() && record.missed >= record.last_notified();
+    let is_notified = |record: &History| match record.last_status() {
+        LastStatus::Fired(fired) => {
+            !record.known.is_some_and(|end| end.explicit && fired.period <= end.period && fired.sent < end.ends_at)
+        }
+        _ => false,
+    };
     let is_unknown = |hash: &AlertHash| {
         let record = entry.as_deref().and_then(|entry| entry.history(*hash));
-        record.is_none_or(|record| !matches!(record.last_status(), LastStatus::Fired(_)) && !is_noted(record))
+        record.is_none_or(|record| !is_notified(record) && !is_noted(record))
     };
     let notes: Vec<(AlertHash, Note)> = alerts.filter(is_unknown).map(|alert| (alert, Note::Missed(now))).collect();
     write(nflog, key, &notes);

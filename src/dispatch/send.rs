@@ -190,8 +190,8 @@ impl Sender {
     fn not_delivered(&self, target: &Target, content: &Content, progress: Progress) {
         self.deliveries.postpone(&target.key, content);
         log_notes::missed(&self.nflog, &target.key, content.firing(), self.clock.now());
-        if progress == Progress::Ambiguous {
-            // The receiver may have got these ends, so a later firing has to count as a new one.
+        if progress == Progress::Ambiguous || !target.integration.send_resolved {
+            // The receiver may have got these ends, or never will, so a later firing has to count as a new one.
             log_notes::write(&self.nflog, &target.key, &content.ends());
         }
     }

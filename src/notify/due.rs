@@ -124,6 +124,8 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
             Standing::LeftOut
         }
         (LastStatus::Unsure | LastStatus::Fired(_), true) if fact.held => Standing::Held,
+        // It fired again after the notified firing had ended.
+        (LastStatus::Fired(_), true) if history.undelivered_since().is_some() && !fact.muted => Standing::Missed,
         (LastStatus::Unsure, _) | (LastStatus::Fired(_), true) => Standing::Due,
         (LastStatus::None | LastStatus::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
         (LastStatus::None, false) => Standing::Due,

@@ -167,6 +167,32 @@ async fn what_fired_and_ended_while_the_receiver_was_down_is_notified_as_firing_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_second_firing_within_an_outage_is_notified_if_ends_are_not_and_a_refused_reminder_is_not() {
+    for fires_again in [true, false] {
+        let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(0.0, 10.0, 20.0) });
+        w.fire(&["a", "b"]);
+        w.at(5.0).await;
+        [0, 1].into_iter().for_each(|hook| w.hook(hook).refuse_until(60.0));
+        if fires_again {
+            w.resolve(&["a"]);
+            w.at(25.0).await;
+            w.fire(&["a"]);
+        }
+        w.at(45.0).await;
+        w.resolve(&["a", "b"]);
+        w.at(120.0).await;
+        for hook in [0, 1] {
+            let later = w.hook(hook).requests().into_iter().filter(|request| request.accepted && request.at > 5.0);
+            let firing: Vec<String> = later.flat_map(|request| request.firing).collect();
+            // For the receiver that takes ends, the first firing is still open.
+            let expected = if fires_again && hook == 1 { vec!["a"] } else { vec![] };
+            assert_eq!(firing, expected, "{:?}", w.hook(hook).accepted());
+        }
+        assert_eq!(w.groups(), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn of_two_integrations_the_failing_one_does_not_touch_the_other() {
     let w = World::new(Setup { hooks: vec![true, true], ..Setup::new(0.0, 1.0, 3600.0) });
     w.hook(1).script(std::iter::repeat_n(Answer::Status(500), 6));
