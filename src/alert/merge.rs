@@ -235,6 +235,12 @@ pub fn effective_time(entry: &Entry, posted: &Posted<'_>, now: Time) -> Time {
     if ahead <= clock::TOLERANCE || cuts_short() { posted.ends_at } else { now }
 }
 
+/// Whether a firing's first and last post are one: it reaches the nodes of a cluster at slightly different times.
+#[must_use]
+pub fn is_one_post(accepted_at: Time, updated_at: Time) -> bool {
+    updated_at - accepted_at < clock::TOLERANCE * 2
+}
+
 /// Whether the post is older than the stored state.
 fn is_late(alert: &Alert, posted: &Posted<'_>, now: Time) -> bool {
     if posted.ends_at > now {

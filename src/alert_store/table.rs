@@ -15,7 +15,7 @@ use super::{
 use crate::{
     alert::{
         Alert, Change, END_REPEATED_FOR, Entry, Fingerprint, FingerprintMap, Interner, Posted, absorb, accept,
-        change_between, effective_time, merge_across_periods, prefetch, prefetch_annotations,
+        change_between, effective_time, is_one_post, merge_across_periods, prefetch, prefetch_annotations,
     },
     clock::{self, Time, delta},
     shrink::shrink,
@@ -285,7 +285,7 @@ fn refresh(
         // The sender says that it has fired all along, and posts were missed. What is posted only once is another event.
         let goes_on = now < posted.ends_at
             && alert.has_expired(now)
-            && (alert.updated_at > alert.accepted_at || entry.grace_until().is_some())
+            && (!is_one_post(alert.accepted_at, alert.updated_at) || entry.grace_until().is_some())
             && alert.ends_at.is_some_and(|end| posted.starts_at < end);
         if goes_on {
             alert.ends_at = Some(posted.ends_at);

@@ -18,6 +18,7 @@ use super::{
     report::Reporter,
 };
 use crate::{
+    alert::is_one_post,
     alert_store::{Alerts, END_DUE_MAX},
     clock::{Clock, Time},
     nflog::{AlertHash, LogEntry, LogKey, Nflog, PAST_KEPT},
@@ -129,8 +130,9 @@ impl Flusher {
 
     /// What was posted once is an event. Its expiry is noted even while it is held, so that the next post is another one.
     fn note_events(&self, group: &Group, state: &GroupState, facts: impl Iterator<Item = Fact>) {
-        let is_event =
-            |fact: &Fact| fact.resolved && !fact.explicit && !fact.unconfirmed && fact.updated_at == fact.accepted_at;
+        let is_event = |fact: &Fact| {
+            fact.resolved && !fact.explicit && !fact.unconfirmed && is_one_post(fact.accepted_at, fact.updated_at)
+        };
         let events: Vec<Fact> = facts.filter(is_event).map(|fact| Fact { held: false, ..fact }).collect();
         for integration in state.route.integrations.iter().filter(|_| !events.is_empty()) {
             let key = integration.log_key(&group.key);
