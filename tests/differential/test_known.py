@@ -70,6 +70,15 @@ class Notifications(unittest.TestCase):
     def test_a_firing_that_arrives_late_is_not_lost(self):
         self.assertEqual(verdicts(ends_in_an_outage(request(19, FIRING), request(19.1, RESOLVED))).keys() & {"firing never notified"}, set())
 
+    def test_a_firing_after_the_end_is_explained_only_if_it_was_refused_before(self):
+        theirs, late = [request(11, FIRING, "500")], [request(17, FIRING), request(19, RESOLVED)]
+        for attempts, expected in (([request(11, FIRING, "500")], "missed firing"), ([], None)):
+            self.assertEqual(verdicts(record([(10, 15)], theirs, attempts + late, outage=(9, 16)))["false firing"], {expected})
+
+    def test_an_early_end_is_not_explained_without_a_fast_clock(self):
+        made = record([(10, 99)], [request(11, FIRING)], [request(11, FIRING), request(13, RESOLVED)])
+        self.assertEqual(verdicts(made)["false end"], {None})
+
     def test_an_end_is_lost_after_a_restart(self):
         made = record([(10, 15)], [request(11, FIRING), request(17, RESOLVED)], [request(11, FIRING)], downs=[(15.5, 16, [0, 0])])
         self.assertEqual(verdicts(made)["end never notified"], {None})

@@ -14,7 +14,7 @@ WEB_PORT, CLUSTER_PORT = 17093, 17094
 GROUP_INTERVAL = 20
 CONFIG = """\
 route: {{receiver: hook, group_by: [alertname], group_wait: 2s, group_interval: {interval}s, repeat_interval: 4h}}
-receivers: [{{name: hook, webhook_configs: [{{url: "http://127.0.0.1:{port}/{process}"}}]}}]
+receivers: [{{name: hook, webhook_configs: [{{url_file: url}}]}}]
 """
 TLS_CONFIG = """\
 tls_server_config: {cert_file: node.pem, key_file: node.key, client_ca_file: ca.pem, client_auth_type: RequireAndVerifyClientCert}
@@ -78,7 +78,9 @@ class Node:
 
     def start(self, program):
         cluster, options, config = self.cluster, self.cluster.options, self.directory / "config.yml"
-        config.write_text(CONFIG.format(interval=GROUP_INTERVAL, port=cluster.receiver.server_port, process=len(cluster.processes)))
+        # Nodes share alerts only if their configurations are equal.
+        config.write_text(CONFIG.format(interval=GROUP_INTERVAL))
+        (self.directory / "url").write_text(f"http://127.0.0.1:{cluster.receiver.server_port}/{len(cluster.processes)}")
         self.process = Process(program, self.number, time.time(), is_replacement=self.process is not None)
         cluster.processes.append(self.process)
         command = [options.bin if program == "carillon" else options.vs, f"--config.file={config}",
@@ -92,7 +94,7 @@ class Node:
         if options.start_delay and program == "alertmanager" and self.process.is_replacement:
             command.append(f"--dispatch.start-delay={options.start_delay}s")
         with open(self.directory / "log", "a") as log:
-            self.child = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
+            self.child = subprocess.Popen(command, cwd=self.directory, stdout=log, stderr=log, start_new_session=True)
 
     def stop(self, kill=False):
         self.process.stopped = time.time()
