@@ -1,6 +1,6 @@
 //! `host:port`, split as Go does: any host may be in brackets, even an IPv4 address. Also this machine's host name.
 
-use std::{fmt, net::IpAddr, str::FromStr};
+use std::{fmt, io, net::IpAddr, str::FromStr};
 
 /// A host (a name, an address or empty) and a port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +27,21 @@ impl HostPort {
     pub fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }
+}
+
+/// Whether a lookup failed because the name has no address, and not because DNS is down. Only the text of the C library
+/// (glibc, musl or BSD) tells.
+#[must_use]
+pub fn is_no_such_host(error: &io::Error) -> bool {
+    let texts = [
+        "Name or service not known",
+        "No address associated",
+        "Name does not resolve",
+        "Name has no usable address",
+        "nodename nor servname",
+    ];
+    let text = error.to_string();
+    texts.iter().any(|known| text.contains(known))
 }
 
 impl FromStr for HostPort {

@@ -2,14 +2,14 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
+use super::Machine;
 use crate::{
     api::{
         ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus, ReachabilityReport, ReachabilitySource,
         SeenPeer,
     },
     cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, View, tls::TlsFileError},
-    coordination::Coordinator,
-    random::Random,
+    coordination::{Coordinator, recall_addresses},
     server_flags::ClusterOptions,
     storage::SmallFiles,
 };
@@ -42,7 +42,7 @@ pub(super) struct Identity {
 
 impl Identity {
     /// Takes the name from the flag, else from the data directory, else generates one. Saves the result.
-    pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, random: &Random) -> Result<Self, SetupError> {
+    pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, machine: &Machine) -> Result<Self, SetupError> {
         let path = || disk.path_of(FILE);
         let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
         let saved = match saved {
@@ -51,7 +51,7 @@ impl Identity {
         };
         let generation = saved.as_ref().map_or(0, |saved| saved.generation);
         let name = options.peer_name.clone().or_else(|| saved.as_ref().map(|saved| saved.name.clone()));
-        let identity = Identity { name: name.unwrap_or_else(|| random_name(random)), generation };
+        let identity = Identity { name: name.unwrap_or_else(|| generated_name(machine)), generation };
         if saved.as_ref() != Some(&identity) {
             identity.save(disk);
         }
@@ -59,8 +59,8 @@ impl Identity {
     }
 
     /// Saves a new generated name for the next start.
-    pub fn rename(&self, disk: &dyn SmallFiles, random: &Random) {
-        Identity { name: random_name(random), generation: self.generation }.save(disk);
+    pub fn rename(&self, disk: &dyn SmallFiles, machine: &Machine) {
+        Identity { name: generated_name(machine), generation: self.generation }.save(disk);
     }
 
     fn parse(bytes: &[u8]) -> Option<Self> {
@@ -79,12 +79,20 @@ impl Identity {
     }
 }
 
-/// A UUID that starts with `00`. Alertmanager's random names start with `01`, so in a mixed cluster Carillon notifies
-/// first, and its log entries reach the others more reliably than by their gossip.
-fn random_name(random: &Random) -> String {
-    let mut name = random.uuid_v4();
-    name.replace_range(..2, "00");
-    name
+/// A ULID, as Alertmanager's names are. A new node sorts last, so no Alertmanager waits for one that lacks the alerts.
+fn generated_name(machine: &Machine) -> String {
+    let millis = u128::try_from(machine.clock.now().timestamp_millis()).unwrap_or(0);
+    let random = u128::from(machine.random.next_u64()) << 16 | u128::from(machine.random.next_u64() >> 48);
+    ulid(millis << 80 | random)
+}
+
+fn ulid(bits: u128) -> String {
+    const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+    (0..26)
+        .rev()
+        .filter_map(|place| DIGITS.get((bits >> (5 * place)) as usize % 32))
+        .map(|&digit| char::from(digit))
+        .collect()
 }
 
 /// Converts the flags and reads the files that they name.
@@ -106,6 +114,7 @@ pub(super) fn config(
         advertise: options.advertise_address.map(|(ip, port)| std::net::SocketAddr::new(ip, port)),
         allow_public_address: options.allow_public_address_discovery,
         peers: options.peers.clone(),
+        found_before: recall_addresses(&*disk),
         label: options.label.clone(),
         keys,
         tls: options.tls_config.as_deref().map(ClusterTls::load).transpose()?,
@@ -182,7 +191,7 @@ fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> Cl
     });
     ClusterSetup {
         label: options.label.clone(),
-        is_sealed: options.secret_file.is_some(),
+        is_sealed: view.is_sealed,
         has_tls: options.tls_config.is_some(),
         peers: options.peers.len(),
         names: names.collect(),
@@ -226,6 +235,12 @@ fn state_name(state: MemberState) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_generated_name_starts_with_its_time_as_the_ulid_specification_has_it() {
+        assert_eq!(ulid(1_469_918_176_385 << 80 | 33), "01ARYZ6S410000000000000011");
+        assert_eq!(ulid(u128::MAX), "7ZZZZZZZZZZZZZZZZZZZZZZZZZ");
+    }
 
     #[test]
     fn an_identity_is_read_back_as_it_was_written() {

@@ -49,7 +49,7 @@ impl Member {
         };
         let files = writer.clone().map_or(disk, |writer| writer as _);
         recall_correction(&env.correction, Arc::clone(&files));
-        let identity = cluster_setup::Identity::of(cluster, &*files, &env.machine.random)?;
+        let identity = cluster_setup::Identity::of(cluster, &*files, &env.machine)?;
         Ok(Some(Member { files, writer, identity }))
     }
 }
@@ -108,7 +108,7 @@ impl Opened {
     pub(super) fn rename(&self) -> bool {
         let is_generated = self.env.options.cluster.as_ref().is_some_and(|cluster| cluster.peer_name.is_none());
         let Some(member) = self.member.as_ref().filter(|_| is_generated) else { return false };
-        member.identity.rename(&*member.files, &self.env.machine.random);
+        member.identity.rename(&*member.files, &self.env.machine);
         true
     }
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, io, net::SocketAddr};
 
-use super::{ClusterError, LookedUp};
-use crate::host_port::HostPort;
+use super::{ClusterError, Found, LookedUp};
+use crate::host_port::{HostPort, is_no_such_host};
 
 /// The most addresses used per name.
 const ADDRESSES_MAX: usize = 256;
@@ -20,9 +20,26 @@ struct Configured {
     host: String,
     port: u16,
     addresses: BTreeSet<SocketAddr>,
-    /// Looked up with success at least once, or needs no look-up.
+    /// It has had an address, or needs no look-up.
     resolved: bool,
-    failing: bool,
+    answer: Answer,
+}
+
+/// The result of the last lookup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Answer {
+    NotAName,
+    Pending,
+    Addresses,
+    NoSuchHost,
+    /// The addresses are from before.
+    Failed,
+}
+
+impl Answer {
+    fn is_error(self) -> bool {
+        matches!(self, Answer::NoSuchHost | Answer::Failed)
+    }
 }
 
 impl Discovery {
@@ -36,7 +53,7 @@ impl Discovery {
                 port: parsed.port,
                 addresses: fixed.into_iter().collect(),
                 resolved: fixed.is_some(),
-                failing: false,
+                answer: if fixed.is_some() { Answer::NotAName } else { Answer::Pending },
             });
         }
         Ok(discovery)
@@ -48,8 +65,8 @@ impl Discovery {
 
     /// The peers that need a lookup, as (index, host, port).
     pub fn names(&self) -> impl Iterator<Item = (usize, &str, u16)> {
-        let by_name = |peer: &Configured| peer.host.parse::<std::net::IpAddr>().is_err();
-        self.peers.iter().enumerate().filter(move |(_, peer)| by_name(peer)).map(|(i, p)| (i, p.host.as_str(), p.port))
+        let names = self.peers.iter().enumerate().filter(|(_, peer)| peer.answer != Answer::NotAName);
+        names.map(|(index, peer)| (index, peer.host.as_str(), peer.port))
     }
 
     /// The latest result for each name.
@@ -57,16 +74,38 @@ impl Discovery {
         self.names().filter_map(|(index, ..)| self.peers.get(index)).map(|peer| LookedUp {
             host: peer.host.clone(),
             addresses: peer.addresses.len(),
-            is_failing: peer.failing,
+            is_failing: peer.answer.is_error(),
         })
     }
 
-    /// Stores a lookup's result; a failure keeps the previous addresses. Returns true for the first failure in a row.
+    /// Each address with the name that resolved to it.
+    pub fn resolved(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
+        let names = self.peers.iter().filter(|peer| peer.answer != Answer::NotAName);
+        names.flat_map(|peer| peer.addresses.iter().map(|address| (peer.host.as_str(), *address)))
+    }
+
+    /// Gives a name that DNS has not answered for yet the addresses of the previous run.
+    pub fn fall_back(&mut self, index: usize, before: &[Found]) {
+        let Some(peer) = self.peers.get_mut(index).filter(|peer| peer.answer == Answer::Pending) else { return };
+        let own = before.iter().filter(|found| found.host == peer.host && found.address.port() == peer.port);
+        peer.addresses = own.map(|found| found.address).take(ADDRESSES_MAX).collect();
+        peer.resolved = !peer.addresses.is_empty();
+    }
+
+    /// Stores a lookup's result. A name that does not exist loses its addresses; another failure keeps them. Returns true
+    /// for the first error in a row.
     pub fn found(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
         let Some(peer) = self.peers.get_mut(index) else { return false };
-        let was_failing = peer.failing;
-        peer.failing = result.is_err();
-        let Ok(addresses) = result else { return !was_failing };
+        let is_first_error = result.is_err() && !peer.answer.is_error();
+        peer.answer = match result {
+            Ok(_) => Answer::Addresses,
+            Err(error) if is_no_such_host(error) => Answer::NoSuchHost,
+            Err(_) => Answer::Failed,
+        };
+        if peer.answer == Answer::Failed {
+            return is_first_error;
+        }
+        let addresses = result.as_deref().unwrap_or_default();
         peer.resolved |= !addresses.is_empty();
         let addresses: BTreeSet<_> = addresses.iter().copied().map(plain).take(ADDRESSES_MAX).collect();
         let gone = std::mem::replace(&mut peer.addresses, addresses);
@@ -76,7 +115,7 @@ impl Discovery {
         while self.vanished.len() > 4 * ADDRESSES_MAX {
             self.vanished.pop_first();
         }
-        false
+        is_first_error
     }
 
     pub fn addresses(&self) -> BTreeSet<SocketAddr> {
@@ -85,6 +124,22 @@ impl Discovery {
 
     pub fn has_vanished(&self, address: SocketAddr) -> bool {
         self.vanished.contains(&address)
+    }
+
+    /// Whether `--cluster.peer` has the address itself.
+    pub fn is_fixed(&self, address: SocketAddr) -> bool {
+        self.peers.iter().any(|peer| peer.answer == Answer::NotAName && peer.addresses.contains(&address))
+    }
+
+    /// Whether the address is fixed, or in the latest answer for a name.
+    pub fn is_confirmed(&self, address: SocketAddr) -> bool {
+        let is_current = |peer: &&Configured| matches!(peer.answer, Answer::NotAName | Answer::Addresses);
+        self.peers.iter().filter(is_current).any(|peer| peer.addresses.contains(&address))
+    }
+
+    /// Whether DNS answers for every name, be it that there is no such host.
+    pub fn is_answered(&self) -> bool {
+        self.peers.iter().all(|peer| !matches!(peer.answer, Answer::Pending | Answer::Failed))
     }
 
     /// Whether every name has resolved at least once.

@@ -57,6 +57,8 @@ pub(super) struct Shared {
     pub names: BTreeMap<Arc<str>, (SocketAddr, Option<u64>)>,
     /// Neither refused nor leaving.
     pub open: bool,
+    /// `--cluster.peer` leads to no other node, so others have to dial this one.
+    pub is_seed: bool,
 }
 
 #[derive(Debug)]
@@ -81,6 +83,7 @@ pub(super) enum Event {
     },
     /// A stream that this node opened has ended.
     LinkClosed {
+        name: Arc<str>,
         to: SocketAddr,
         error: Option<StreamError>,
     },
@@ -88,6 +91,7 @@ pub(super) enum Event {
     IncomingBroken(Process),
     Probed {
         identity: Identity,
+        at: SocketAddr,
         verdict: Verdict,
         was_suspect: bool,
     },
@@ -149,6 +153,7 @@ impl Env {
             phase: Phase::FIRST,
             names: BTreeMap::new(),
             open: true,
+            is_seed: config.peers.is_empty(),
         };
         let env = Env {
             seal: Seal::new(config.keys.clone(), random.clone()),

@@ -19,7 +19,7 @@ use super::{
     handshake::{self, Expect},
     memberlist::streams::{self, StreamEvent},
     metrics::FULL_STATE,
-    wire::{Digests, Hello, Message, Purpose, Records},
+    wire::{Addressee, Digests, Hello, Message, Purpose, Records},
 };
 
 /// Target size of a frame of records.
@@ -35,11 +35,11 @@ enum Answered {
 }
 
 /// Dials `to` and exchanges state. Reports the result unless aborted.
-pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
+pub(super) fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandle {
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
         let started = env.clock.monotonic();
-        match timeout(EXCHANGE_TIMEOUT, call_either(&env, to)).await.unwrap_or(Err(StreamError::Timeout)) {
+        match timeout(EXCHANGE_TIMEOUT, call_either(&env, to, &addressee)).await.unwrap_or(Err(StreamError::Timeout)) {
             Ok(Answered::Carillon { peer, newest, changed }) => {
                 env.metrics.exchanges_total.inc();
                 let took = env.clock.monotonic().saturating_duration_since(started);
@@ -54,9 +54,11 @@ pub(super) fn start(env: &Arc<Env>, to: SocketAddr) -> AbortHandle {
 }
 
 /// Falls back to memberlist. An Alertmanager refuses without a message, so the errors name the likely cause.
-async fn call_either(env: &Arc<Env>, to: SocketAddr) -> Result<Answered, StreamError> {
-    let is_peer = env.shared().names.values().any(|(address, _)| *address == to);
-    match call(env, to, if is_peer || env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram }).await {
+async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> Result<Answered, StreamError> {
+    if matches!(addressee, Addressee::Named(_)) {
+        return call(env, to, addressee, Expect::Carillon).await;
+    }
+    match call(env, to, addressee, if env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram }).await {
         Err(StreamError::NoPreface) if env.seal.is_on() => {
             let why =
                 "connection closed; if the peer is an Alertmanager, it cannot join a node with --cluster.secret-file";
@@ -68,7 +70,7 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr) -> Result<Answered, StreamE
     match streams::push_pull(env, to).await {
         Ok(()) => Ok(Answered::Alertmanager),
         // A Carillon node that was only slow.
-        Err(StreamError::NoPreface | StreamError::Stranger(_)) => call(env, to, Expect::Carillon).await,
+        Err(StreamError::NoPreface | StreamError::Stranger(_)) => call(env, to, addressee, Expect::Carillon).await,
         Err(error) if error.is_closed() => {
             let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
             Err(io::Error::other(why).into())
@@ -77,8 +79,8 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr) -> Result<Answered, StreamE
     }
 }
 
-async fn call(env: &Arc<Env>, to: SocketAddr, expect: Expect) -> Result<Answered, StreamError> {
-    let (mut frames, peer) = handshake::dial(env, to, Purpose::Exchange, expect).await?;
+async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Expect) -> Result<Answered, StreamError> {
+    let (mut frames, peer) = handshake::dial(env, to, addressee, Purpose::Exchange, expect).await?;
     // Read before the digests, so that they cover every delta up to this number.
     let newest = env.shared().newest;
     let digests = own_digests(env, &peer.kinds);

@@ -34,8 +34,17 @@ pub(super) enum StreamError {
     NoPreface,
     #[error("malformed message")]
     Malformed,
-    #[error("the peer refused this node")]
+    #[error("{}", explained(.0))]
     Refused(Refused),
+}
+
+fn explained(refused: &Refused) -> &'static str {
+    match refused {
+        Refused::Yourself => "the address leads to this node",
+        Refused::NameTaken { .. } => "another node has this node's name",
+        Refused::NotAMember => "the peer is shutting down, or another node has its name",
+        Refused::SomeoneElse => "another node has the address now",
+    }
 }
 
 impl StreamError {
@@ -58,6 +67,8 @@ pub(super) struct Frames {
 
 pub(super) struct FrameReader {
     io: ReadHalf<Box<dyn Stream>>,
+    /// Each side seals as its own preface says.
+    is_sealed: bool,
     bind: Binding,
     env: Arc<Env>,
     is_link: bool,
@@ -127,7 +138,7 @@ impl FrameReader {
         if self.is_link {
             self.env.metrics.tls.packet_bytes_received_total.inc_by(length as u64);
         }
-        let body = if self.env.seal.is_on() {
+        let body = if self.is_sealed {
             match self.env.seal.open(self.bind.next(), &body) {
                 Some(body) => body,
                 None => return Err(self.env.stranger("seal")),
@@ -195,14 +206,13 @@ fn preface(env: &Env) -> [u8; PREFACE_BYTES] {
 }
 
 fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamError> {
-    let own = preface(env);
     if theirs[..2] != MAGIC {
         return Err(env.stranger("foreign"));
     }
     if theirs[2] > VERSION_MAX || theirs[3] < VERSION_MIN {
         return Err(env.stranger("version"));
     }
-    if theirs[4] != own[4] {
+    if theirs[4] & !FLAG_SEALED != 0 || !env.seal.accepts(theirs[4] == FLAG_SEALED) {
         return Err(env.stranger("seal"));
     }
     if theirs[5..13] != env.cluster { Err(env.stranger("label")) } else { Ok(()) }
@@ -253,6 +263,7 @@ fn open(
     Ok(Frames {
         reader: FrameReader {
             io: read,
+            is_sealed: theirs[4] == FLAG_SEALED,
             bind: Binding::new(client, server, !is_client),
             env: Arc::clone(env),
             is_link: false,

@@ -7,11 +7,10 @@ use tokio::{io::AsyncReadExt, time::timeout};
 use super::{
     env::{Env, Event, Handshake},
     frames::{self, Frames, StreamError},
-    identity::Identity,
     memberlist,
     network::Stream,
     swim::Verdict,
-    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, MAGIC, Message, Purpose, Refused, clock_offset},
+    wire::{Addressee, FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, MAGIC, Message, Purpose, Refused, clock_offset},
 };
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,6 +48,7 @@ pub(super) async fn open_stream(env: &Env, to: SocketAddr) -> Result<Box<dyn Str
 async fn connect(
     env: &Arc<Env>,
     to: SocketAddr,
+    addressee: &Addressee,
     purpose: Purpose,
     expect: Expect,
     limit: Duration,
@@ -63,8 +63,12 @@ async fn connect(
         };
         let mut frames = frames::dial(env, stream, silence).await?;
         let (asked, wall) = (env.clock.monotonic(), env.wall());
-        frames.writer.write(&Message::Hello(Box::new(own_hello(env, purpose)))).await?;
+        frames.writer.write(&Message::Hello(Box::new(own_hello(env, addressee.clone(), purpose)))).await?;
         match frames.reader.read().await.map_err(explain_eof)? {
+            // Earlier releases answer whoever is meant.
+            Message::Hello(hello) if matches!(addressee, Addressee::Named(name) if *name != hello.identity.name) => {
+                Err(StreamError::Refused(Refused::SomeoneElse))
+            }
             Message::Hello(hello) => {
                 let took = env.clock.monotonic().saturating_duration_since(asked);
                 let offset = clock_offset(wall, hello.wall, took);
@@ -81,10 +85,12 @@ async fn connect(
 pub(super) async fn dial(
     env: &Arc<Env>,
     to: SocketAddr,
+    addressee: &Addressee,
     purpose: Purpose,
     expect: Expect,
 ) -> Result<(Frames, Hello), StreamError> {
-    let (frames, handshake) = connect(env, to, purpose, expect, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
+    let (frames, handshake) =
+        connect(env, to, addressee, purpose, expect, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
     check_name(env, &handshake.hello).await.map_err(StreamError::Refused)?;
     let hello = handshake.hello.clone();
     env.report(Event::Connected(Box::new(handshake))).await;
@@ -92,15 +98,15 @@ pub(super) async fn dial(
 }
 
 /// Whether a suspected member is alive after all.
-pub(super) async fn probe(env: &Arc<Env>, identity: &Identity, limit: Duration) -> Verdict {
-    match connect(env, identity.address, Purpose::Probe, Expect::Carillon, limit).await {
-        Ok((_, handshake)) if handshake.hello.identity.name == identity.name => {
+pub(super) async fn probe(env: &Arc<Env>, name: &Arc<str>, at: SocketAddr, limit: Duration) -> Verdict {
+    match connect(env, at, &Addressee::Named(Arc::clone(name)), Purpose::Probe, Expect::Carillon, limit).await {
+        Ok((_, handshake)) => {
             env.report(Event::Connected(Box::new(handshake))).await;
             Verdict::Alive
         }
         Err(StreamError::Refused(Refused::NotAMember)) => Verdict::Gone,
         Err(error) if error.is_refused_connection() => Verdict::Gone,
-        Ok(_) | Err(_) => Verdict::Unknown,
+        Err(_) => Verdict::Unknown,
     }
 }
 
@@ -125,21 +131,32 @@ pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<Ac
         }
         let mut frames = frames::accept(env, stream, head).await?;
         let Message::Hello(hello) = frames.reader.read().await? else { return Err(StreamError::Malformed) };
-        let refused = match check_name(env, &hello).await {
-            Err(refused) => Some(refused),
-            Ok(()) if !env.shared().open => Some(Refused::NotAMember),
-            Ok(()) => None,
-        };
-        if let Some(refused) = refused {
+        if let Err(refused) = admit(env, &hello).await {
             frames.writer.write(&Message::Refused(refused.clone())).await?;
             return Err(StreamError::Refused(refused));
         }
         let handshake = Handshake { hello: (*hello).clone(), dialed: None, measured: None };
-        frames.writer.write(&Message::Hello(Box::new(own_hello(env, hello.purpose)))).await?;
+        frames.writer.write(&Message::Hello(Box::new(own_hello(env, Addressee::Anyone, hello.purpose)))).await?;
         env.report(Event::Connected(Box::new(handshake))).await;
         Ok(Accepted::Carillon(Box::new((frames, *hello))))
     };
     timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| StreamError::Timeout)?
+}
+
+async fn admit(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
+    let is_meant = match &hello.addressee {
+        Addressee::Anyone => true,
+        Addressee::Named(name) => **name == env.config.name,
+        Addressee::NamedOrSeed(name) => {
+            let shared = env.shared();
+            **name == env.config.name || shared.is_seed || shared.names.contains_key(&hello.identity.name)
+        }
+    };
+    if !is_meant && hello.instance != env.instance {
+        return Err(Refused::SomeoneElse);
+    }
+    check_name(env, hello).await?;
+    if env.shared().open { Ok(()) } else { Err(Refused::NotAMember) }
 }
 
 /// If two live nodes use one name, the younger is rejected.
@@ -163,8 +180,9 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     if instance == Some(hello.instance) || address == identity.address {
         return Ok(());
     }
-    match connect(env, address, Purpose::Probe, Expect::Carillon, NAME_PROBE_TIMEOUT).await {
-        Ok((_, found)) if found.hello.identity.name == identity.name && found.hello.instance != hello.instance => {
+    let owner = Addressee::Named(Arc::clone(&identity.name));
+    match connect(env, address, &owner, Purpose::Probe, Expect::Carillon, NAME_PROBE_TIMEOUT).await {
+        Ok((_, found)) if found.hello.instance != hello.instance => {
             env.metrics.peer_name_conflicts_total.inc();
             Err(Refused::NameTaken { address })
         }
@@ -172,7 +190,7 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     }
 }
 
-fn own_hello(env: &Env, purpose: Purpose) -> Hello {
+fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
     let age = env.clock.monotonic().saturating_duration_since(env.started);
     let shared = env.shared();
     Hello {
@@ -187,6 +205,7 @@ fn own_hello(env: &Env, purpose: Purpose) -> Hello {
         members: shared.members.clone(),
         phase: shared.phase,
         features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST,
+        addressee,
     }
 }
 

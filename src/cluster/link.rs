@@ -15,7 +15,7 @@ use super::{
     handshake::{self, Accepted, Expect},
     memberlist,
     network::{Listener, Stream},
-    wire::{Hello, Message, Purpose},
+    wire::{Addressee, Hello, Message, Purpose},
 };
 
 /// Messages that wait for a stream. A batch of deltas is one message.
@@ -28,15 +28,16 @@ const INCOMING_MAX: usize = 512;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Opens a stream and returns its queue. Reports [`Event::LinkClosed`] when it ends.
-pub(super) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Bytes> {
+pub(super) fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-    let (env, own_sender) = (Arc::clone(env), sender.clone());
+    let (env, name, own_sender) = (Arc::clone(env), Arc::clone(name), sender.clone());
     tokio::spawn(async move {
-        let error = match handshake::dial(&env, to, Purpose::Messages, Expect::Carillon).await {
+        let addressee = Addressee::Named(Arc::clone(&name));
+        let error = match handshake::dial(&env, to, &addressee, Purpose::Messages, Expect::Carillon).await {
             Ok((frames, hello)) => run_outgoing(&env, frames, &hello, receiver, own_sender).await.err(),
             Err(error) => Some(error),
         };
-        env.report(Event::LinkClosed { to, error }).await;
+        env.report(Event::LinkClosed { name, to, error }).await;
     });
     sender
 }

@@ -6,8 +6,8 @@
 //! * [`Cluster::announce`] sends a notice that needs no answer.
 //! * [`Cluster::view`] lists the members.
 //!
-//! `node` is the task that makes all decisions, on state without I/O: `swim` (foca), `peers`, `delivery`, `calls`,
-//! `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The format is in
+//! `node` is the task that makes all decisions, on state without I/O: `swim` (foca), `peers`, `route`, `delivery`,
+//! `calls`, `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The format is in
 //! `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
 //! [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has Alertmanagers.
 
@@ -29,6 +29,7 @@ pub mod metrics;
 pub mod network;
 mod node;
 mod peers;
+mod route;
 mod seal;
 mod settle;
 pub mod sim;
@@ -156,6 +157,8 @@ pub struct ClusterConfig {
     pub allow_public_address: bool,
     /// `host:port` each.
     pub peers: Vec<String>,
+    /// [`View::found`] of the previous run, for names that cannot be looked up now.
+    pub found_before: Vec<Found>,
     pub label: String,
     /// The first key encrypts, and any decrypts. Empty: no encryption.
     pub keys: Vec<SecretKey>,
@@ -187,6 +190,7 @@ impl ClusterConfig {
             advertise: None,
             allow_public_address: false,
             peers: Vec::new(),
+            found_before: Vec::new(),
             label: String::new(),
             keys: Vec::new(),
             tls: None,
@@ -314,6 +318,19 @@ pub struct View {
     pub refused: Option<String>,
     /// Configured peers that are host names.
     pub names: Vec<LookedUp>,
+    pub found: Vec<Found>,
+    /// `--cluster.peer` leads, or may lead, to a Carillon node other than this one.
+    pub expects_peers: bool,
+    /// Only traffic that is sealed by a secret is accepted.
+    pub is_sealed: bool,
+}
+
+/// A node at an address that a host name in `--cluster.peer` resolved to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Found {
+    pub host: String,
+    pub address: SocketAddr,
+    pub name: String,
 }
 
 /// An address in `--cluster.peer` at which there is no member, not even one that is down.

@@ -10,8 +10,10 @@ use super::{
     delivery::Acked,
     discovery::Discovery,
     env::{Handshake, Process},
+    frames::StreamError,
     identity::Identity,
-    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Phase, WireMember, WireState},
+    route::Route,
+    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Phase, Refused, WireMember, WireState},
 };
 
 /// Bounds memory; far above the size of any real cluster.
@@ -38,6 +40,7 @@ pub(super) struct Peer {
     pub identity: Identity,
     /// Which of this node's deltas it has acknowledged.
     pub acked: Acked,
+    pub route: Route,
     status: Status,
     live_since: Option<Instant>,
     // From its `Hello`; unknown before the first handshake.
@@ -63,8 +66,8 @@ struct Path {
     full_probes_until: Option<Instant>,
     /// A TCP probe is running because a stream broke.
     is_probed: bool,
-    /// The last attempt to exchange state failed.
-    unreachable: bool,
+    /// The log has said that its advertised address leads to this node.
+    has_warned: bool,
 }
 
 pub(super) struct Peers {
@@ -74,8 +77,9 @@ pub(super) struct Peers {
 }
 
 impl Peer {
-    fn new(identity: Identity, status: Status) -> Self {
+    fn new(identity: Identity, status: Status, own_address: SocketAddr) -> Self {
         Peer {
+            route: Route::new(identity.address, identity.address == own_address),
             identity,
             acked: Acked::default(),
             status,
@@ -137,9 +141,26 @@ impl Peer {
         self.acked.raise(newest);
     }
 
-    pub fn on_exchange_failed(&mut self) {
-        self.path.tcp_works = Some(false);
-        self.path.unreachable = true;
+    pub fn on_dial_failed(&mut self, dialed: SocketAddr, error: &StreamError) {
+        if matches!(error, StreamError::Refused(Refused::Yourself)) {
+            self.route.on_reached_self(dialed);
+            self.warn_of_address();
+        } else {
+            self.route.on_failed(dialed);
+            self.path.tcp_works = Some(false);
+        }
+    }
+
+    /// Only of a process that has answered: otherwise it may be this node's dead predecessor.
+    fn warn_of_address(&mut self) {
+        if self.route.leads_here() && self.instance.is_some() && !std::mem::replace(&mut self.path.has_warned, true) {
+            tracing::warn!(
+                peer = &*self.identity.name,
+                address = %self.identity.address,
+                "a peer advertises an address that leads to this node, so other connections to it are used; give each \
+                 node a --cluster.advertise-address at which the others reach it"
+            );
+        }
     }
 
     pub fn on_compared(&mut self, same: bool, clock_offset: TimeDelta, now: Instant) {
@@ -184,7 +205,10 @@ impl Peer {
         self.is_live() && !std::mem::replace(&mut self.path.is_probed, true)
     }
 
-    pub fn on_probed(&mut self, alive: bool, was_suspect: bool, now: Instant) {
+    pub fn on_probed(&mut self, at: SocketAddr, alive: bool, was_suspect: bool, now: Instant) {
+        if !alive {
+            self.route.on_failed(at);
+        }
         self.path.tcp_works = Some(alive);
         self.path.is_probed &= was_suspect;
         if alive && was_suspect {
@@ -244,9 +268,16 @@ impl Peers {
         self.iter().find(|peer| peer.instance == Some(instance))
     }
 
-    /// Prefers the live peer if two have had the address.
+    pub fn on_datagram(&mut self, instance: u64, source: SocketAddr) {
+        if let Some(peer) = self.by_name.values_mut().find(|peer| peer.instance == Some(instance)) {
+            peer.route.on_datagram(source);
+        }
+    }
+
+    /// The peer that advertises the address or is dialed there. Prefers the live one if two have had it.
     pub fn at(&self, address: SocketAddr) -> Option<&Peer> {
-        let mut found = self.by_name.values().filter(|peer| peer.identity.address == address);
+        let is_there = |peer: &&Peer| peer.identity.address == address || peer.route.address() == Some(address);
+        let mut found = self.by_name.values().filter(is_there);
         found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
     }
 
@@ -287,9 +318,12 @@ impl Peers {
         if self.by_name.len() >= PEERS_MAX && !self.by_name.contains_key(&identity.name) {
             return None;
         }
-        let peer =
-            self.by_name.entry(Arc::clone(&identity.name)).or_insert_with(|| Peer::new(identity.clone(), status));
+        let new = || Peer::new(identity.clone(), status, self.own_address);
+        let peer = self.by_name.entry(Arc::clone(&identity.name)).or_insert_with(new);
         if identity.generation > peer.identity.generation {
+            if identity.address != peer.identity.address {
+                peer.route = Route::new(identity.address, identity.address == self.own_address);
+            }
             peer.identity = identity.clone();
         }
         Some(peer)
@@ -300,7 +334,6 @@ impl Peers {
         let before = std::mem::replace(&mut peer.status, Status::Live);
         peer.live_since = Some(now);
         peer.needs_exchange = true;
-        peer.path.unreachable = false;
         if matches!(before, Status::Down(_)) {
             self.metrics.reconnections_total.inc();
         }
@@ -317,6 +350,19 @@ impl Peers {
         }
         if identity.address != self.own_address && self.live().any(|peer| peer.identity.address == identity.address) {
             self.on_replaced(&identity.name, identity.address, now);
+        }
+        self.replace_at_own_address(None, now);
+    }
+
+    /// A peer that is down and whose advertised address leads here was replaced: by the node that has `answered` at its
+    /// other address, or without one by this node, if advertised addresses tell nodes apart at all.
+    fn replace_at_own_address(&mut self, answered: Option<(SocketAddr, &str)>, now: Instant) {
+        let are_distinct = self.live().any(|peer| !peer.route.leads_here());
+        for peer in self.by_name.values_mut().filter(|peer| peer.route.leads_here()) {
+            let is_taken = |alias| answered.is_some_and(|(at, name)| at == alias && *name != *peer.identity.name);
+            if matches!(peer.status, Status::Down(_)) && peer.route.address().map_or(are_distinct, is_taken) {
+                peer.status = Status::Left(now);
+            }
         }
     }
 
@@ -352,9 +398,13 @@ impl Peers {
     }
 
     /// `status` applies only if the peer is new.
-    pub fn on_handshake(&mut self, handshake: Handshake, status: Status) {
-        let Handshake { hello, measured, .. } = handshake;
+    pub fn on_handshake(&mut self, handshake: Handshake, status: Status, now: Instant) {
+        let Handshake { hello, dialed, measured } = handshake;
+        self.replace_at_own_address(dialed.map(|dialed| (dialed, &*hello.identity.name)), now);
         let Some(peer) = self.entry(&hello.identity, status) else { return };
+        if let Some(dialed) = dialed {
+            peer.route.on_reached(dialed);
+        }
         if peer.instance.replace(hello.instance) != Some(hello.instance) {
             peer.acked = Acked::default();
             peer.needs_exchange = true;
@@ -364,7 +414,7 @@ impl Peers {
         peer.on_phase(hello.phase);
         peer.features = hello.features;
         peer.path.tcp_works = Some(true);
-        peer.path.unreachable = false;
+        peer.warn_of_address();
         if let Some((took, offset)) = measured {
             peer.path.round_trip = Some(took);
             peer.path.tcp_took = Some(took);
@@ -411,8 +461,7 @@ impl Peers {
         self.by_name.retain(|name, peer| {
             let (Status::Down(since) | Status::Left(since)) = peer.status else { return true };
             let gone = now.saturating_duration_since(since);
-            let unlisted =
-                discovery.has_vanished(peer.identity.address) && peer.path.unreachable && gone >= UNLISTED_KEPT;
+            let unlisted = discovery.has_vanished(peer.identity.address) && gone >= UNLISTED_KEPT;
             let keep = gone < timeout && !unlisted;
             if !keep {
                 tracing::info!(peer = &**name, address = %peer.identity.address, "failed peer has timed out");

@@ -1,7 +1,8 @@
 //! Authenticated encryption with a shared secret (`--cluster.secret-file`).
 //!
 //! XChaCha20-Poly1305 with random nonces; the header is associated data. The first key encrypts and any key decrypts,
-//! which allows rotation. [`Replays`] drops repeated packets; a frame is bound to its stream, direction and index.
+//! which allows rotation, also from and to no secret. [`Replays`] drops repeated packets; a frame is bound to its stream,
+//! direction and index.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -15,14 +16,14 @@ use crate::random::Random;
 
 const NONCE_BYTES: usize = 24;
 
-/// A secret that nodes share.
+/// A line of the secret file: a secret that nodes share, or `none`.
 #[derive(Clone)]
-pub struct SecretKey(XChaCha20Poly1305);
+pub struct SecretKey(Option<XChaCha20Poly1305>);
 
 /// Why a secret file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    #[error("the secret has fewer than 16 bytes")]
+    #[error("a line has fewer than 16 bytes, and is not the word \"none\"")]
     TooShort,
     #[error("there is no secret in the file")]
     None,
@@ -44,7 +45,7 @@ impl SecretKey {
             return Err(KeyError::TooShort);
         }
         let key = Sha256::digest([b"carillon cluster key ", secret].concat());
-        Ok(SecretKey(XChaCha20Poly1305::new(Key::from_slice(&key))))
+        Ok(SecretKey(Some(XChaCha20Poly1305::new(Key::from_slice(&key)))))
     }
 
     /// The secrets of a file: one a line, one or two; empty lines and `#` comments are skipped.
@@ -53,7 +54,11 @@ impl SecretKey {
     /// None, too many, or too short ones.
     pub fn parse(text: &str) -> Result<Vec<Self>, KeyError> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-        let keys = lines.map(|line| Self::new(line.as_bytes())).collect::<Result<Vec<_>, _>>()?;
+        let key = |line: &str| {
+            let is_none = line.trim_start_matches('\u{feff}').eq_ignore_ascii_case("none");
+            if is_none { Ok(SecretKey(None)) } else { Self::new(line.as_bytes()) }
+        };
+        let keys = lines.map(key).collect::<Result<Vec<_>, _>>()?;
         match keys.len() {
             0 => Err(KeyError::None),
             1 | 2 => Ok(keys),
@@ -74,13 +79,19 @@ impl Seal {
         Seal { keys, random }
     }
 
+    /// Whether this node seals what it sends.
     pub fn is_on(&self) -> bool {
-        !self.keys.is_empty()
+        matches!(self.keys.first(), Some(SecretKey(Some(_))))
+    }
+
+    /// Whether it takes traffic that is sealed, or that is not.
+    pub fn accepts(&self, is_sealed: bool) -> bool {
+        is_sealed == self.is_on() || self.keys.iter().any(|SecretKey(key)| key.is_some() == is_sealed)
     }
 
     /// Encrypts `body` and authenticates `head`.
     pub fn seal(&self, head: &[u8], body: Vec<u8>) -> Vec<u8> {
-        let Some(SecretKey(key)) = self.keys.first() else { return body };
+        let Some(SecretKey(Some(key))) = self.keys.first() else { return body };
         let mut nonce = [0u8; NONCE_BYTES];
         for part in nonce.chunks_mut(8) {
             part.copy_from_slice(&self.random.next_u64().to_le_bytes());
@@ -95,12 +106,9 @@ impl Seal {
 
     /// The body, if one of the keys sealed it together with `head`.
     pub fn open(&self, head: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        if !self.is_on() {
-            return Some(sealed.to_vec());
-        }
         let (nonce, body) = sealed.split_at_checked(NONCE_BYTES)?;
         let payload = || Payload { msg: body, aad: head };
-        self.keys.iter().find_map(|SecretKey(key)| key.decrypt(XNonce::from_slice(nonce), payload()).ok())
+        self.keys.iter().find_map(|SecretKey(key)| key.as_ref()?.decrypt(XNonce::from_slice(nonce), payload()).ok())
     }
 }
 
@@ -187,5 +195,17 @@ mod tests {
         assert_eq!(SecretKey::parse("# new\n0123456789abcdef\n\nfedcba9876543210\n").unwrap().len(), 2);
         assert_eq!(SecretKey::parse("short").unwrap_err(), KeyError::TooShort);
         assert_eq!(SecretKey::parse("\n").unwrap_err(), KeyError::None);
+    }
+
+    #[test]
+    fn only_a_file_with_the_word_none_accepts_plain_traffic() {
+        let modes = |text: &str| {
+            let seal = Seal::new(SecretKey::parse(text).unwrap(), Random::seeded(1));
+            (seal.is_on(), seal.accepts(false), seal.accepts(true))
+        };
+        assert_eq!(modes("none"), (false, true, false));
+        assert_eq!(modes("\u{feff}None\r\n0123456789abcdef\r\n"), (false, true, true));
+        assert_eq!(modes("0123456789abcdef\nnone"), (true, true, true));
+        assert_eq!(modes("0123456789abcdef\n# none"), (true, false, true));
     }
 }

@@ -58,6 +58,7 @@ struct World {
     /// Counts the kills of each host. Sockets of an earlier epoch are broken.
     epochs: BTreeMap<IpAddr, u64>,
     names: BTreeMap<String, Vec<IpAddr>>,
+    is_dns_down: bool,
     udp: BTreeMap<SocketAddr, mpsc::Sender<(SocketAddr, Vec<u8>)>>,
     tcp: BTreeMap<SocketAddr, mpsc::Sender<Accepted>>,
     ports: u16,
@@ -89,6 +90,7 @@ impl SimNet {
             unplugged: BTreeSet::new(),
             epochs: BTreeMap::new(),
             names: BTreeMap::new(),
+            is_dns_down: false,
             udp: BTreeMap::new(),
             tcp: BTreeMap::new(),
             ports: 40_000,
@@ -202,6 +204,14 @@ impl SimNet {
         self.world().names.insert(name.to_owned(), addresses.to_vec());
     }
 
+    pub fn remove_name(&self, name: &str) {
+        self.world().names.remove(name);
+    }
+
+    pub fn set_dns_down(&self, is_down: bool) {
+        self.world().is_dns_down = is_down;
+    }
+
     #[must_use]
     pub fn traffic(&self) -> Traffic {
         let world = self.world();
@@ -304,7 +314,10 @@ impl Network for Host {
             Err(_) => self.net.world().names.get(host).cloned(),
         };
         Box::pin(async move {
-            let found = found.ok_or_else(|| io::Error::other("no such host"))?;
+            if self.net.world().is_dns_down {
+                return Err(io::Error::other("Temporary failure in name resolution"));
+            }
+            let found = found.ok_or_else(|| io::Error::other("Name or service not known"))?;
             Ok(found.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
         })
     }

@@ -37,7 +37,10 @@ impl Strangers {
 
 fn explained(reason: &str) -> &'static str {
     match reason {
-        "seal" => "the sender has a different --cluster.secret-file, or none",
+        "seal" => {
+            "the sender has a different --cluster.secret-file, or none; a secret is added, changed or removed in \
+                   three steps (docs/cluster.md)"
+        }
         "label" => "the sender has a different --cluster.label",
         "tls" => "the sender's --cluster.tls-config does not match",
         "version" => "the sender's release is too old or too new",

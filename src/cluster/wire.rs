@@ -2,7 +2,7 @@
 //!
 //! A message is one byte for its kind and a bincode body, so the order of fields and variants is part of the protocol.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chrono::TimeDelta;
@@ -241,6 +241,16 @@ pub(super) struct Hello {
     pub phase: Phase,
     /// Optional features that the sender supports, one bit each.
     pub features: u64,
+    pub addressee: Addressee,
+}
+
+/// Whom the dialer means. An address may have passed to a node of another cluster, which must not take it for a member.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Addressee {
+    Anyone,
+    Named(Arc<str>),
+    /// Or a successor that would not dial back: one that has no peers configured, or knows the dialer already.
+    NamedOrSeed(Arc<str>),
 }
 
 /// It understands [`Heartbeat`]s.
@@ -325,6 +335,8 @@ pub(super) enum Refused {
     NameTaken { address: SocketAddr },
     /// The dialed node is leaving, or has lost a name conflict.
     NotAMember,
+    /// The dialed node is not the [`Addressee`].
+    SomeoneElse,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -48,7 +48,7 @@ use self::{
 };
 pub use self::{
     reachability::{Reachability, SeenMember},
-    restart_state::recall_correction,
+    restart_state::{recall_addresses, recall_correction},
 };
 use crate::{
     clock::{Clock, Correction},

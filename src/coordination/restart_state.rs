@@ -5,6 +5,8 @@
 //!
 //! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
 //! refreshes (docs/notifying.md).
+//!
+//! *The peers' addresses*, for a start while DNS is down.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -13,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::{
     clock::{self, Correction},
-    cluster::View,
+    cluster::{Found, View},
     storage::SmallFiles,
 };
 
@@ -21,6 +23,8 @@ use crate::{
 const FILE: &str = "carillon.clock";
 /// Where it keeps the names, a line each.
 const PEERS_FILE: &str = "carillon.peers";
+/// Where it keeps the addresses: lines of host name, address and node name.
+const ADDRESSES_FILE: &str = "carillon.addresses";
 /// More names are not read.
 const PEERS_MAX: usize = 1000;
 /// Saved peers are given up after this time (the default of `--cluster.reconnect-timeout`).
@@ -54,10 +58,22 @@ fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
     }
 }
 
-/// The peers' names on disk.
+/// Skips lines that cannot be read.
+pub fn recall_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
+    let found = |line: &str| {
+        let (host, rest) = line.split_once(' ')?;
+        let (address, name) = rest.split_once(' ')?;
+        Some(Found { host: host.to_owned(), address: address.parse().ok()?, name: name.to_owned() })
+    };
+    let bytes = disk.read(ADDRESSES_FILE).ok().flatten().unwrap_or_default();
+    String::from_utf8_lossy(&bytes).lines().filter_map(found).take(PEERS_MAX).collect()
+}
+
+/// The peers' names and addresses on disk.
 pub(super) struct SavedPeers {
     disk: Arc<dyn SmallFiles>,
     saved: BTreeSet<String>,
+    addresses: Vec<Found>,
     missing: BTreeSet<String>,
     since: Instant,
 }
@@ -68,15 +84,20 @@ impl SavedPeers {
         let text = String::from_utf8_lossy(&bytes);
         let saved: BTreeSet<String> =
             text.lines().filter(|name| !name.is_empty()).take(PEERS_MAX).map(str::to_owned).collect();
-        SavedPeers { disk, missing: saved.clone(), saved, since: now }
+        SavedPeers { addresses: recall_addresses(&*disk), disk, missing: saved.clone(), saved, since: now }
     }
 
-    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names. So do
-    /// Alertmanagers that have taken the place of every peer.
+    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names. They
+    /// are also given up when `--cluster.peer` leads only to this node and to Alertmanagers.
     pub fn on_view(&mut self, view: &View) {
-        let alertmanagers = view.live_alertmanagers().count();
-        let are_replaced = view.settled && view.absent.is_empty() && alertmanagers >= self.missing.len();
-        if are_replaced || view.live().any(|member| !member.is_self) {
+        // Before the first lookup there are none, and the saved ones may be needed yet.
+        if !view.found.is_empty() && view.found != self.addresses {
+            let whole = view.found.iter().filter(|found| !found.name.contains('\n'));
+            let line = |Found { host, address, name }: &Found| format!("{host} {address} {name}\n");
+            write(&*self.disk, ADDRESSES_FILE, &whole.map(line).collect::<String>());
+            self.addresses.clone_from(&view.found);
+        }
+        if (view.settled && !view.expects_peers) || view.live().any(|member| !member.is_self) {
             self.missing.clear();
         } else if !self.missing.is_empty() {
             return;
@@ -119,7 +140,7 @@ mod tests {
         };
         let mut members = vec![member("me", MemberState::Alive, true)];
         members.extend(others.iter().map(|(name, state)| member(name, *state, false)));
-        View { members, ..View::default() }
+        View { members, expects_peers: true, ..View::default() }
     }
 
     #[tokio::test(start_paused = true)]
@@ -149,6 +170,31 @@ mod tests {
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
         let again = SavedPeers::load(disk, now);
         assert!(again.are_missing(now) && !again.are_missing(now + GONE_AFTER));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_whose_flags_name_no_peer_misses_none() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
+        let mut again = SavedPeers::load(disk, now);
+        again.on_view(&View { settled: true, ..view(&[]) });
+        assert!(again.are_missing(now));
+        again.on_view(&View { settled: true, expects_peers: false, ..view(&[]) });
+        assert!(!again.are_missing(now));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn addresses_are_read_back_and_outlast_a_start_without_any() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        let found =
+            vec![Found { host: "am.svc".into(), address: "[fd00::1]:9094".parse().unwrap(), name: "a b".into() }];
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: found.clone(), ..view(&[]) });
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[]));
+        assert_eq!(recall_addresses(&*disk), found);
+        write(&*disk, ADDRESSES_FILE, "am.svc 10.0.0\nam.svc nowhere a\n\nam.svc [fd00::1]:9094 a b\r\n");
+        assert_eq!(recall_addresses(&*disk), found);
     }
 
     #[test]

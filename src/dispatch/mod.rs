@@ -106,6 +106,7 @@ pub struct Dispatcher(Arc<Inner>);
 struct Inner {
     clock: Clock,
     metrics: Arc<Metrics>,
+    peer: Peer,
     epoch: Arc<RwLock<Epoch>>,
     placer: Placer,
     groups: Arc<Groups>,
@@ -132,6 +133,7 @@ impl Dispatcher {
             runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
             clock: parts.clock,
             metrics: parts.metrics,
+            peer: parts.peer,
             epoch,
             groups,
             deliveries,
@@ -287,7 +289,10 @@ impl Dispatcher {
     /// Ends that are held back at the moment.
     #[must_use]
     pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
-        self.0.reporter.held_ends().filter(|held| held.until > now)
+        let mut held = self.0.reporter.held_ends().filter(|held| held.until > now)?;
+        let unreachable = self.0.peer.unreachable_peers();
+        held.peers.retain(|peer| unreachable.contains(peer));
+        (!held.peers.is_empty()).then_some(held)
     }
 
     /// All groups, in no order. Waits while a configuration is loaded.

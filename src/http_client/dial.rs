@@ -193,9 +193,7 @@ async fn connect(address: SocketAddr, limit: Instant) -> Result<TcpStream, (Sock
 }
 
 fn lookup_text(error: &io::Error) -> String {
-    let text = io_text(error);
-    let unknown = ["Name or service not known", "No address associated", "nodename nor servname"];
-    if unknown.iter().any(|known| text.contains(known)) { "no such host".to_owned() } else { text }
+    if crate::host_port::is_no_such_host(error) { "no such host".to_owned() } else { io_text(error) }
 }
 
 #[cfg(test)]

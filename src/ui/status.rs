@@ -193,8 +193,8 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
     let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
         let peers: Vec<String> = held.peers.iter().map(|peer| format!("<bdi>{}</bdi>", Shown(peer))).collect();
         let text = format!(
-            "{} Alerts that timed out are not notified as resolved before {}: {} may still receive them. If they are gone for good, stop \
-             this node, remove <code>carillon.peers</code> from its <code>--storage.path</code>, and start it without them.",
+            "{} Alerts that timed out are not notified as resolved before {}: {} may still receive them. If they are gone for good, \
+             restart this node without them in <code>--cluster.peer</code>.",
             tag("warn", "wait", "nodes unreachable"),
             time.clock(held.until),
             peers.join(", ")

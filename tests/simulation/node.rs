@@ -46,6 +46,7 @@ pub struct Node {
     pub index: usize,
     pub ip: IpAddr,
     pub name: String,
+    generated_name: Option<String>,
     disk: MemoryDisk,
     skew: TimeDelta,
     pub lives: u64,
@@ -60,6 +61,7 @@ impl Node {
             index,
             ip: address_of(index).ip(),
             name: format!("n{index}"),
+            generated_name: None,
             disk: MemoryDisk::new(),
             skew: TimeDelta::milliseconds(skew),
             lives: 0,
@@ -73,12 +75,9 @@ impl Node {
         let mut process = Process::new(now);
         let clock = process.inside(|| Clock::simulated(wall(now) + self.skew));
         if around.scenario.has_random_names() {
-            // Alertmanager has a new ULID at each start. Carillon keeps its name, which sorts before all of those.
-            self.name = if self.starts_alertmanager {
-                format!("01{now:08}n{}", self.index)
-            } else {
-                format!("00n{}", self.index)
-            };
+            // Alertmanager has a new ULID at each start. Carillon keeps its first one.
+            let new = format!("01{now:08}n{}", self.index);
+            self.name = if self.starts_alertmanager { new } else { self.generated_name.get_or_insert(new).clone() };
         }
         if self.starts_alertmanager {
             process.run_alertmanager(self.alertmanager_setup(around, clock));

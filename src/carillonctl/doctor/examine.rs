@@ -27,6 +27,7 @@ pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
         asked.iter().filter_map(|asked| Some((asked.url.as_str(), asked.answer.as_ref().ok()?))).collect();
     found.states(&nodes);
     found.unknown_members(&nodes);
+    found.addresses(&nodes);
     for (_, node) in &nodes {
         for member in node.members.iter().filter(|member| !member.is_self) {
             found.connection(node, member, &nodes);
@@ -116,6 +117,19 @@ impl Found {
                     ),
                 );
             }
+        }
+    }
+
+    fn addresses(&mut self, nodes: &[(&str, &Node)]) {
+        let mut names: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for member in nodes.iter().flat_map(|(_, node)| &node.members).filter(|member| member.state == "alive") {
+            names.entry(&member.address).or_default().insert(&member.name);
+        }
+        for (address, names) in names.iter().filter(|(_, names)| names.len() > 1) {
+            self.add(
+                format!("several nodes advertise {address}: {}", list(names)),
+                "Give each a --cluster.advertise-address at which the others reach it.",
+            );
         }
     }
 
@@ -318,6 +332,10 @@ mod tests {
 
     #[test]
     fn each_fault_is_named() {
+        assert_eq!(
+            problems_after(|asked| node(asked, 0).members[1].address = "a:9094".to_owned()),
+            ["several nodes advertise a:9094: a, b"]
+        );
         assert_eq!(
             problems_after(|asked| asked[1].answer = Err("refused\nmore".to_owned())),
             ["http://b does not answer: refused"]

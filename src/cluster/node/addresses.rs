@@ -11,32 +11,59 @@ use std::{
 use tokio::time::{Instant, timeout};
 
 use crate::cluster::{
+    Found,
     discovery::Discovery,
     env::{Env, Event},
     identity::Identity,
+    peers::{Peer, Peers, Status},
+    wire::Addressee,
 };
 
 /// Time between DNS lookups.
 const REFRESH: Duration = Duration::from_secs(15);
-const REFRESH_UNSETTLED: Duration = Duration::from_secs(1);
+const REFRESH_HURRIED: Duration = Duration::from_secs(1);
+/// How long DNS may list an address that a pod has given up: without caches, and with them.
+const STALE: Duration = Duration::from_secs(5);
+const STALE_CACHED: Duration = Duration::from_secs(60);
 
 pub(super) struct AddressBook {
     env: Arc<Env>,
     discovery: Discovery,
     /// Indexes of the configured names being resolved.
     resolving: BTreeSet<usize>,
-    refresh_at: Instant,
+    refreshed_at: Option<Instant>,
+    /// A peer is missing, and its name may be about to change.
+    is_hurried: bool,
     advertised: SocketAddr,
     /// Other addresses that turned out to lead to this node.
     own_aliases: BTreeSet<SocketAddr>,
     /// Addresses that lead to a peer which advertises a different one.
     aliases: BTreeMap<SocketAddr, Arc<str>>,
+    occupants: BTreeMap<SocketAddr, Occupant>,
+}
+
+/// The peer that is or was at a resolved address.
+struct Occupant {
+    name: Arc<str>,
+    gone_at: Option<Instant>,
+    /// It has left or moved, rather than failed.
+    has_left: bool,
 }
 
 impl AddressBook {
-    pub fn new(env: Arc<Env>, discovery: Discovery, advertised: SocketAddr, now: Instant) -> Self {
-        let (resolving, own_aliases, aliases) = Default::default();
-        AddressBook { env, discovery, resolving, refresh_at: now, advertised, own_aliases, aliases }
+    pub fn new(env: Arc<Env>, discovery: Discovery, advertised: SocketAddr) -> Self {
+        let (resolving, refreshed_at, own_aliases, aliases, occupants) = Default::default();
+        AddressBook {
+            env,
+            discovery,
+            resolving,
+            refreshed_at,
+            is_hurried: true,
+            advertised,
+            own_aliases,
+            aliases,
+            occupants,
+        }
     }
 
     pub fn discovery(&self) -> &Discovery {
@@ -51,14 +78,74 @@ impl AddressBook {
         address.is_ipv4() == self.advertised.is_ipv4()
     }
 
-    /// The configured addresses, except this node's.
+    /// The configured addresses, except this node's, and those that a peer has given up and DNS does not confirm.
     pub fn configured(&self) -> BTreeSet<SocketAddr> {
-        self.discovery.addresses().into_iter().filter(|address| !self.is_own(*address)).collect()
+        let is_given_up = |address: SocketAddr| {
+            self.occupants.get(&address).is_some_and(|occupant| occupant.has_left)
+                && !self.discovery.is_confirmed(address)
+        };
+        self.discovery
+            .addresses()
+            .into_iter()
+            .filter(|address| !self.is_own(*address) && !is_given_up(*address))
+            .collect()
     }
 
-    /// The name of the peer for which `address` is an alias.
-    pub fn alias(&self, address: SocketAddr) -> Option<&str> {
-        self.aliases.get(&address).map(|name| &**name)
+    /// The peer that advertises the address, or has answered there.
+    pub fn peer_at<'a>(&self, address: SocketAddr, peers: &'a Peers) -> Option<&'a Peer> {
+        let by_alias = self.aliases.get(&address).and_then(|name| peers.get(name));
+        let mut found = peers.at(address).into_iter().chain(by_alias);
+        found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
+    }
+
+    /// Who may answer at a configured address. While DNS may be out of date, a stranger may have it. If that is wrong, a
+    /// new peer dials this node itself, or is found a minute later.
+    pub fn addressee(&self, address: SocketAddr, now: Instant) -> Addressee {
+        if !self.discovery.is_confirmed(address) {
+            return self.last_name_at(address).map_or(Addressee::Anyone, |name| Addressee::Named(name.into()));
+        }
+        match self.occupants.get(&address).filter(|_| !self.discovery.is_fixed(address)) {
+            Some(Occupant { name, gone_at: Some(at), .. }) if now < *at + STALE => Addressee::Named(Arc::clone(name)),
+            Some(Occupant { name, gone_at: Some(at), .. }) if now < *at + STALE_CACHED => {
+                Addressee::NamedOrSeed(Arc::clone(name))
+            }
+            _ => Addressee::Anyone,
+        }
+    }
+
+    fn last_name_at(&self, address: SocketAddr) -> Option<&str> {
+        let before = || self.env.config.found_before.iter().find(|found| found.address == address);
+        self.occupants.get(&address).map(|occupant| &*occupant.name).or_else(|| Some(&before()?.name))
+    }
+
+    pub fn found(&self) -> Vec<Found> {
+        let found = |(host, address): (&str, _)| {
+            Some(Found { host: host.to_owned(), address, name: self.last_name_at(address)?.to_owned() })
+        };
+        self.discovery.resolved().filter(|(_, address)| !self.is_own(*address)).filter_map(found).collect()
+    }
+
+    /// Notes who is at each resolved address. `is_alone`: this node has no live peer of either program.
+    pub fn follow(&mut self, peers: &Peers, is_alone: bool, now: Instant) {
+        for (_, address) in self.discovery.resolved() {
+            if let Some(peer) = self.peer_at(address, peers)
+                && (peer.is_live() || !self.occupants.contains_key(&address))
+            {
+                let name = Arc::clone(&peer.identity.name);
+                self.occupants.insert(address, Occupant { name, gone_at: None, has_left: false });
+                if peer.is_live() {
+                    continue;
+                }
+            }
+            if let Some(occupant) = self.occupants.get_mut(&address) {
+                occupant.gone_at.get_or_insert(now);
+                occupant.has_left =
+                    peers.get(&occupant.name).is_none_or(|peer| !matches!(peer.status(), Status::Down(_)));
+            }
+        }
+        let changes = self.occupants.values().filter_map(|occupant| occupant.gone_at);
+        self.is_hurried = changes.chain(is_alone.then_some(self.env.started)).any(|at| now < at + STALE_CACHED);
+        self.env.shared().is_seed = self.discovery.is_answered() && self.configured().is_empty();
     }
 
     /// All addresses that lead to this peer.
@@ -72,28 +159,35 @@ impl AddressBook {
     }
 
     pub fn reached(&mut self, dialed: SocketAddr, peer: &Identity) {
-        if dialed != peer.address {
+        if dialed == peer.address {
+            self.aliases.remove(&dialed);
+        } else {
             self.aliases.insert(dialed, Arc::clone(&peer.name));
         }
     }
 
-    /// Drops aliases that are no longer configured.
+    /// Forgets the addresses that are no longer configured.
     pub fn expire(&mut self) {
         let listed = self.discovery.addresses();
         self.aliases.retain(|address, _| listed.contains(address));
         self.own_aliases.retain(|address| listed.contains(address));
+        self.occupants.retain(|address, _| listed.contains(address));
     }
 
-    pub fn deadline(&self) -> Instant {
-        self.refresh_at
+    pub fn deadline(&self, is_settled: bool) -> Instant {
+        let is_hurried = (self.is_hurried || !is_settled) && self.discovery.names().next().is_some();
+        self.refreshed_at.map_or(self.env.started, |at| at + if is_hurried { REFRESH_HURRIED } else { REFRESH })
     }
 
     /// Starts the lookups if they are due. Results arrive as [`Event::Resolved`].
     pub fn advance(&mut self, is_settled: bool, now: Instant) {
-        if self.refresh_at > now {
+        if self.deadline(is_settled) > now {
             return;
         }
-        self.refresh_at = now + if is_settled { REFRESH } else { REFRESH_UNSETTLED };
+        self.refreshed_at = Some(now);
+        for &index in &self.resolving {
+            self.discovery.fall_back(index, &self.env.config.found_before);
+        }
         for (index, host, port) in self.discovery.names() {
             if !self.resolving.insert(index) {
                 continue;
@@ -109,6 +203,9 @@ impl AddressBook {
 
     pub fn on_resolved(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) {
         self.resolving.remove(&index);
+        if result.is_err() {
+            self.discovery.fall_back(index, &self.env.config.found_before);
+        }
         let is_first_failure = self.discovery.found(index, result);
         if let (true, Err(error)) = (is_first_failure, result) {
             let peer = self.env.config.peers.get(index).map_or("", String::as_str);

@@ -1,6 +1,6 @@
-//! Anti-entropy: periodically compares digest roots with a random peer, and requests an exchange if they differ.
+//! Anti-entropy: periodically compares digest roots with each peer in turn, and requests an exchange if they differ.
 
-use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
@@ -20,6 +20,8 @@ pub(super) struct Comparisons {
     env: Arc<Env>,
     /// By nonce.
     pending: BTreeMap<u64, Pending>,
+    /// The peer whose turn was last.
+    last: Arc<str>,
     next_at: Instant,
     interval: Duration,
 }
@@ -32,7 +34,8 @@ struct Pending {
 
 impl Comparisons {
     pub fn new(env: Arc<Env>, now: Instant) -> Self {
-        Comparisons { env, pending: BTreeMap::new(), next_at: now + INTERVAL_MIN, interval: INTERVAL_MIN }
+        let last = env.config.name.as_str().into();
+        Comparisons { env, pending: BTreeMap::new(), last, next_at: now + INTERVAL_MIN, interval: INTERVAL_MIN }
     }
 
     pub fn deadline(&self) -> Instant {
@@ -69,17 +72,17 @@ impl Comparisons {
         let is_free = |peer: &&Peer| self.pending.values().all(|pending| pending.peer != peer.identity.name);
         let free: Vec<_> = peers.live().filter(is_free).collect();
         let candidates = if free.is_empty() { peers.live().collect() } else { free };
-        let count = NonZeroU64::new(candidates.len() as u64)?;
-        candidates.get(usize::try_from(self.env.random.next_u64() % count).ok()?).copied()
+        candidates.iter().find(|peer| peer.identity.name > self.last).or(candidates.first()).copied()
     }
 
     fn start(&mut self, phase: Phase, peers: &Peers, transport: &mut Transport) {
         let Some(peer) = self.choose(peers).filter(|_| self.pending.len() < PENDING_MAX) else { return };
+        self.last = Arc::clone(&peer.identity.name);
+        let Some(link) = transport.link(&peer.identity.name, &peer.route) else { return };
         let (env, nonce) = (Arc::clone(&self.env), self.env.random.next_u64());
         let pending =
             Pending { peer: Arc::clone(&peer.identity.name), sent_at: env.clock.monotonic(), wall: env.wall() };
         self.pending.insert(nonce, pending);
-        let link = transport.link(peer.identity.address);
         // The digest of a large state must not hold up the node's task.
         tokio::spawn(async move {
             let roots = env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind).root())).collect();

@@ -118,7 +118,7 @@ impl DeltaSender {
                         .encode()
                         .into(),
                 };
-                if !transport.send_to(peer.identity.address, Traffic::Batch, &message) {
+                if !transport.send_batch(peer, &message) {
                     self.env.metrics.oversized_dropped_total.with_label_values(&["stream"]).inc();
                     peer.acked.forget_sent();
                 }

@@ -17,10 +17,10 @@ use crate::cluster::{
     Absent, Member,
     env::Env,
     exchange,
-    frames::StreamError,
     identity::Identity,
     peers::{Peer, Peers, Status},
     swim::Swim,
+    wire::Addressee,
 };
 
 /// Concurrent exchanges started by this node.
@@ -102,9 +102,7 @@ impl Dialer {
     /// The number of failing addresses at which no member is known.
     pub fn never_reached(&self, addresses: &AddressBook, peers: &Peers, alertmanagers: &[Member]) -> usize {
         let is_unknown = |address| {
-            peers.at(address).is_none()
-                && addresses.alias(address).is_none()
-                && alertmanagers.iter().all(|member| member.address != address)
+            addresses.peer_at(address, peers).is_none() && alertmanagers.iter().all(|member| member.address != address)
         };
         self.targets.iter().filter(|(address, target)| target.failures > 0 && is_unknown(**address)).count()
     }
@@ -120,7 +118,7 @@ impl Dialer {
         let failing =
             self.targets.iter().filter(|(_, target)| target.reason == Reason::Configured && target.failures > 0);
         let absent = |address: SocketAddr| {
-            let left = match peers.at(address).or_else(|| peers.get(addresses.alias(address)?)) {
+            let left = match addresses.peer_at(address, peers) {
                 Some(peer) => {
                     let Status::Left(at) = peer.status() else { return None };
                     Some((peer.identity.name.to_string(), now.saturating_duration_since(at)))
@@ -163,7 +161,12 @@ impl Dialer {
         let running = self.targets.values().filter(|target| target.running.is_some()).count();
         let due = self.targets.iter_mut().filter(|(_, target)| target.running.is_none() && target.next_at <= now);
         for (address, target) in due.take(RUNNING_MAX.saturating_sub(running)) {
-            target.running = Some(exchange::start(&self.env, *address));
+            let addressee = match (target.reason, peers.at(*address)) {
+                (Reason::Configured, _) => addresses.addressee(*address, now),
+                (Reason::Down | Reason::OutOfSync, Some(peer)) => Addressee::Named(Arc::clone(&peer.identity.name)),
+                _ => Addressee::Anyone,
+            };
+            target.running = Some(exchange::start(&self.env, *address, addressee));
             (target.began, target.connected) = (now, false);
         }
     }
@@ -182,7 +185,7 @@ impl Dialer {
     fn wanted(&self, addresses: &AddressBook, peers: &Peers) -> Vec<(SocketAddr, Reason)> {
         let mut wanted = Vec::new();
         for address in addresses.configured() {
-            let peer = peers.at(address).or_else(|| peers.get(addresses.alias(address)?));
+            let peer = addresses.peer_at(address, peers);
             if !peer.is_some_and(Peer::is_live) {
                 wanted.push((address, Reason::Configured));
             }
@@ -191,12 +194,14 @@ impl Dialer {
             wanted.push((*address, Reason::NameConflict));
         }
         for peer in peers.iter() {
-            let reason = match peer.status() {
-                Status::Live if peer.needs_exchange() => Reason::OutOfSync,
-                Status::Down(_) => Reason::Down,
-                Status::Live | Status::Left(_) => continue,
+            let advertised = peer.identity.address;
+            let (address, reason) = match (peer.status(), peer.route.address()) {
+                (Status::Live, Some(address)) if peer.needs_exchange() => (address, Reason::OutOfSync),
+                (Status::Down(_), _) if !peer.route.leads_here() && !addresses.discovery().has_vanished(advertised) => {
+                    (advertised, Reason::Down)
+                }
+                _ => continue,
             };
-            let address = peer.identity.address;
             if !addresses.is_own(address) && wanted.iter().all(|(other, _)| *other != address) {
                 wanted.push((address, reason));
             }
@@ -217,9 +222,9 @@ impl Dialer {
     }
 
     /// Schedules a retry. The delay grows only once this node has settled, and only where UDP works: without it no
-    /// `Reconnect` could cut the delay short.
-    pub fn on_failed(&mut self, to: SocketAddr, error: &StreamError, is_settled: bool, udp_works: bool, now: Instant) {
-        let Some(target) = self.targets.get_mut(&to) else { return };
+    /// `Reconnect` could cut the delay short. Returns true for the first failure in a row.
+    pub fn on_failed(&mut self, to: SocketAddr, is_settled: bool, udp_works: bool, now: Instant) -> bool {
+        let Some(target) = self.targets.get_mut(&to) else { return false };
         target.running = None;
         target.failures += 1;
         let doublings = if udp_works { target.failures.min(8) - 1 } else { 0 };
@@ -232,9 +237,7 @@ impl Dialer {
             Reason::NameConflict => *self.conflicts.entry(to).or_default() += 1,
             Reason::OutOfSync | Reason::Announced => {}
         }
-        if target.failures == 1 {
-            tracing::warn!(address = %to, error = %error, "cannot reach peer, retrying");
-        }
+        target.failures == 1
     }
 
     pub fn remove(&mut self, to: SocketAddr) {

@@ -131,7 +131,7 @@ impl Node {
             transport: Transport::new(env.clone(), udp),
             peers: Peers::new(env.metrics.clone(), identity.address),
             alertmanagers: Alertmanagers::new(env.clone(), &identity, now),
-            addresses: AddressBook::new(env.clone(), discovery, identity.address, now),
+            addresses: AddressBook::new(env.clone(), discovery, identity.address),
             dialer: Dialer::new(env.clone(), identity.generation),
             swim: Swim::new(identity, env.instance, &SwimConfig::of(&env.config), env.random.next_u64(), now),
             readiness: Readiness::new(env.clone(), start_sender),
@@ -144,6 +144,9 @@ impl Node {
             leaving: None,
         };
         env.metrics.peers_joined_total.inc();
+        if !env.config.keys.is_empty() && env.seal.accepts(false) {
+            tracing::warn!("--cluster.secret-file has the line \"none\", so traffic without a secret is accepted");
+        }
         let (view, changed) = node.view.subscribe();
         node.publish(now);
         (node, Running { commands, view, changed, tick, started })
@@ -217,8 +220,8 @@ impl Node {
 
     fn deadline(&self) -> Instant {
         let (swim_exact, swim_coarse) = self.swim.next_timers();
-        let coarse =
-            swim_coarse.into_iter().fold(self.addresses.deadline().min(self.comparisons.deadline()), Instant::min);
+        let lookups = self.addresses.deadline(self.readiness.is_settled());
+        let coarse = swim_coarse.into_iter().fold(lookups.min(self.comparisons.deadline()), Instant::min);
         let leave = self.leaving.as_ref().map(|leave| leave.deadline);
         let exact = [
             swim_exact,
@@ -267,6 +270,8 @@ impl Node {
         }
         self.drain_swim(now);
         if housekeeping || self.dirty || !self.readiness.is_settled() {
+            let is_alone = self.peers.live().next().is_none() && self.alertmanagers.live_addresses().next().is_none();
+            self.addresses.follow(&self.peers, is_alone, now);
             self.dialer.dial(&self.addresses, &self.peers, &self.alertmanagers, &self.swim, now);
             self.dirty |= self.readiness.check_settled(&self.addresses, &self.peers, &self.alertmanagers, now);
         }
@@ -288,7 +293,7 @@ impl Node {
         for address in self.dialer.take_reconnects(now) {
             if self.readiness.refused().is_none() {
                 let message = Message::Reconnect(Reconnect { identity: self.swim.identity().clone() });
-                self.transport.send_to(address, Traffic::Reconnect, &message.encode().into());
+                self.transport.send_packet(address, &message.encode());
             }
         }
     }
@@ -297,6 +302,7 @@ impl Node {
         let settled = self.readiness.is_settled();
         let alertmanagers = self.alertmanagers.members(&self.peers, now);
         let never_reached = self.dialer.never_reached(&self.addresses, &self.peers, &alertmanagers);
+        let may_be_peer = |address| self.addresses.has_own_family(address) && !self.alertmanagers.is_at(address);
         let view = View {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
             absent: self.dialer.absent(&self.addresses, &self.peers, &alertmanagers, now),
@@ -305,6 +311,10 @@ impl Node {
             gaps: self.readiness.gaps(),
             refused: self.readiness.refused().map(str::to_owned),
             names: self.addresses.discovery().looked_up().collect(),
+            found: self.addresses.found(),
+            expects_peers: !self.addresses.discovery().is_answered()
+                || self.addresses.configured().into_iter().any(may_be_peer),
+            is_sealed: !self.env.seal.accepts(false),
         };
         self.env.metrics.health_score.set(self.timers.health_score());
         self.env.metrics.messages_queued.set(i64::try_from(self.swim.gossip_backlog()).unwrap_or(i64::MAX));
@@ -351,16 +361,17 @@ impl Node {
         if packet.first().copied().is_some_and(memberlist::wire::is_first_byte) {
             return self.alertmanagers.on_packet(packet, from, now);
         }
-        match self.transport.open_packet(packet, from, now) {
-            Some((sender, Message::Heartbeat(compressed))) => {
+        let Some((sender, message)) = self.transport.open_packet(packet, from, now) else { return };
+        self.peers.on_datagram(sender, from);
+        match message {
+            Message::Heartbeat(compressed) => {
                 if let Some(peer) = self.peers.by_instance(sender)
                     && let Some(packet) = heartbeat::expand(&compressed, &peer.identity, self.swim.identity())
                 {
                     self.on_swim(&packet, None, now);
                 }
             }
-            Some((_, message)) => self.on_message(message, None, ReplyTo::Udp(from), now),
-            None => {}
+            message => self.on_message(message, None, ReplyTo::Udp(from), now),
         }
     }
 
@@ -400,7 +411,7 @@ impl Node {
             }
             Message::Reconnect(Reconnect { identity }) => {
                 self.dialer.on_reconnect(&identity, &self.addresses, &mut self.peers, now);
-                self.dialer.dial(&self.addresses, &self.peers, &self.alertmanagers, &self.swim, now);
+                self.dirty = true;
             }
             // From a later version, or valid only in a handshake or an exchange.
             _ => {}
@@ -466,7 +477,7 @@ impl Node {
             // foca also reports this node's earlier generations.
             Output::Renamed { to, .. } if to.name == self.swim.identity().name => return,
             Output::Renamed { from, to } => {
-                self.transport.drop_link(from.address);
+                self.transport.drop_link(&from.name);
                 self.peers.on_renamed(&to);
             }
             Output::Up(identity) => {
@@ -474,15 +485,19 @@ impl Node {
                 self.peers.on_up(&identity, now);
             }
             Output::Down(identity) => {
-                self.transport.drop_link(identity.address);
+                self.transport.drop_link(&identity.name);
                 self.peers.on_down(&identity, now);
                 self.deltas_out.prune(&self.peers);
             }
             Output::Suspected { identity } => {
+                let mut address = Some(identity.address);
                 if let Some(peer) = self.peers.get_mut(&identity.name) {
                     peer.on_suspected(now);
+                    address = peer.route.address();
                 }
-                probe::suspect(&self.env, identity, self.swim.config().suspect_for);
+                if let Some(address) = address {
+                    probe::suspect(&self.env, identity, address, self.swim.config().suspect_for);
+                }
             }
             Output::Renewed(identity) => {
                 tracing::debug!(generation = identity.generation, "this node was declared down; rejoining");
@@ -500,7 +515,9 @@ impl Node {
             Event::Connected(handshake) => self.on_handshake(*handshake, now),
             Event::Exchanged { to, peer, newest, changed, started } => {
                 tracing::debug!(peer = &*peer.identity.name, records = changed, "exchanged state");
-                if self.readiness.on_exchanged(self.addresses.of(&peer.identity), started) {
+                let mut addresses = self.addresses.of(&peer.identity);
+                addresses.extend(self.peers.get(&peer.identity.name).and_then(|peer| peer.route.address()));
+                if self.readiness.on_exchanged(addresses, started) {
                     self.on_exchanged(to, &peer, newest, now);
                 } else if let Some(to) = to {
                     self.dialer.repeat(to, now);
@@ -510,18 +527,19 @@ impl Node {
             Event::Message { from, message, reply } => {
                 if let Some(peer) = self.peers.get_mut(&from.name) {
                     peer.set_tcp_works(true);
+                    peer.route.on_message(&reply);
                 }
                 self.on_message(message, Some(&from), ReplyTo::Stream(reply), now);
             }
-            Event::LinkClosed { to, error } => self.on_link_closed(to, error),
+            Event::LinkClosed { name, to, error } => self.on_link_closed(&name, to, error),
             Event::IncomingBroken(from) => {
                 if let Some(peer) = self.peers.process_mut(&from) {
                     probe::after_broken_stream(&self.env, peer);
                 }
             }
-            Event::Probed { identity, verdict, was_suspect } => {
+            Event::Probed { identity, at, verdict, was_suspect } => {
                 if let Some(peer) = self.peers.get_mut(&identity.name) {
-                    peer.on_probed(verdict == Verdict::Alive, was_suspect, now);
+                    peer.on_probed(at, verdict == Verdict::Alive, was_suspect, now);
                 }
                 self.swim.on_probed(&identity, verdict, now);
             }
@@ -572,7 +590,7 @@ impl Node {
             Some(foca::State::Alive | foca::State::Suspect) => Status::Live,
             _ => Status::Down(now),
         };
-        self.peers.on_handshake(handshake, status);
+        self.peers.on_handshake(handshake, status, now);
         self.dirty = true;
     }
 
@@ -589,6 +607,9 @@ impl Node {
     }
 
     fn on_exchange_failed(&mut self, to: SocketAddr, error: &StreamError, now: Instant) {
+        if let Some(peer) = self.peers.at_mut(to) {
+            peer.on_dial_failed(to, error);
+        }
         match error {
             StreamError::Refused(Refused::Yourself) => {
                 self.addresses.reached_self(to);
@@ -600,11 +621,12 @@ impl Node {
             _ => {}
         }
         self.readiness.on_exchange_failed(to);
-        if let Some(peer) = self.peers.at_mut(to) {
-            peer.on_exchange_failed();
+        let peer = self.addresses.peer_at(to, &self.peers);
+        let udp_works = self.transport.has_udp() && peer.is_none_or(Peer::has_sent_udp);
+        let has_left = peer.is_some_and(|peer| matches!(peer.status(), Status::Left(_)));
+        if self.dialer.on_failed(to, self.readiness.is_settled(), udp_works, now) && !has_left {
+            tracing::warn!(address = %to, error = %error, "cannot reach peer, retrying");
         }
-        let udp_works = self.transport.has_udp() && self.peers.at(to).is_none_or(Peer::has_sent_udp);
-        self.dialer.on_failed(to, error, self.readiness.is_settled(), udp_works, now);
     }
 
     /// Withdraws without sending `Leaving`, which peers would apply to the other node of this name.
@@ -618,14 +640,14 @@ impl Node {
         }
     }
 
-    fn on_link_closed(&mut self, to: SocketAddr, error: Option<StreamError>) {
-        self.transport.on_link_closed(to);
-        let Some(peer) = self.peers.at_mut(to) else { return };
+    fn on_link_closed(&mut self, name: &str, to: SocketAddr, error: Option<StreamError>) {
+        self.transport.on_link_closed(name);
+        let Some(peer) = self.peers.get_mut(name) else { return };
         peer.acked.forget_sent();
         if let Some(error) = error {
             tracing::debug!(address = %to, error = %error, "stream to peer failed");
             self.env.metrics.oversized_failure_total.with_label_values(&["stream"]).inc();
-            peer.set_tcp_works(false);
+            peer.on_dial_failed(to, &error);
             probe::after_broken_stream(&self.env, peer);
         }
     }

@@ -1,6 +1,6 @@
 //! TCP probes, which distinguish a dead peer from lost datagrams. The result arrives as [`Event::Probed`].
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 
@@ -15,23 +15,21 @@ use crate::cluster::{
 const AFTER_BREAK: Duration = Duration::from_millis(700);
 
 /// Probes a suspected member, finishing before foca would declare it down.
-pub(super) fn suspect(env: &Arc<Env>, identity: Identity, suspect_for: Duration) {
+pub(super) fn suspect(env: &Arc<Env>, identity: Identity, at: SocketAddr, suspect_for: Duration) {
     let env = Arc::clone(env);
     tokio::spawn(async move {
-        let verdict = handshake::probe(&env, &identity, suspect_for.mul_f64(0.9)).await;
-        env.report(Event::Probed { identity, verdict, was_suspect: true }).await;
+        let verdict = handshake::probe(&env, &identity.name, at, suspect_for.mul_f64(0.9)).await;
+        env.report(Event::Probed { identity, at, verdict, was_suspect: true }).await;
     });
 }
 
 /// A broken stream is the earliest sign that a process has died.
 pub(super) fn after_broken_stream(env: &Arc<Env>, peer: &mut Peer) {
-    if !peer.on_stream_broken() {
-        return;
-    }
+    let Some(at) = peer.route.address().filter(|_| peer.on_stream_broken()) else { return };
     let (env, identity) = (Arc::clone(env), peer.identity.clone());
     tokio::spawn(async move {
         sleep(AFTER_BREAK).await;
-        let verdict = handshake::probe(&env, &identity, AFTER_BREAK).await;
-        env.report(Event::Probed { identity, verdict, was_suspect: false }).await;
+        let verdict = handshake::probe(&env, &identity.name, at, AFTER_BREAK).await;
+        env.report(Event::Probed { identity, at, verdict, was_suspect: false }).await;
     });
 }

@@ -108,7 +108,7 @@ impl Readiness {
         now: Instant,
     ) -> bool {
         let wanted = if self.gaps > 0 {
-            peers.live().map(|peer| peer.identity.address).chain(alertmanagers.live_addresses()).collect()
+            peers.live().filter_map(|peer| peer.route.address()).chain(alertmanagers.live_addresses()).collect()
         } else {
             addresses.configured()
         };

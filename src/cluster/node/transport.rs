@@ -15,7 +15,8 @@ use crate::cluster::{
     identity::Identity,
     link, memberlist,
     network::Datagrams,
-    peers::{Peer, Peers},
+    peers::{Peer, Peers, Status},
+    route::Route,
     seal::Replays,
     wire::{
         BODY_HEAD_BYTES, FLAG_SEALED, MAGIC, Message, PACKET_HEAD_BYTES, UDP_MESSAGE_BYTES_MAX, VERSION_MAX,
@@ -42,7 +43,6 @@ pub(super) enum Traffic {
     /// Of gossiped deltas.
     Ack,
     Batch,
-    Reconnect,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,6 @@ impl Traffic {
             }
             Traffic::Lifecycle | Traffic::Notice(Notice::Once) => Channels { udp: fits, tcp: true },
             Traffic::QuestionRetry | Traffic::Batch | Traffic::Ack => Channels { udp: false, tcp: true },
-            Traffic::Reconnect => Channels { udp: fits, tcp: false },
         }
     }
 }
@@ -74,7 +73,8 @@ pub(super) struct Transport {
     udp: Option<Box<dyn Datagrams>>,
     packets_sent: u64,
     replays: Replays,
-    links: BTreeMap<SocketAddr, mpsc::Sender<Bytes>>,
+    /// By the peer's name, with the address that was dialed.
+    links: BTreeMap<Arc<str>, (SocketAddr, mpsc::Sender<Bytes>)>,
     /// With TLS, the connections that carry memberlist's packets.
     packet_links: BTreeMap<SocketAddr, mpsc::Sender<Vec<u8>>>,
 }
@@ -114,25 +114,29 @@ impl Transport {
     ) {
         for peer in to {
             let channels = traffic.channels(self.fits(message), peer.needs_tcp_fallback(now));
-            self.transmit(peer.identity.address, channels, message);
+            self.transmit(&peer.identity.name, &peer.route, channels, message);
         }
     }
 
-    /// Returns false if the stream's queue is full.
-    pub fn send_to(&mut self, to: SocketAddr, traffic: Traffic, message: &Bytes) -> bool {
-        self.transmit(to, self.channels(traffic, message), message)
+    /// Returns false if there is no stream, or its queue is full.
+    pub fn send_batch(&mut self, to: &Peer, message: &Bytes) -> bool {
+        self.transmit(&to.identity.name, &to.route, self.channels(Traffic::Batch, message), message)
     }
 
     /// Sends a packet of foca, as a heartbeat where possible.
     pub fn send_swim(&mut self, to: &Identity, packet: Bytes, peers: &Peers, now: Instant) {
         let peer = peers.get(&to.name);
-        let channels =
+        let mut channels =
             Traffic::Membership.channels(self.has_udp(), peer.is_some_and(|peer| peer.needs_tcp_fallback(now)));
+        // foca keeps writing to former members, whose addresses are not to be dialed.
+        channels.tcp &= peer.is_some_and(|peer| !matches!(peer.status(), Status::Left(_)));
         let may_compress =
             !channels.tcp && peer.is_some_and(|peer| peer.identity == *to && peer.accepts_heartbeats(now));
         let heartbeat = if may_compress { heartbeat::compress(&packet) } else { None };
         let message = heartbeat.map_or(Message::Swim(packet), Message::Heartbeat);
-        self.transmit(to.address, channels, &message.encode().into());
+        let advertised = Route::new(to.address, false);
+        let route = peer.filter(|peer| peer.identity.address == to.address).map_or(&advertised, |peer| &peer.route);
+        self.transmit(&to.name, route, channels, &message.encode().into());
     }
 
     /// Replies the way the request came. A reply too large for a datagram takes the stream to `peer`.
@@ -140,9 +144,10 @@ impl Transport {
         match to {
             ReplyTo::Udp(source) => {
                 let channels = self.channels(Traffic::Answer, &message);
-                let address = if channels.udp { Some(*source) } else { peer.map(|peer| peer.identity.address) };
-                if let Some(address) = address {
-                    self.transmit(address, channels, &message);
+                if channels.udp {
+                    self.send_packet(*source, &message);
+                } else if let Some(peer) = peer {
+                    self.transmit(&peer.identity.name, &peer.route, channels, &message);
                 }
             }
             ReplyTo::Stream(stream) => {
@@ -153,18 +158,19 @@ impl Transport {
         }
     }
 
-    fn transmit(&mut self, to: SocketAddr, channels: Channels, message: &Bytes) -> bool {
-        if channels.udp {
-            self.send_packet(to, message);
+    fn transmit(&mut self, name: &Arc<str>, route: &Route, channels: Channels, message: &Bytes) -> bool {
+        if let Some(address) = route.datagrams().filter(|_| channels.udp) {
+            self.send_packet(address, message);
         }
-        let is_full = channels.tcp && self.link(to).try_send(message.clone()).is_err();
-        if is_full {
-            self.env.limit_reached("stream_queue");
+        if !channels.tcp {
+            return true;
         }
-        !is_full
+        let Some(link) = self.link(name, route) else { return false };
+        link.try_send(message.clone()).inspect_err(|_| self.env.limit_reached("stream_queue")).is_ok()
     }
 
-    fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
+    /// Sends a datagram, if there is a UDP socket.
+    pub fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
         self.packets_sent += 1;
         let mut head = [0u8; PACKET_HEAD_BYTES];
         head[..2].copy_from_slice(&MAGIC);
@@ -222,51 +228,54 @@ impl Transport {
         if head[4..] != self.env.cluster {
             return reject("label");
         }
-        if (head[3] & FLAG_SEALED != 0) != self.env.seal.is_on() {
+        let is_sealed = head[3] & FLAG_SEALED != 0;
+        if !self.env.seal.accepts(is_sealed) {
             return reject("seal");
         }
-        let Some(body) = self.env.seal.open(head, sealed) else { return reject("seal") };
+        let body = if is_sealed { self.env.seal.open(head, sealed) } else { Some(sealed.to_vec()) };
+        let Some(body) = body else { return reject("seal") };
         let (sender, number) = (body.first_chunk::<8>()?, body.get(8..)?.first_chunk::<8>()?);
         let (sender, number) = (u64::from_le_bytes(*sender), u64::from_le_bytes(*number));
-        if self.env.seal.is_on() && !self.replays.is_new(sender, number) {
+        if is_sealed && !self.replays.is_new(sender, number) {
             return reject("seal");
         }
         let message = Message::decode(&Bytes::from(body).slice(BODY_HEAD_BYTES - 1..));
         Some((sender, message.inspect_err(|_| self.env.metrics.malformed_total.inc()).ok()?))
     }
 
-    /// The queue of the stream to this address. Opens the stream if there is none.
-    pub fn link(&mut self, to: SocketAddr) -> mpsc::Sender<Bytes> {
-        if let Some(link) = self.links.get(&to).filter(|link| !link.is_closed()) {
-            return link.clone();
+    /// The queue of the stream to this peer. Opens the stream if there is none; without an address, takes the peer's.
+    pub fn link(&mut self, name: &Arc<str>, route: &Route) -> Option<mpsc::Sender<Bytes>> {
+        let Some(to) = route.address() else { return route.stream() };
+        if let Some((_, link)) = self.links.get(name).filter(|(dialed, link)| *dialed == to && !link.is_closed()) {
+            return Some(link.clone());
         }
         if self.links.len() >= LINKS_MAX {
-            self.links.retain(|_, link| !link.is_closed());
+            self.links.retain(|_, (_, link)| !link.is_closed());
         }
-        let link = link::open(&self.env, to);
-        self.links.insert(to, link.clone());
-        link
+        let link = link::open(&self.env, name, to);
+        self.links.insert(Arc::clone(name), (to, link.clone()));
+        Some(link)
     }
 
     /// Stops using the stream; the next message opens a new one.
-    pub fn drop_link(&mut self, to: SocketAddr) {
-        self.links.remove(&to);
+    pub fn drop_link(&mut self, name: &str) {
+        self.links.remove(name);
     }
 
     pub fn drop_all_links(&mut self) {
         self.links.clear();
     }
 
-    pub fn on_link_closed(&mut self, to: SocketAddr) {
+    pub fn on_link_closed(&mut self, name: &str) {
         // A new stream may have replaced it already.
-        if self.links.get(&to).is_some_and(mpsc::Sender::is_closed) {
-            self.drop_link(to);
+        if self.links.get(name).is_some_and(|(_, link)| link.is_closed()) {
+            self.drop_link(name);
         }
     }
 
     /// Waits until all queued messages are written.
     pub async fn flush(&self) {
-        while self.links.values().any(|link| !link.is_closed() && link.capacity() < link.max_capacity()) {
+        while self.links.values().any(|(_, link)| !link.is_closed() && link.capacity() < link.max_capacity()) {
             sleep(Duration::from_millis(10)).await;
         }
         // The last message has left its queue, but perhaps not the socket.

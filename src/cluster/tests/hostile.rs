@@ -55,6 +55,37 @@ fn keys_are_rotated_while_the_cluster_runs() {
 }
 
 #[test]
+fn a_secret_is_added_and_removed_by_rolling_restarts_without_disks() {
+    with_seeds(0..3, |mut lab| async move {
+        let peers = ["10.0.0.1:9094", "10.0.0.2:9094", "10.0.0.3:9094"];
+        let mut nodes = lab.cluster(3).await;
+        let (first, second, only) = ("none\n0123456789abcdef", "0123456789abcdef\nnone", "0123456789abcdef");
+        let mut records = 0;
+        for file in [first, second, only, second, first, "none"] {
+            for host in 1..=3 {
+                let old = nodes.remove(0);
+                old.cluster.leave().await;
+                lab.kill(old);
+                let keys = SecretKey::parse(file).unwrap();
+                let new = ClusterConfig { keys, ..config(&format!("n{records}"), ip(host), &peers) };
+                nodes.push(lab.try_start(new, chrono::TimeDelta::zero(), None).await.unwrap());
+                until("all see all", SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
+                for node in &nodes {
+                    records += 1;
+                    node.put(&format!("k{records}"), 1, 10);
+                }
+                until("all hold all", SECOND / 2, || nodes.iter().all(|node| node.state.len() == records)).await;
+                assert!(
+                    nodes.iter().all(|node| node.cluster.strangers().iter().all(|(_, count)| *count == 0)),
+                    "{file}"
+                );
+            }
+            assert!(nodes.iter().all(|node| node.cluster.view().is_sealed == (file == only)));
+        }
+    });
+}
+
+#[test]
 fn clusters_of_different_labels_do_not_mix() {
     with_seeds(0..3, |mut lab| async move {
         let peers = ["10.0.0.1:9094", "10.0.0.2:9094"];

@@ -7,6 +7,7 @@ mod discovery;
 mod figures;
 mod heal;
 mod hostile;
+mod identity;
 mod lab;
 mod membership;
 pub mod mock_alertmanager;

@@ -67,7 +67,9 @@ pub fn time() -> i64 {
 fn messages_of_the_first_release_are_read_and_written_unchanged() {
     let (mut kinds, mut identities) = (BTreeSet::new(), BTreeSet::new());
     for (bytes, message) in messages() {
-        assert_eq!(message.encode(), bytes, "{message:?}");
+        // The addressee was appended since.
+        let appended: &[u8] = if matches!(message, Message::Hello(_)) { &[0] } else { &[] };
+        assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
         kinds.insert(bytes[0]);
         match message {
             Message::Hello(hello) => identities.extend([identity_hash(&hello.identity)]),

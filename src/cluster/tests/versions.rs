@@ -18,6 +18,7 @@ use super::{
     super::{
         Kind, Network, Urgency,
         network::{Datagrams, Listener, Stream},
+        wire::{Addressee, Hello, Message},
     },
     lab::{KIND, Lab, TestNode, all_see, config, ip, until, with_seeds},
 };
@@ -46,8 +47,12 @@ impl Release {
             (_, 1 | 2) => vec![message.to_vec()],
             (Release::Newer, _) => vec![b"\xC8something else".to_vec(), [message, b"more fields"].concat()],
             (Release::Older, 15..=17) => Vec::new(),
-            // Phase and features, a byte each.
-            (Release::Older, 11) => vec![message[..message.len() - 2].to_vec()],
+            (Release::Older, 11) => {
+                let Ok(Message::Hello(hello)) = Message::decode(&message.to_vec().into()) else { panic!("a Hello") };
+                let message = Message::Hello(Box::new(Hello { addressee: Addressee::Anyone, ..*hello })).encode();
+                // Phase, features and addressee, a byte each.
+                vec![message[..message.len() - 3].to_vec()]
+            }
             (Release::Older, 8 | 9) => vec![message[..message.len() - 1].to_vec()],
             (Release::Older, _) => vec![message.to_vec()],
         }

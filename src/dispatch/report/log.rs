@@ -109,8 +109,7 @@ impl LogWriter {
         if previous.is_none_or(|previous| previous.peers != held.peers || previous.until < self.clock.now()) {
             tracing::warn!(component = "dispatcher", peers = %held.peers.join(", "), until = %held.until,
                 "expired alerts are not notified as resolved yet, because these peers are unreachable and may still \
-                 receive them; if they were removed permanently: stop this node, remove carillon.peers from its \
-                 --storage.path, and start it without them in --cluster.peer");
+                 receive them; if they were removed permanently, restart this node without them in --cluster.peer");
         }
     }
 }
