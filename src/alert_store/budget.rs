@@ -98,6 +98,10 @@ impl Budget {
         self.used + self.groups
     }
 
+    pub fn is_nearly_full(&self) -> bool {
+        self.used() > self.limit / 4 * 3
+    }
+
     /// The limit with the reserve for critical alerts.
     fn hard_limit(&self) -> usize {
         self.limit.saturating_add(self.limit / 8)

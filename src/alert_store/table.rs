@@ -37,6 +37,8 @@ pub(super) struct Table {
     pub evicted: Vec<Arc<Entry>>,
     /// When an alert last found no room.
     pub full_at: Option<Time>,
+    /// When one last found little. The peers of a full node get only what fits there.
+    crowded_at: Option<Time>,
 }
 
 /// Prometheus repeats a resolution for 15 minutes. If the other of two replicas meanwhile says that the
@@ -60,6 +62,7 @@ impl Table {
             budget: Budget::new(config.memory_max),
             evicted: Vec::new(),
             full_at: None,
+            crowded_at: None,
         }
     }
 
@@ -194,13 +197,16 @@ impl Table {
         self.entries.insert(entry.fingerprint(), Arc::clone(entry));
     }
 
-    /// Whether an alert has found no room within [`CROWDED_FOR`].
+    /// Whether an alert has found little or no room within [`CROWDED_FOR`].
     pub fn is_crowded(&self, now: Time) -> bool {
-        self.full_at.is_some_and(|at| (now - at).abs() < CROWDED_FOR)
+        self.full_at.max(self.crowded_at).is_some_and(|at| (now - at).abs() < CROWDED_FOR)
     }
 
     /// Whether the alert may enter. Others give way if that is needed and fair.
     fn make_room(&mut self, new: Newcomer, now: Time) -> bool {
+        if self.budget.is_nearly_full() {
+            self.crowded_at = Some(now);
+        }
         loop {
             match self.budget.admission(new) {
                 Admission::Admit => return true,
