@@ -42,6 +42,7 @@ pub mod storage;
 pub mod template;
 pub mod time_zones;
 pub mod timeinterval;
+pub mod tls;
 pub mod trace;
 pub mod ui;
 pub mod web;

@@ -15,7 +15,7 @@ RUN cargo build --locked --release --bin carillon --bin carillonctl \
     && cp target/release/carillon target/release/carillonctl /out/bin/ \
     && ln -s carillon /out/bin/alertmanager \
     && ln -s carillonctl /out/bin/amtool \
-    && cp /lib/*-linux-gnu/libgcc_s.so.1 /out/lib/ \
+    && cp /lib/*-linux-gnu/libgcc_s.so.1 /lib/*-linux-gnu/libssl.so.3 /lib/*-linux-gnu/libcrypto.so.3 /out/lib/ \
     && cp /etc/ssl/certs/ca-certificates.crt /out/etc/ssl/certs/
 
 # A C library, a shell and wget: what health checks and `docker exec` expect, and nothing else.

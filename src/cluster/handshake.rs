@@ -111,12 +111,12 @@ pub(super) async fn probe(env: &Arc<Env>, name: &Arc<str>, at: SocketAddr, limit
 }
 
 /// The accepting side's handshake.
-pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>) -> Result<Accepted, StreamError> {
+pub(super) async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<Accepted, StreamError> {
     let handshake = async {
         let mut stream = match &env.config.tls {
             Some(tls) => {
                 env.metrics.tls.stream_connections_received_total.inc();
-                tls.accept(stream).await.map_err(|error| match error.kind() {
+                tls.accept(stream, from).await.map_err(|error| match error.kind() {
                     io::ErrorKind::InvalidData => env.stranger("tls"),
                     _ => error.into(),
                 })?

@@ -95,7 +95,7 @@ pub(super) async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
 }
 
 async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<(), StreamError> {
-    let (frames, hello) = match handshake::accept(env, stream).await? {
+    let (frames, hello) = match handshake::accept(env, stream, from).await? {
         Accepted::Carillon(accepted) => *accepted,
         Accepted::Memberlist(stream, head) => return memberlist::streams::serve(env, stream, head, from).await,
     };

@@ -1,7 +1,7 @@
 //! TLS between nodes (`--cluster.tls-config`, docs/alertmanager/cluster.md).
 //!
 //! The server section is that of the web configuration file. Certificates are reread for each connection, so they can
-//! be renewed in place. TLS 1.0 and 1.1 are unsupported: as a minimum they mean 1.2, as a maximum they are an error.
+//! be renewed in place.
 
 use std::{
     fmt, io,
@@ -10,19 +10,11 @@ use std::{
     sync::Arc,
 };
 
-use rustls::{
-    ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
-    version::{TLS12, TLS13},
-};
 use serde::Deserialize;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::network::Stream;
 use crate::{
-    settings::TlsVersion,
+    tls::{self, Identity, Refusals, Roots, ServerName, Trust, Versions, alpn},
     web_config::{ServerSection, ServerTls},
 };
 
@@ -33,9 +25,11 @@ pub struct ClusterTls(Arc<Setup>);
 struct Setup {
     server: ServerTls,
     client: Client,
-    versions: Vec<&'static SupportedProtocolVersion>,
+    versions: Versions,
     directory: PathBuf,
-    provider: Arc<CryptoProvider>,
+    /// `None`: the dialed address.
+    server_name: Option<ServerName>,
+    refusals: Refusals,
 }
 
 /// What is wrong with the file, or with one that it names.
@@ -86,12 +80,18 @@ impl ClusterTls {
         let missing = |section: &str| TlsFileError(format!("missing '{section}' entry in the TLS configuration"));
         let server = file.tls_server_config.ok_or_else(|| missing("tls_server_config"))?;
         let client = file.tls_client_config.ok_or_else(|| missing("tls_client_config"))?;
+        let of_client = |why: String| TlsFileError(format!("tls_client_config: {why}"));
+        let server_name = client.server_name.as_deref().filter(|name| !name.is_empty());
+        let server_name =
+            server_name.map(|name| ServerName::new(name).ok_or_else(|| format!("invalid server_name {name:?}")));
         let tls = ClusterTls(Arc::new(Setup {
             server: server.check(path).map_err(|error| TlsFileError(format!("tls_server_config: {error}")))?,
-            versions: versions(client.min_version.as_deref(), client.max_version.as_deref())?,
+            versions: Versions::parse(client.min_version.as_deref(), client.max_version.as_deref())
+                .map_err(of_client)?,
+            server_name: server_name.transpose().map_err(of_client)?,
             client,
             directory: path.parent().map(Path::to_path_buf).unwrap_or_default(),
-            provider: Arc::new(ring::default_provider()),
+            refusals: Refusals::default(),
         }));
         tls.0.server()?;
         tls.0.client()?;
@@ -100,18 +100,14 @@ impl ClusterTls {
 
     pub(super) async fn connect(&self, stream: Box<dyn Stream>, to: SocketAddr) -> io::Result<Box<dyn Stream>> {
         let client = self.0.client().map_err(io::Error::other)?;
-        let configured = self.0.client.server_name.clone();
-        let name = match configured.filter(|name| !name.is_empty()) {
-            Some(name) => ServerName::try_from(name).map_err(io::Error::other)?,
-            None => ServerName::IpAddress(to.ip().into()),
-        };
-        let stream = TlsConnector::from(Arc::new(client)).connect(name, stream).await?;
-        Ok(Box::new(stream))
+        let name = self.0.server_name.clone().unwrap_or_else(|| to.ip().into());
+        let stream = client.connect(&name, stream).await;
+        Ok(Box::new(stream.inspect_err(|error| self.0.refusals.log("cluster", to.ip(), error))?))
     }
 
-    pub(super) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
-        let server = self.0.server().map_err(io::Error::other)?;
-        Ok(Box::new(TlsAcceptor::from(Arc::new(server)).accept(stream).await?))
+    pub(super) async fn accept(&self, stream: Box<dyn Stream>, from: SocketAddr) -> io::Result<Box<dyn Stream>> {
+        let stream = self.0.server().map_err(io::Error::other)?.accept(stream).await;
+        Ok(Box::new(stream.inspect_err(|error| self.0.refusals.log("cluster", from.ip(), error))?))
     }
 }
 
@@ -121,33 +117,37 @@ impl Setup {
         std::fs::read(&path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))
     }
 
-    fn server(&self) -> Result<ServerConfig, TlsFileError> {
+    fn server(&self) -> Result<tls::Server, TlsFileError> {
         self.server.build().map_err(|error| TlsFileError(format!("tls_server_config: {error}")))
     }
 
-    fn client(&self) -> Result<ClientConfig, TlsFileError> {
+    fn client(&self) -> Result<tls::Client, TlsFileError> {
         let client = &self.client;
-        let builder = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
-            .with_protocol_versions(&self.versions)
-            .map_err(|error| TlsFileError(error.to_string()))?;
-        let builder = if client.insecure_skip_verify {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer(Arc::clone(&self.provider))))
+        let trust = if client.insecure_skip_verify {
+            Trust::Anyone
         } else {
-            let roots = match self.either(client.ca.as_ref(), client.ca_file.as_ref())? {
-                Some(ca) => roots(&ca, "ca_file")?,
-                None => system_roots(),
-            };
-            builder.with_root_certificates(roots)
+            Trust::Roots(match self.either(client.ca.as_ref(), client.ca_file.as_ref())? {
+                Some(ca) => {
+                    Roots::from_pem(&ca).ok_or_else(|| TlsFileError("ca_file: no certificate in it".to_owned()))?
+                }
+                None => Roots::system(),
+            })
         };
         let chain = self.either(client.cert.as_ref(), client.cert_file.as_ref())?;
         let key = self.either(client.key.as_ref(), client.key_file.as_ref())?;
-        match (chain, key) {
-            (Some(chain), Some(key)) => builder
-                .with_client_auth_cert(certificates(&chain, "cert_file")?, private_key(&key, "key_file")?)
-                .map_err(|error| TlsFileError(format!("client cert_file and key_file: {error}"))),
-            (None, None) => Ok(builder.with_no_client_auth()),
-            _ => Err(TlsFileError("tls_client_config needs both of cert_file and key_file, or neither".to_owned())),
-        }
+        let identity = match (chain, key) {
+            (Some(chain), Some(key)) => Some(
+                Identity::from_pem(&chain, &key)
+                    .map_err(|why| TlsFileError(format!("client cert_file and key_file: {why}")))?,
+            ),
+            (None, None) => None,
+            _ => {
+                return Err(TlsFileError(
+                    "tls_client_config needs both of cert_file and key_file, or neither".to_owned(),
+                ));
+            }
+        };
+        Ok(tls::Client { trust, identity, versions: self.versions, alpn: alpn::NONE })
     }
 
     fn either(&self, inline: Option<&String>, path: Option<&PathBuf>) -> Result<Option<Vec<u8>>, TlsFileError> {
@@ -156,90 +156,5 @@ impl Setup {
             (None, Some(path)) => self.read(path).map(Some),
             (None, None) => Ok(None),
         }
-    }
-}
-
-/// The versions that the client section allows.
-fn versions(min: Option<&str>, max: Option<&str>) -> Result<Vec<&'static SupportedProtocolVersion>, TlsFileError> {
-    let version = |text: Option<&str>, default| match text.unwrap_or_default() {
-        "" => Ok(default),
-        "TLS10" => Ok(TlsVersion::Tls10),
-        "TLS11" => Ok(TlsVersion::Tls11),
-        "TLS12" => Ok(TlsVersion::Tls12),
-        "TLS13" => Ok(TlsVersion::Tls13),
-        other => Err(TlsFileError(format!("tls_client_config: unknown TLS version: {other}"))),
-    };
-    let (min, max) = (version(min, TlsVersion::Tls12)?, version(max, TlsVersion::Tls13)?);
-    if max < TlsVersion::Tls12 {
-        let message = "tls_client_config: max_version below TLS12 is not supported: TLS 1.0 and 1.1 are insecure";
-        return Err(TlsFileError(message.to_owned()));
-    }
-    if max < min {
-        return Err(TlsFileError("tls_client_config: max_version is below min_version".to_owned()));
-    }
-    let candidates = [(TlsVersion::Tls13, &TLS13), (TlsVersion::Tls12, &TLS12)];
-    Ok(candidates.into_iter().filter(|(version, _)| *version >= min && *version <= max).map(|(_, v)| v).collect())
-}
-
-fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
-    let found = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    let found = found.map_err(|error| TlsFileError(format!("{what}: {error}")))?;
-    if found.is_empty() { Err(TlsFileError(format!("{what}: no certificate in it"))) } else { Ok(found) }
-}
-
-fn private_key(pem: &[u8], what: &str) -> Result<PrivateKeyDer<'static>, TlsFileError> {
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| TlsFileError(format!("{what}: {error}")))
-}
-
-fn roots(pem: &[u8], what: &str) -> Result<RootCertStore, TlsFileError> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates(pem, what)? {
-        roots.add(certificate).map_err(|error| TlsFileError(format!("{what}: {error}")))?;
-    }
-    Ok(roots)
-}
-
-fn system_roots() -> RootCertStore {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-}
-
-/// `insecure_skip_verify`: accepts any certificate, but still verifies the handshake's signature.
-#[derive(Debug)]
-struct AnyServer(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for AnyServer {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
     }
 }

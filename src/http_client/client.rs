@@ -37,9 +37,13 @@ use super::{
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
     target::Target,
     tls::{CurrentTls, TlsSetup},
-    verify::{alert, is_handshake_refusal},
 };
-use crate::{clock::Clock, settings::HttpConfig, trace};
+use crate::{
+    clock::Clock,
+    settings::HttpConfig,
+    tls::{alert, is_handshake_refusal},
+    trace,
+};
 
 /// Unread bodies that one client reads at once in the background, to keep their connections.
 const DRAINS_MAX: usize = 64;

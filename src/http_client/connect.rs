@@ -13,13 +13,11 @@ use std::{
 
 use http::{HeaderName, HeaderValue};
 use prometheus::IntCounter;
-use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
     net::TcpStream,
     time::{Instant, timeout_at},
 };
-use tokio_rustls::TlsConnector;
 
 use super::{
     DialMetrics,
@@ -29,8 +27,8 @@ use super::{
     socks,
     target::{Target, join_host_port},
     tls::{CurrentTls, TlsSetup},
-    verify::tls_text,
 };
+use crate::tls::{self, ServerName, alpn};
 
 /// Limit of a proxy's response to CONNECT.
 const PROXY_ANSWER_BYTES_MAX: usize = 16 << 10;
@@ -71,8 +69,10 @@ impl Connector {
         if !target.https {
             return Ok(Connection { io, http2: false });
         }
-        let config = Arc::clone(&required(tls)?.config);
-        handshake(config, self.tls.name_for(&target.host)?, io, deadline, || destination(target, proxy)).await
+        handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, deadline, || {
+            destination(target, proxy)
+        })
+        .await
     }
 
     async fn connect_via_proxy(
@@ -86,11 +86,9 @@ impl Connector {
             |failure: Failure| Failure { text: format!("proxyconnect tcp: {}", failure.text), ..failure };
         let mut io = self.dial(&proxy.host, proxy.port, deadline).await.map_err(as_proxy_failure)?;
         if proxy.kind == ProxyKind::Https {
-            let mut config = required(tls)?.config.as_ref().clone();
-            config.alpn_protocols.clear();
+            let config = tls::Client { alpn: alpn::NONE, ..required(tls)?.config.as_ref().clone() };
             let name = self.tls.name_for(&proxy.host)?;
-            let secured =
-                handshake(Arc::new(config), name, io, deadline, || join_host_port(&proxy.host, proxy.port)).await;
+            let secured = handshake(&config, &name, io, deadline, || join_host_port(&proxy.host, proxy.port)).await;
             io = secured.map_err(as_proxy_failure)?.io;
         }
         let opened = match proxy.kind {
@@ -184,26 +182,19 @@ fn destination(target: &Target, proxy: Option<&ProxyServer>) -> String {
 }
 
 async fn handshake(
-    config: Arc<ClientConfig>,
-    name: ServerName<'static>,
+    config: &tls::Client,
+    name: &ServerName,
     io: Box<dyn Io>,
     deadline: Instant,
     to: impl FnOnce() -> String,
 ) -> Result<Connection, Failure> {
-    match timeout_at(deadline, TlsConnector::from(config).connect(name, io)).await {
+    match timeout_at(deadline, config.connect(name, io)).await {
         Ok(Ok(stream)) => {
-            let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+            let http2 = stream.is_http2();
             Ok(Connection { io: Box::new(stream), http2 })
         }
-        Ok(Err(error)) => Err(Failure::new(ErrorKind::Tls, handshake_text(&error))),
+        Ok(Err(error)) => Err(Failure::new(ErrorKind::Tls, io_text(&error))),
         Err(_) => Err(Failure::new(ErrorKind::Tls, not_connected(&to(), "no answer to the TLS handshake"))),
-    }
-}
-
-fn handshake_text(error: &io::Error) -> String {
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-        Some(inner) => tls_text(inner),
-        None => io_text(error),
     }
 }
 

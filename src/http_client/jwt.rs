@@ -1,17 +1,19 @@
 //! The signed assertion that identifies the client in the JWT bearer grant (RFC 7523).
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use ring::{
-    rand::SystemRandom,
-    signature::{RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RSA_PKCS1_SHA512, RsaEncoding, RsaKeyPair},
+use openssl::{
+    hash::MessageDigest,
+    pkey::{Id, PKey, Private},
+    sign::Signer,
 };
-use rustls::pki_types::{PrivateKeyDer, pem::PemObject};
+use rustls_pki_types::{PrivateKeyDer, pem::PemObject};
 use serde_json::{Map, Value, json};
 
 use crate::{
     clock::{Clock, Time},
     random::Random,
     settings::{OAuth2, OAuth2Jwt},
+    tls::RSA_BITS_MIN,
     yaml::Payload,
 };
 
@@ -32,30 +34,25 @@ pub(super) fn assertion(
         id => json!({ "alg": jwt.algorithm, "kid": id, "typ": "JWT" }),
     };
     let signed = format!("{}.{}", encode(&header), encode(&claims(config, jwt, clock.now(), random.uuid_v4())));
-    let mut signature = vec![0; key.public().modulus_len()];
-    // The signature does not depend on these random numbers.
-    let blinding = SystemRandom::new();
-    key.sign(padding(&jwt.algorithm), &blinding, signed.as_bytes(), &mut signature)
+    let signature = Signer::new(digest(&jwt.algorithm), &key)
+        .and_then(|mut signer| signer.sign_oneshot_to_vec(signed.as_bytes()))
         .map_err(|_| "the key cannot sign".to_owned())?;
     Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
 }
 
-fn padding(algorithm: &str) -> &'static dyn RsaEncoding {
+fn digest(algorithm: &str) -> MessageDigest {
     match algorithm {
-        "RS384" => &RSA_PKCS1_SHA384,
-        "RS512" => &RSA_PKCS1_SHA512,
-        _ => &RSA_PKCS1_SHA256,
+        "RS384" => MessageDigest::sha384(),
+        "RS512" => MessageDigest::sha512(),
+        _ => MessageDigest::sha256(),
     }
 }
 
-fn parse_key(pem: &str) -> Result<RsaKeyPair, String> {
-    let parsed = match PrivateKeyDer::from_pem_slice(pem.as_bytes()) {
-        Ok(PrivateKeyDer::Pkcs1(der)) => RsaKeyPair::from_der(der.secret_pkcs1_der()),
-        Ok(PrivateKeyDer::Pkcs8(der)) => RsaKeyPair::from_pkcs8(der.secret_pkcs8_der()),
-        Ok(_) => return Err("key is not a valid RSA private key".to_owned()),
-        Err(_) => return Err("invalid key: Key must be a PEM encoded PKCS1 or PKCS8 key".to_owned()),
-    };
-    parsed.map_err(|_| "key is not a valid RSA private key".to_owned())
+fn parse_key(pem: &str) -> Result<PKey<Private>, &'static str> {
+    let der = PrivateKeyDer::from_pem_slice(pem.as_bytes())
+        .map_err(|_| "invalid key: Key must be a PEM encoded PKCS1 or PKCS8 key")?;
+    let key = PKey::private_key_from_der(der.secret_der()).ok();
+    key.filter(|key| key.id() == Id::RSA && key.bits() >= RSA_BITS_MIN).ok_or("key is not a valid RSA private key")
 }
 
 /// Configured claims win over the standard ones.

@@ -25,7 +25,6 @@ mod secret;
 mod socks;
 mod target;
 mod tls;
-mod verify;
 
 #[cfg(test)]
 pub(crate) mod tests;

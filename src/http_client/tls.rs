@@ -1,4 +1,4 @@
-//! Builds a rustls configuration from `tls_config`, and rebuilds it when a certificate file changes
+//! Builds a TLS client from `tls_config`, and rebuilds it when a certificate file changes
 //! (docs/alertmanager/http-client.md).
 //!
 //! A given CA replaces the system's. Without one, and without any other setting, all clients share one
@@ -10,24 +10,21 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rustls::{
-    ClientConfig, RootCertStore, SupportedProtocolVersion,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
-    version::{TLS12, TLS13},
-};
 use sha2::{Digest, Sha256};
 
 use super::{
     error::{ErrorKind, Failure, HttpConfigError},
     secret::{read_key, read_pem},
-    verify,
 };
-use crate::settings::{SecretSource, TextSource, TlsConfig, TlsVersion};
+use crate::{
+    settings::{SecretSource, TextSource, TlsConfig},
+    tls::{self, Identity, Roots, ServerName, Trust, Versions},
+};
 
 /// A configuration and its generation. Connections of other generations are not reused.
 #[derive(Clone, Debug)]
 pub(super) struct CurrentTls {
-    pub config: Arc<ClientConfig>,
+    pub config: Arc<tls::Client>,
     pub generation: u64,
 }
 
@@ -35,7 +32,7 @@ pub(super) struct CurrentTls {
 pub(super) struct TlsSetup {
     settings: TlsConfig,
     http2: bool,
-    server_name: Option<ServerName<'static>>,
+    server_name: Option<ServerName>,
     /// The latest configuration, with the digest of the files it was built from.
     built: Mutex<Option<([u8; 32], CurrentTls)>>,
 }
@@ -51,7 +48,7 @@ impl TlsSetup {
     pub(super) fn new(settings: &TlsConfig, http2: bool) -> Result<Arc<Self>, HttpConfigError> {
         let server_name = match settings.server_name.as_str() {
             "" => None,
-            name => Some(server_name(name).ok_or_else(|| tls_error(format!("invalid server_name {name:?}")))?),
+            name => Some(ServerName::new(name).ok_or_else(|| tls_error(format!("invalid server_name {name:?}")))?),
         };
         let setup = TlsSetup { settings: settings.clone(), http2, server_name, built: Mutex::new(None) };
         if !setup.is_default() {
@@ -61,9 +58,9 @@ impl TlsSetup {
     }
 
     /// The name to ask for and to verify: `server_name`, else the host.
-    pub(super) fn name_for(&self, host: &str) -> Result<ServerName<'static>, Failure> {
+    pub(super) fn name_for(&self, host: &str) -> Result<ServerName, Failure> {
         let fail = || Failure::new(ErrorKind::Tls, "tls: the host is no valid server name");
-        self.server_name.clone().or_else(|| server_name(host)).ok_or_else(fail)
+        self.server_name.clone().or_else(|| ServerName::new(host)).ok_or_else(fail)
     }
 
     /// The configuration as the files are now.
@@ -125,13 +122,13 @@ impl TlsSetup {
     }
 }
 
-/// A rustls configuration from a `tls_config` block as its files are now, for protocols other than HTTP.
+/// A TLS client from a `tls_config` block as its files are now, for protocols other than HTTP.
 /// The caller applies `server_name`. Reads files: call it where blocking is allowed.
 ///
 /// # Errors
 /// Certificates, keys or versions that cannot be used.
-pub fn client_config(settings: &TlsConfig, alpn: &[&[u8]]) -> Result<Arc<ClientConfig>, HttpConfigError> {
-    Material::read(settings)?.configure(settings, alpn.iter().map(|name| name.to_vec()).collect())
+pub fn client_config(settings: &TlsConfig) -> Result<Arc<tls::Client>, HttpConfigError> {
+    Material::read(settings)?.configure(settings, tls::alpn::NONE)
 }
 
 fn shared(http2: bool) -> &'static OnceLock<CurrentTls> {
@@ -140,19 +137,13 @@ fn shared(http2: bool) -> &'static OnceLock<CurrentTls> {
     if http2 { &WITH_HTTP2 } else { &WITHOUT }
 }
 
-fn alpn(http2: bool) -> Vec<Vec<u8>> {
-    if http2 { vec![b"h2".to_vec(), b"http/1.1".to_vec()] } else { Vec::new() }
-}
-
-fn server_name(host: &str) -> Option<ServerName<'static>> {
-    ServerName::try_from(host.trim_end_matches('.').to_owned()).ok()
+fn alpn(http2: bool) -> &'static [u8] {
+    if http2 { tls::alpn::HTTP2_AND_1 } else { tls::alpn::NONE }
 }
 
 fn tls_error(text: impl Into<String>) -> HttpConfigError {
     HttpConfigError::Tls(text.into())
 }
-
-type Trust = (Option<Arc<RootCertStore>>, Vec<CertificateDer<'static>>);
 
 /// The contents of the files. Dropped right after use.
 #[derive(Default)]
@@ -185,119 +176,53 @@ impl Material {
         hash.finalize().into()
     }
 
-    /// The roots to verify by, and those of them that a server may present itself; `None`: nothing is verified.
-    fn roots(&self, settings: &TlsConfig) -> Result<Trust, HttpConfigError> {
-        let Some((pem, from)) = &self.ca else {
-            let roots = (!settings.insecure_skip_verify).then(system_roots);
-            return Ok((roots, Vec::new()));
+    fn trust(&self, settings: &TlsConfig) -> Result<Trust, HttpConfigError> {
+        let read = |(pem, from): &(String, String)| {
+            Roots::from_pem(pem.as_bytes()).ok_or_else(|| tls_error(format!("unable to use specified CA cert {from}")))
         };
-        let anchors = certificates(pem);
-        let roots = root_store(&anchors);
-        if roots.is_empty() {
-            return Err(tls_error(format!("unable to use specified CA cert {from}")));
-        }
-        Ok(((!settings.insecure_skip_verify).then(|| Arc::new(roots)), anchors))
+        let roots = self.ca.as_ref().map(read).transpose()?;
+        Ok(if settings.insecure_skip_verify {
+            Trust::Anyone
+        } else {
+            Trust::Roots(roots.unwrap_or_else(Roots::system))
+        })
     }
 
-    fn configure(&self, settings: &TlsConfig, alpn: Vec<Vec<u8>>) -> Result<Arc<ClientConfig>, HttpConfigError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let (roots, anchors) = self.roots(settings)?;
-        let verifier = match roots {
-            Some(roots) => verify::by_roots(roots, anchors, &provider)?,
-            None => verify::skip(&provider),
-        };
-        let builder = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&versions(settings)?)
-            .map_err(|error| tls_error(format!("tls: {error}")))?
-            .dangerous()
-            .with_custom_certificate_verifier(verifier);
-        let mut config = match (&self.cert, &self.key) {
-            (Some((cert, cert_from)), Some((key, key_from))) => {
-                let fail = |why: String| {
-                    tls_error(format!(
-                        "unable to use specified client cert ({cert_from}) & key ({key_from}): tls: {why}"
-                    ))
-                };
-                let chain = certificates(cert);
-                if chain.is_empty() {
-                    return Err(fail("failed to find any PEM data in certificate input".to_owned()));
-                }
-                let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
-                    .map_err(|_| fail("failed to find any PEM data in key input".to_owned()))?;
-                builder.with_client_auth_cert(chain, key).map_err(|error| fail(key_text(&error)))?
-            }
-            _ => builder.with_no_client_auth(),
-        };
-        config.alpn_protocols = alpn;
-        Ok(Arc::new(config))
+    fn identity(&self) -> Result<Option<Identity>, HttpConfigError> {
+        let (Some((cert, cert_from)), Some((key, key_from))) = (&self.cert, &self.key) else { return Ok(None) };
+        Identity::from_pem(cert.as_bytes(), key.as_bytes()).map(Some).map_err(|why| {
+            tls_error(format!("unable to use specified client cert ({cert_from}) & key ({key_from}): tls: {why}"))
+        })
+    }
+
+    fn configure(&self, settings: &TlsConfig, alpn: &'static [u8]) -> Result<Arc<tls::Client>, HttpConfigError> {
+        let (trust, versions) = (self.trust(settings)?, versions(settings)?);
+        Ok(Arc::new(tls::Client { trust, identity: self.identity()?, versions, alpn }))
     }
 }
 
-fn key_text(error: &rustls::Error) -> String {
-    match error {
-        rustls::Error::InconsistentKeys(_) => "private key does not match public key".to_owned(),
-        other => other.to_string(),
-    }
-}
-
-/// Every certificate in the text; other blocks and broken ones are skipped, as in Go.
-fn certificates(pem: &str) -> Vec<CertificateDer<'static>> {
-    CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok).collect()
-}
-
-fn root_store(certificates: &[CertificateDer<'static>]) -> RootCertStore {
-    let mut store = RootCertStore::empty();
-    store.add_parsable_certificates(certificates.iter().cloned());
-    store
-}
-
-fn system_roots() -> Arc<RootCertStore> {
-    static ROOTS: OnceLock<Arc<RootCertStore>> = OnceLock::new();
-    let load = || {
-        let loaded = rustls_native_certs::load_native_certs();
-        if loaded.certs.is_empty() {
-            tracing::warn!("the system has no root certificates: only servers with a configured CA can be verified");
-        }
-        Arc::new(root_store(&loaded.certs))
-    };
-    Arc::clone(ROOTS.get_or_init(load))
-}
-
-/// TLS 1.0 and 1.1 are unsupported: as a minimum they mean 1.2, as a maximum they are an error.
-fn versions(settings: &TlsConfig) -> Result<Vec<&'static SupportedProtocolVersion>, HttpConfigError> {
-    if let (Some(min), Some(max)) = (settings.min_version, settings.max_version)
-        && max < min
-    {
-        return Err(tls_error(
+fn versions(settings: &TlsConfig) -> Result<Versions, HttpConfigError> {
+    Versions::new(settings.min_version, settings.max_version).map_err(|why| match settings.min_version {
+        Some(_) => tls_error(
             "tls_config.max_version must be greater than or equal to tls_config.min_version if both are specified",
-        ));
-    }
-    let min = settings.min_version.unwrap_or(TlsVersion::Tls12);
-    let max = settings.max_version.unwrap_or(TlsVersion::Tls13);
-    if max < TlsVersion::Tls12 {
-        return Err(tls_error("tls_config.max_version below TLS12 is not supported: TLS 1.0 and 1.1 are insecure"));
-    }
-    let candidates = [(TlsVersion::Tls13, &TLS13), (TlsVersion::Tls12, &TLS12)];
-    Ok(candidates.into_iter().filter(|(version, _)| *version >= min && *version <= max).map(|(_, v)| v).collect())
+        ),
+        None => tls_error(format!("tls_config.{why}")),
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn versions_of(min: Option<TlsVersion>, max: Option<TlsVersion>) -> Result<usize, String> {
-        let settings = TlsConfig { min_version: min, max_version: max, ..TlsConfig::default() };
-        versions(&settings).map(|v| v.len()).map_err(|e| e.to_string())
-    }
+    use crate::settings::TlsVersion;
 
     #[test]
-    fn versions_are_those_between_the_bounds() {
-        assert_eq!(versions_of(None, None), Ok(2));
-        assert_eq!(versions_of(Some(TlsVersion::Tls10), None), Ok(2));
-        assert_eq!(versions_of(Some(TlsVersion::Tls13), None), Ok(1));
-        assert_eq!(versions_of(None, Some(TlsVersion::Tls12)), Ok(1));
-        assert!(versions_of(Some(TlsVersion::Tls13), Some(TlsVersion::Tls12)).unwrap_err().contains("greater than"));
-        assert!(versions_of(None, Some(TlsVersion::Tls11)).unwrap_err().contains("not supported"));
+    fn bounds_that_leave_no_version_are_refused() {
+        let error = |min_version, max| {
+            let settings = TlsConfig { min_version, max_version: Some(max), ..TlsConfig::default() };
+            versions(&settings).unwrap_err().to_string()
+        };
+        assert!(error(Some(TlsVersion::Tls13), TlsVersion::Tls12).contains("greater than"));
+        assert!(error(None, TlsVersion::Tls11).contains("set min_version too"));
     }
 
     #[test]

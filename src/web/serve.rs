@@ -20,7 +20,6 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::JoinSet,
 };
-use tokio_rustls::TlsAcceptor;
 
 use super::{client_stream::ClientStream, repoll::Repoll, service::Service};
 use crate::{metrics::Metrics, web_config::Acceptor};
@@ -124,10 +123,10 @@ impl Server {
             Ok(config) => config,
             Err(error) => return tracing::error!(%from, err = %error, "Loading TLS configuration failed"),
         };
-        match tokio::time::timeout(HANDSHAKE_TIME, TlsAcceptor::from(config).accept(stream)).await {
-            Ok(Ok(stream)) if stream.get_ref().1.alpn_protocol() == Some(b"h2") => self.http2(stream, from, stop).await,
+        match tokio::time::timeout(HANDSHAKE_TIME, config.accept(stream)).await {
+            Ok(Ok(stream)) if stream.is_http2() => self.http2(stream, from, stop).await,
             Ok(Ok(stream)) => self.http1(stream, from, stop).await,
-            Ok(Err(error)) => tracing::debug!(%from, err = %error, "TLS handshake error"),
+            Ok(Err(error)) => acceptor.refusals.log("web", from.ip(), &error),
             Err(_) => tracing::debug!(%from, "TLS handshake timed out"),
         }
     }

@@ -4,7 +4,6 @@
 //! and the file is read again when they differ. While the file is unreadable or invalid, all requests are refused
 //! (500), because serving without the passwords it asks for would be unsafe. An empty file sets nothing.
 
-mod san;
 mod server_section;
 mod settings;
 mod tls;

@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
-use rustls::ServerConfig;
 use serde::Deserialize;
 
 use super::{
     WebFileError,
     settings::{TlsSection, TlsSettings},
 };
+use crate::tls::{Server, alpn};
 
 /// The section as read from the file, not checked yet.
 #[derive(Deserialize)]
@@ -36,9 +36,7 @@ impl ServerTls {
     ///
     /// # Errors
     /// A file cannot be read, or a setting is not supported.
-    pub(crate) fn build(&self) -> Result<ServerConfig, WebFileError> {
-        let mut config = self.0.build(false)?;
-        config.alpn_protocols.clear();
-        Ok(config)
+    pub(crate) fn build(&self) -> Result<Server, WebFileError> {
+        self.0.build(alpn::NONE)
     }
 }

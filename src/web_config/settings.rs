@@ -11,7 +11,7 @@ use http::{HeaderName, HeaderValue, header};
 use serde::Deserialize;
 
 use super::WebFileError;
-use crate::{alert::text::parse_go_duration, settings::TlsVersion};
+use crate::{alert::text::parse_go_duration, tls::Versions};
 
 /// The whole file.
 #[derive(Debug, Default)]
@@ -39,8 +39,7 @@ pub(crate) struct TlsSettings {
     pub client_auth: ClientAuth,
     pub client_ca: Option<Pem>,
     pub allowed_sans: Vec<String>,
-    pub min_version: TlsVersion,
-    pub max_version: TlsVersion,
+    pub versions: Versions,
     /// Go's names; empty: all that are supported.
     pub cipher_suites: Vec<String>,
     pub curves: Vec<String>,
@@ -167,15 +166,15 @@ impl TlsSection {
         if client_ca.is_some() && client_auth == ClientAuth::NoClientCert {
             return Err(WebFileError::setting("Client CA's have been configured without a Client Auth Policy"));
         }
-        let (min_version, max_version) = check_versions(self.min_version, self.max_version)?;
+        let versions =
+            Versions::parse(self.min_version.as_deref(), self.max_version.as_deref()).map_err(WebFileError::setting)?;
         Ok(Some(TlsSettings {
             cert,
             key,
             client_auth,
             client_ca,
             allowed_sans: self.client_allowed_sans.unwrap_or_default(),
-            min_version,
-            max_version,
+            versions,
             cipher_suites: self.cipher_suites.unwrap_or_default(),
             curves: self.curve_preferences.unwrap_or_default(),
             prefer_server_order: self.prefer_server_cipher_suites.unwrap_or(true),
@@ -193,25 +192,6 @@ fn pem(text: Option<String>, file: Option<String>, base: &Path) -> Option<Pem> {
 fn check_client_auth(text: &str) -> Result<ClientAuth, WebFileError> {
     let name = serde::de::value::StrDeserializer::<serde::de::value::Error>::new(text);
     ClientAuth::deserialize(name).map_err(|_| WebFileError::setting(format!("Invalid ClientAuth: {text}")))
-}
-
-fn check_versions(min: Option<String>, max: Option<String>) -> Result<(TlsVersion, TlsVersion), WebFileError> {
-    let version = |text: Option<String>, default| match text.as_deref().unwrap_or_default() {
-        "" => Ok(default),
-        "TLS10" => Ok(TlsVersion::Tls10),
-        "TLS11" => Ok(TlsVersion::Tls11),
-        "TLS12" => Ok(TlsVersion::Tls12),
-        "TLS13" => Ok(TlsVersion::Tls13),
-        other => Err(WebFileError::setting(format!("unknown TLS version: {other}"))),
-    };
-    let (min, max) = (version(min, TlsVersion::Tls12)?, version(max, TlsVersion::Tls13)?);
-    if max < TlsVersion::Tls12 {
-        return Err(WebFileError::setting("max_version is below TLS12: older versions are not supported"));
-    }
-    if max < min {
-        return Err(WebFileError::setting("max_version is below min_version"));
-    }
-    Ok((min, max))
 }
 
 fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(HeaderName, HeaderValue)>, WebFileError> {
@@ -293,7 +273,7 @@ mod tests {
         let tls = settings.tls.unwrap();
         assert!(matches!(&tls.cert, Pem::File(path) if path == Path::new("/etc/am/a.pem")));
         assert!(matches!(&tls.key, Pem::File(path) if path == Path::new("/b.pem")));
-        assert_eq!((tls.client_auth, tls.min_version), (ClientAuth::NoClientCert, TlsVersion::Tls12));
+        assert_eq!((tls.client_auth, tls.versions), (ClientAuth::NoClientCert, Versions::new(None, None).unwrap()));
     }
 
     #[test]
@@ -304,7 +284,7 @@ mod tests {
             ("tls_server_config: {cert_file: a}".into(), "missing one of key or key_file"),
             ("tls_server_config: {key_file: a}".into(), "missing one of cert or cert_file"),
             (format!("tls_server_config: {{{both}, min_version: TLS14}}"), "unknown TLS version: TLS14"),
-            (format!("tls_server_config: {{{both}, max_version: TLS11}}"), "not supported"),
+            (format!("tls_server_config: {{{both}, max_version: TLS11}}"), "set min_version too"),
             (format!("tls_server_config: {{{both}, client_auth_type: x}}"), "Invalid ClientAuth: x"),
             (format!("tls_server_config: {{{both}, client_ca_file: x}}"), "without a Client Auth Policy"),
             ("http_server_config: {headers: {X-Foo: a}}".into(), "HTTP header \"X-Foo\" can not be configured"),

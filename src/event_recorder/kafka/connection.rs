@@ -3,18 +3,17 @@
 use std::{io, time::Duration};
 
 use futures_util::FutureExt as _;
-use rustls::pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     time::timeout,
 };
-use tokio_rustls::TlsConnector;
 
 use super::{error::Error, wire::Request};
 use crate::{
     host_port::HostPort,
     http_client::{Dialer, client_config},
     settings::TlsConfig,
+    tls::ServerName,
 };
 
 /// For a handshake, a write or a response. Longer than the time that a leader may wait for its replicas.
@@ -48,11 +47,12 @@ impl Connector {
             None => Box::new(tcp),
             Some(tls) => {
                 let name = if tls.server_name.is_empty() { &broker.host } else { &tls.server_name };
-                let name = ServerName::try_from(name.clone()).map_err(io::Error::other)?;
+                let name = ServerName::new(name)
+                    .ok_or_else(|| io::Error::other(format!("{name:?} is no valid server name")))?;
                 // The files are read for each connection, so that renewed certificates need no reload.
-                let config = tokio::task::spawn_blocking(move || client_config(&tls, &[])).await;
+                let config = tokio::task::spawn_blocking(move || client_config(&tls)).await;
                 let config = config.map_err(io::Error::other)?.map_err(io::Error::other)?;
-                Box::new(in_time(TlsConnector::from(config).connect(name, tcp)).await?)
+                Box::new(in_time(config.connect(&name, tcp)).await?)
             }
         };
         Ok(Connection { stream, client_id: self.client_id.clone(), correlation_id: 0 })

@@ -85,7 +85,7 @@ pub fn start(
         }
     }
     if let Some(tls) = &config.tls {
-        client_config(tls, &[]).map_err(OutputError::KafkaTls)?;
+        client_config(tls).map_err(OutputError::KafkaTls)?;
     }
     let brokers: Result<_, _> = config.brokers.iter().map(|broker| address(broker)).collect();
     let producer = Producer {

@@ -83,7 +83,7 @@ async fn the_name_is_checked_and_can_be_given() {
     let authority = Authority::new();
     let server = serving(&authority.identity("inner.example.org"), None).await;
     let error = client(&with(authority.tls())).send(post(server.https_url("/x"))).await.unwrap_err();
-    assert!(error.message.contains("not valid for this server name"), "{error}");
+    assert!(error.message.contains("valid for inner.example.org, not 127.0.0.1"), "{error}");
     let tls = TlsConfig { server_name: "inner.example.org".to_owned(), ..authority.tls() };
     client(&with(tls)).send(post(server.https_url("/x"))).await.unwrap();
 }
@@ -119,7 +119,7 @@ async fn a_client_certificate_is_shown_when_asked_for() {
 
     let error = client(&with(authority.tls())).send(post(server.https_url("/x"))).await.unwrap_err();
     assert!(!error.sent, "the server refused before it read a request: {error}");
-    assert!(error.message.contains("remote error: tls: CertificateRequired"), "{error}");
+    assert!(error.message.contains("remote error: tls: certificate required"), "{error}");
 }
 
 #[tokio::test]

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use ring::hmac;
+use hmac::{Hmac, Mac as _};
+use sha2::Sha256;
 
 use super::service::{Refusal, Remedy, json_of, unconfirmed};
 use crate::{
@@ -49,7 +50,9 @@ pub(super) fn check_type(name: &str, message_type: &str, allowed: &[&str], text:
 
 /// HMAC-SHA256 in base64.
 pub(super) fn sign(key: &str, message: &str) -> String {
-    BASE64_STANDARD.encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), message.as_bytes()))
+    #[allow(clippy::expect_used, reason = "HMAC takes keys of any length")]
+    let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).expect("any length is fine");
+    BASE64_STANDARD.encode(mac.chain_update(message).finalize().into_bytes())
 }
 
 /// Sends the request. `cause` interprets an error code and its message in lower case.

@@ -188,7 +188,7 @@ impl Settings for EmailConfig {
     /// Certificates are read for each notification, so a bad one is only a warning here, as in Alertmanager.
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let encrypts = self.requires_tls() || smtp::implicit_tls(self);
-        if encrypts && let Err(error) = http_client::client_config(&self.tls(), &[]) {
+        if encrypts && let Err(error) = http_client::client_config(&self.tls()) {
             tracing::warn!(
                 smarthost = format!("{}:{}", self.smarthost.host, self.smarthost.port),
                 error = error.to_string(),

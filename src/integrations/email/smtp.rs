@@ -17,7 +17,6 @@ use lettre::transport::smtp::{
     extension::{ClientId, MailBodyParameter, MailParameter},
     response::Response,
 };
-use rustls::pki_types::ServerName;
 use tokio::{
     task::spawn_blocking,
     time::{timeout, timeout_at},
@@ -32,6 +31,7 @@ use super::{
 use crate::{
     http_client::{self, Dialer, TokenSource},
     integrations::{FailureReason, HandedOver, NotifyError, Progress, email::EmailConfig},
+    tls::ServerName,
 };
 
 /// For the TLS handshake in the middle of a dialogue.
@@ -441,13 +441,12 @@ async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Fa
     let unusable = |text: String| Failure::permanent("parse TLS configuration", Cause::Ours(text));
     let settings = config.tls();
     let name = if settings.server_name.is_empty() { &config.smarthost.host } else { &settings.server_name };
-    let name = ServerName::try_from(name.trim_end_matches('.').to_owned())
-        .map_err(|_| unusable(format!("\"{name}\" is no valid server name")))?;
-    let client = spawn_blocking(move || http_client::client_config(&settings, &[]))
+    let name = ServerName::new(name).ok_or_else(|| unusable(format!("\"{name}\" is no valid server name")))?;
+    let client = spawn_blocking(move || http_client::client_config(&settings))
         .await
         .map_err(|_| Failure::new("parse TLS configuration", Cause::Ours("interrupted".to_owned())))?
         .map_err(|error| unusable(error.to_string()))?;
-    let handshake = async { line.encrypt(client, name).await.map_err(Cause::broken) };
+    let handshake = async { line.encrypt(&client, &name).await.map_err(Cause::broken) };
     within(STARTTLS_MAX, handshake).await.map_err(|cause| Failure::new(step, cause))
 }
 

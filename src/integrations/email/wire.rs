@@ -29,15 +29,16 @@ use lettre::transport::smtp::{
     extension::ClientId,
 };
 use parking_lot::{Mutex, MutexGuard};
-use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
 };
-use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::replies::Replies;
-use crate::integrations::HandedOver;
+use crate::{
+    integrations::HandedOver,
+    tls::{self, ServerName},
+};
 
 /// The greeting and EHLO reply that lettre gets in place of the server's: one entry per read.
 const PROLOGUE: &[&str] = &["220 here\r\n", "250 here\r\n"];
@@ -57,7 +58,7 @@ pub(super) struct Line {
 #[derive(Debug)]
 enum Socket {
     Clear(TcpStream),
-    Encrypted(Box<TlsStream<TcpStream>>),
+    Encrypted(Box<tls::Stream<TcpStream>>),
     /// During a handshake, and for ever after one that failed.
     Gone,
 }
@@ -78,10 +79,10 @@ impl Line {
     }
 
     /// Turns the line into an encrypted one.
-    pub(super) async fn encrypt(&self, config: Arc<ClientConfig>, name: ServerName<'static>) -> io::Result<()> {
+    pub(super) async fn encrypt(&self, client: &tls::Client, name: &ServerName) -> io::Result<()> {
         let socket = std::mem::replace(&mut *self.socket(), Socket::Gone);
         let Socket::Clear(stream) = socket else { return Err(io::ErrorKind::NotConnected.into()) };
-        let stream = TlsConnector::from(config).connect(name, stream).await?;
+        let stream = client.connect(name, stream).await?;
         *self.socket() = Socket::Encrypted(Box::new(stream));
         Ok(())
     }
@@ -169,7 +170,7 @@ impl AsyncTokioStream for Wire {
     fn peer_addr(&self) -> io::Result<SocketAddr> {
         match &*self.line.socket() {
             Socket::Clear(stream) => stream.peer_addr(),
-            Socket::Encrypted(stream) => stream.get_ref().0.peer_addr(),
+            Socket::Encrypted(stream) => stream.get_ref().peer_addr(),
             Socket::Gone => Err(io::ErrorKind::NotConnected.into()),
         }
     }

@@ -1,0 +1,81 @@
+//! The connecting side.
+
+use std::{
+    io,
+    sync::{Arc, OnceLock},
+};
+
+use openssl::{
+    error::ErrorStack,
+    ssl::{Ssl, SslContext, SslMethod, SslOptions, SslVerifyMode},
+};
+use tokio::io::{AsyncRead, AsyncWrite};
+
+use super::{
+    Identity, Roots, ServerName, Stream, Versions, context,
+    error::library_text,
+    verify::{self, Verdict},
+};
+
+/// Which servers a client accepts.
+#[derive(Clone, Debug)]
+pub enum Trust {
+    Roots(Arc<Roots>),
+    /// `insecure_skip_verify`. The server must still have the key of its certificate.
+    Anyone,
+}
+
+/// A client's settings. All clients share one context of OpenSSL, so thousands of receivers cost little.
+#[derive(Clone, Debug)]
+pub struct Client {
+    pub trust: Trust,
+    pub identity: Option<Identity>,
+    pub versions: Versions,
+    /// One of [`super::alpn`].
+    pub alpn: &'static [u8],
+}
+
+impl Client {
+    /// Does the handshake over `io`.
+    ///
+    /// # Errors
+    /// `InvalidData` if either side refused, else the error of `io`.
+    pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(&self, name: &ServerName, io: S) -> io::Result<Stream<S>> {
+        let mut ssl = self.ssl(name).map_err(|error| io::Error::other(library_text(&error)))?;
+        let verdict = match &self.trust {
+            Trust::Anyone => None,
+            Trust::Roots(roots) => {
+                let (roots, name) = (Arc::clone(roots), name.clone());
+                Some(Verdict::ask(&mut ssl, SslVerifyMode::PEER, move |chain| verify::server(chain, &roots, &name)))
+            }
+        };
+        ssl.set_connect_state();
+        Stream::handshake(ssl, io, verdict).await
+    }
+
+    fn ssl(&self, name: &ServerName) -> Result<Ssl, ErrorStack> {
+        let mut ssl = Ssl::new(shared_context()?)?;
+        ssl.set_min_proto_version(context::protocol(self.versions.min))?;
+        ssl.set_max_proto_version(context::protocol(self.versions.max))?;
+        if !self.alpn.is_empty() {
+            ssl.set_alpn_protos(self.alpn)?;
+        }
+        if let Some(host) = name.host() {
+            ssl.set_hostname(host)?;
+        }
+        if let Some(identity) = &self.identity {
+            identity.present(&mut ssl)?;
+        }
+        Ok(ssl)
+    }
+}
+
+fn shared_context() -> Result<&'static SslContext, ErrorStack> {
+    static CONTEXT: OnceLock<SslContext> = OnceLock::new();
+    if let Some(context) = CONTEXT.get() {
+        return Ok(context);
+    }
+    let mut builder = context::builder(SslMethod::tls_client())?;
+    builder.set_options(SslOptions::NO_TICKET);
+    Ok(CONTEXT.get_or_init(|| builder.build()))
+}

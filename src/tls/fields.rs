@@ -1,0 +1,230 @@
+//! The fields of a certificate that the `openssl` crate does not show, read from its DER encoding.
+
+use std::{fmt, net::IpAddr};
+
+const BOOLEAN: u8 = 0x01;
+const BITS: u8 = 0x03;
+const OCTETS: u8 = 0x04;
+const OBJECT_ID: u8 = 0x06;
+const SEQUENCE: u8 = 0x30;
+const FIRST_OPTION: u8 = 0xA0;
+const EXTENSIONS: u8 = 0xA3;
+
+/// Object identifiers, encoded.
+pub(super) mod id {
+    pub const KEY_USAGE: &[u8] = &[0x55, 0x1D, 15];
+    pub const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1D, 17];
+    pub const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 19];
+    pub const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 30];
+    pub const POLICIES: &[u8] = &[0x55, 0x1D, 32];
+    pub const ANY_POLICY: &[u8] = &[0x55, 0x1D, 32, 0];
+    pub const POLICY_MAPPINGS: &[u8] = &[0x55, 0x1D, 33];
+    pub const POLICY_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 36];
+    pub const EXTENDED_USAGE: &[u8] = &[0x55, 0x1D, 37];
+    pub const ANY_USAGE: &[u8] = &[0x55, 0x1D, 37, 0];
+    pub const INHIBIT_ANY_POLICY: &[u8] = &[0x55, 0x1D, 54];
+    pub const SERVER_AUTH: &[u8] = &[0x2B, 6, 1, 5, 5, 7, 3, 1];
+    pub const CLIENT_AUTH: &[u8] = &[0x2B, 6, 1, 5, 5, 7, 3, 2];
+    /// Followed by 1, 2 or 3 for SHA-256, SHA-384 or SHA-512.
+    pub const HASHES: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2];
+}
+
+/// A tag and its content.
+type Element<'d> = (u8, &'d [u8]);
+
+/// An extension that is malformed allows nothing.
+#[derive(Debug)]
+pub(super) struct Fields<'d> {
+    pub is_version_3: bool,
+    pub issuer: &'d [u8],
+    pub subject: &'d [u8],
+    algorithm: &'d [u8],
+    /// Identifier and value.
+    extensions: Vec<(&'d [u8], &'d [u8])>,
+}
+
+/// An entry of `subjectAltName`.
+#[derive(Debug)]
+pub(super) enum AlternativeName<'d> {
+    Host(&'d str),
+    Address(IpAddr),
+    MailOrUri(&'d str),
+}
+
+impl<'d> Fields<'d> {
+    /// `None` if the certificate is not DER, or has an extension twice.
+    pub fn read(certificate: &'d [u8]) -> Option<Self> {
+        let signed = elements(sequence(certificate)?.first()?.1)?;
+        let (is_version_3, rest) = match signed.as_slice() {
+            [(FIRST_OPTION, version), rest @ ..] => (*version == [2, 1, 2], rest),
+            rest => (false, rest),
+        };
+        let [_serial, (_, algorithm), (_, issuer), _validity, (_, subject), _key, optional @ ..] = rest else {
+            return None;
+        };
+        let mut extensions = Vec::new();
+        for (_, list) in optional.iter().filter(|(tag, _)| is_version_3 && *tag == EXTENSIONS) {
+            for (_, extension) in sequence(list)? {
+                // The flag "critical" may stand between the two.
+                let [(OBJECT_ID, id), .., (OCTETS, value)] = elements(extension)?[..] else { return None };
+                extensions.push((id, value));
+            }
+        }
+        extensions.sort_unstable();
+        let is_unique = extensions.windows(2).all(|pair| pair[0].0 != pair[1].0);
+        is_unique.then_some(Fields { is_version_3, issuer, subject, algorithm, extensions })
+    }
+
+    pub fn has(&self, id: &[u8]) -> bool {
+        self.extension(id).is_some()
+    }
+
+    /// Whether `basicConstraints` says `CA:TRUE`.
+    pub fn is_authority(&self) -> bool {
+        matches!(self.list(id::BASIC_CONSTRAINTS).first(), Some((BOOLEAN, [0xFF])))
+    }
+
+    /// Whether `keyUsage` is absent or has `keyCertSign`.
+    pub fn may_sign_certificates(&self) -> bool {
+        self.extension(id::KEY_USAGE)
+            .is_none_or(|value| matches!(element(value), Some(((BITS, [_, first, ..]), _)) if first & 0x04 != 0))
+    }
+
+    /// Whether `extendedKeyUsage` is absent or allows `usage`.
+    pub fn allows(&self, usage: &[u8]) -> bool {
+        let listed = self.list(id::EXTENDED_USAGE);
+        !self.has(id::EXTENDED_USAGE) || listed.iter().any(|(_, own)| *own == usage || *own == id::ANY_USAGE)
+    }
+
+    pub fn policies(&self) -> Vec<&'d [u8]> {
+        self.list(id::POLICIES).into_iter().filter_map(|(_, policy)| Some(element(policy)?.0.1)).collect()
+    }
+
+    /// Whether `requireExplicitPolicy` applies to a chain with so many certificates below this one.
+    pub fn requires_policy(&self, below: usize) -> bool {
+        matches!(self.list(id::POLICY_CONSTRAINTS).first(), Some((0x80, [skipped])) if usize::from(*skipped) <= below)
+    }
+
+    /// For a signature by RSA-PSS: whether its parameters name SHA-256, SHA-384 or SHA-512. The default is SHA-1.
+    pub fn is_pss_with_sha2(&self) -> bool {
+        let hash = || {
+            let ((tag, hash), _) = element(elements(self.algorithm)?.get(1)?.1)?;
+            sequence(hash).filter(|_| tag == FIRST_OPTION)?.first()?.1.strip_prefix(id::HASHES)
+        };
+        matches!(hash(), Some([1..=3]))
+    }
+
+    /// Names of other kinds, and those that cannot be read, are left out.
+    pub fn alternative_names(&self) -> Vec<AlternativeName<'d>> {
+        let name = |(tag, value): Element<'d>| match tag {
+            0x82 => str::from_utf8(value).ok().map(AlternativeName::Host),
+            0x81 | 0x86 => str::from_utf8(value).ok().map(AlternativeName::MailOrUri),
+            0x87 => {
+                let v4 = <[u8; 4]>::try_from(value).map(IpAddr::from);
+                v4.or_else(|_| <[u8; 16]>::try_from(value).map(IpAddr::from)).ok().map(AlternativeName::Address)
+            }
+            _ => None,
+        };
+        self.list(id::ALTERNATIVE_NAMES).into_iter().filter_map(name).collect()
+    }
+
+    fn extension(&self, id: &[u8]) -> Option<&'d [u8]> {
+        self.extensions.iter().find(|(own, _)| *own == id).map(|(_, value)| *value)
+    }
+
+    /// The entries of an extension that is a sequence.
+    fn list(&self, id: &[u8]) -> Vec<Element<'d>> {
+        self.extension(id).and_then(sequence).unwrap_or_default()
+    }
+}
+
+impl fmt::Display for AlternativeName<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            AlternativeName::Host(text) | AlternativeName::MailOrUri(text) => text.fmt(f),
+            AlternativeName::Address(address) => address.fmt(f),
+        }
+    }
+}
+
+/// The first element, and the bytes after it.
+fn element(data: &[u8]) -> Option<(Element<'_>, &[u8])> {
+    let [tag, first, rest @ ..] = data else { return None };
+    let (length, rest) = match first {
+        ..=0x7F => (usize::from(*first), rest),
+        // The indefinite length is not DER.
+        0x80 | 0x85.. => return None,
+        _ => {
+            let (bytes, rest) = rest.split_at_checked(usize::from(first & 0x7F))?;
+            (bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
+        }
+    };
+    let (value, rest) = rest.split_at_checked(length)?;
+    Some(((*tag, value), rest))
+}
+
+fn elements(mut data: &[u8]) -> Option<Vec<Element<'_>>> {
+    let mut found = Vec::new();
+    while !data.is_empty() {
+        let (next, rest) = element(data)?;
+        found.push(next);
+        data = rest;
+    }
+    Some(found)
+}
+
+/// The elements within the sequence that `data` is.
+fn sequence(data: &[u8]) -> Option<Vec<Element<'_>>> {
+    let ((SEQUENCE, content), []) = element(data)? else { return None };
+    elements(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+    use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, SanType};
+
+    use super::*;
+
+    fn certificate() -> Vec<u8> {
+        let mut params = CertificateParams::new(["host.example", "10.0.0.1", "::1"].map(str::to_owned)).unwrap();
+        params.subject_alt_names.push(SanType::Rfc822Name("a@b.example".try_into().unwrap()));
+        params.subject_alt_names.push(SanType::URI("spiffe://x/y".try_into().unwrap()));
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec()
+    }
+
+    #[test]
+    fn names_and_usages_are_read() {
+        let der = certificate();
+        let fields = Fields::read(&der).unwrap();
+        let names: Vec<String> = fields.alternative_names().iter().map(ToString::to_string).collect();
+        assert_eq!(names, ["host.example", "10.0.0.1", "::1", "a@b.example", "spiffe://x/y"]);
+        assert!(fields.is_version_3 && fields.allows(id::CLIENT_AUTH) && fields.issuer == fields.subject);
+        assert!(!fields.allows(id::SERVER_AUTH) && !fields.is_authority() && !fields.may_sign_certificates());
+    }
+
+    #[test]
+    fn a_part_of_a_certificate_is_none() {
+        let der = certificate();
+        assert!((0..der.len()).all(|length| Fields::read(&der[..length]).is_none()));
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 2000, ..ProptestConfig::default() })]
+
+        #[test]
+        fn no_certificate_panics(changes in proptest::collection::vec(any::<(prop::sample::Index, u8)>(), 1..5)) {
+            let mut der = certificate();
+            for (at, byte) in changes {
+                *at.get_mut(&mut der) = byte;
+            }
+            if let Some(fields) = Fields::read(&der) {
+                let _ = (fields.alternative_names(), fields.policies(), fields.requires_policy(1));
+                let _ = (fields.is_authority(), fields.may_sign_certificates(), fields.allows(id::SERVER_AUTH));
+                let _ = fields.is_pss_with_sha2();
+            }
+        }
+    }
+}

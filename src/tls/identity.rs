@@ -1,0 +1,78 @@
+//! One's own certificate and key.
+
+use std::fmt;
+
+use openssl::{
+    error::ErrorStack,
+    nid::Nid,
+    pkey::{HasPublic, Id, PKey, PKeyRef, Private},
+    ssl::SslRef,
+    x509::X509,
+};
+use rustls_pki_types::{PrivateKeyDer, pem::PemObject as _};
+
+use super::roots::certificates;
+
+/// The smallest RSA key that Go works with.
+pub const RSA_BITS_MIN: u32 = 1024;
+
+/// A certificate, those that are sent along with it, and its key.
+#[derive(Clone)]
+pub struct Identity {
+    certificate: X509,
+    chain: Vec<X509>,
+    key: PKey<Private>,
+}
+
+impl fmt::Debug for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Identity")
+    }
+}
+
+impl Identity {
+    /// Each text may hold other blocks too.
+    ///
+    /// # Errors
+    /// A block is missing or unusable, or the two do not match. The text holds nothing of the key.
+    pub fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, String> {
+        let chain: Result<Vec<X509>, _> = certificates(certificate).map(|der| X509::from_der(&der)).collect();
+        let mut chain = chain.map_err(|_| "malformed certificate")?.into_iter();
+        let certificate = chain.next().ok_or("failed to find any PEM data in certificate input")?;
+        let key = private_key(key)?;
+        check_key(&key).map_err(|why| format!("the private key {why}"))?;
+        if !certificate.public_key().is_ok_and(|public| public.public_eq(&key)) {
+            return Err("private key does not match public key".to_owned());
+        }
+        Ok(Identity { certificate, chain: chain.collect(), key })
+    }
+
+    pub(super) fn present(&self, ssl: &mut SslRef) -> Result<(), ErrorStack> {
+        ssl.set_certificate(&self.certificate)?;
+        ssl.set_private_key(&self.key)?;
+        self.chain.iter().try_for_each(|certificate| ssl.add_chain_cert(certificate.clone()))
+    }
+}
+
+/// OpenSSL's own PEM reader would ask the terminal for the password of an encrypted key.
+fn private_key(pem: &[u8]) -> Result<PKey<Private>, &'static str> {
+    match PrivateKeyDer::from_pem_slice(pem) {
+        Ok(der) => PKey::private_key_from_der(der.secret_der()).map_err(|_| "failed to parse private key"),
+        Err(_) if memchr::memmem::find(pem, b"ENCRYPTED").is_some() => {
+            Err("the private key has a password: remove it with `openssl pkey -in OLD -out NEW`")
+        }
+        Err(_) => Err("failed to find any PEM data in key input"),
+    }
+}
+
+/// Whether Go works with such a key. The error continues a sentence about the key.
+pub(super) fn check_key(key: &PKeyRef<impl HasPublic>) -> Result<(), String> {
+    const CURVES: [Nid; 4] = [Nid::SECP224R1, Nid::X9_62_PRIME256V1, Nid::SECP384R1, Nid::SECP521R1];
+    let curve = || key.ec_key().ok()?.group().curve_name();
+    match key.id() {
+        Id::RSA if key.bits() < RSA_BITS_MIN => Err(format!("has only {} bits: use RSA with 2048 or more", key.bits())),
+        Id::RSA | Id::ED25519 => Ok(()),
+        Id::EC if curve().is_some_and(|curve| CURVES.contains(&curve)) => Ok(()),
+        _ => Err("is of an unsupported kind: use RSA, Ed25519, or ECDSA on P-256, P-384 or P-521".to_owned()),
+    }
+}

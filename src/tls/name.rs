@@ -1,0 +1,119 @@
+//! The name that a client asks for, and whether a certificate has it.
+//!
+//! OpenSSL's own comparison refuses wildcards that Go accepts, such as `*.internal` and `*.my_team.example.org`.
+
+use std::{fmt, net::IpAddr};
+
+use super::fields::AlternativeName;
+
+/// The longest name that SNI can carry.
+const HOST_BYTES_MAX: usize = 255;
+
+/// A host name or an IP address.
+#[derive(Clone, Debug)]
+pub struct ServerName(Kind);
+
+#[derive(Clone, Debug)]
+enum Kind {
+    Host(String),
+    Address(IpAddr),
+}
+
+impl ServerName {
+    /// `None` if the text cannot be sent as a name.
+    #[must_use]
+    pub fn new(text: &str) -> Option<Self> {
+        let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+        let without_zone = bare.split('%').next().unwrap_or(bare);
+        if let Ok(address) = without_zone.parse::<IpAddr>() {
+            return Some(address.into());
+        }
+        let host = text.trim_end_matches('.');
+        let can_be_sent = (1..=HOST_BYTES_MAX).contains(&host.len()) && !host.contains(char::is_control);
+        can_be_sent.then(|| ServerName(Kind::Host(host.to_owned())))
+    }
+
+    /// For SNI, which carries no addresses.
+    pub(super) fn host(&self) -> Option<&str> {
+        match &self.0 {
+            Kind::Host(host) => Some(host),
+            Kind::Address(_) => None,
+        }
+    }
+
+    pub(super) fn matches(&self, name: &AlternativeName<'_>) -> bool {
+        match (&self.0, name) {
+            (Kind::Address(own), AlternativeName::Address(other)) => *own == other.to_canonical(),
+            (Kind::Host(host), AlternativeName::Host(pattern)) => {
+                host.eq_ignore_ascii_case(pattern) || matches_wildcard(host, pattern)
+            }
+            _ => false,
+        }
+    }
+}
+
+impl From<IpAddr> for ServerName {
+    fn from(address: IpAddr) -> Self {
+        ServerName(Kind::Address(address.to_canonical()))
+    }
+}
+
+impl fmt::Display for ServerName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Kind::Host(host) => host.fmt(f),
+            Kind::Address(address) => address.fmt(f),
+        }
+    }
+}
+
+/// A star stands for the whole first label of a well-formed name.
+fn matches_wildcard(host: &str, pattern: &str) -> bool {
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+        !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
+    };
+    let domains = pattern.strip_prefix("*.").zip(host.split_once('.'));
+    domains.is_some_and(|(wanted, (_, domain))| wanted.eq_ignore_ascii_case(domain)) && host.split('.').all(is_label)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_star_stands_for_one_whole_label() {
+        for (host, pattern, matches) in [
+            ("A.example.org.", "a.EXAMPLE.org", true),
+            ("a.example.org", "*.example.org", true),
+            ("a_b.my_team", "*.my_team", true),
+            ("example.org", "*.example.org", false),
+            ("a.b.example.org", "*.example.org", false),
+            (".example.org", "*.example.org", false),
+            ("ab.example.org", "a*.example.org", false),
+            ("a.b.org", "a.*.org", false),
+            ("a", "*", false),
+            ("a.example.org", "a.example.org\0.example.net", false),
+            ("10.0.0.1", "10.0.0.1", false),
+            ("10.0.0.1", "*.0.0.1", false),
+        ] {
+            let name = ServerName::new(host).unwrap();
+            assert_eq!(name.matches(&AlternativeName::Host(pattern)), matches, "{host} {pattern}");
+        }
+    }
+
+    #[test]
+    fn addresses_are_compared_as_numbers_and_not_sent() {
+        for (text, address) in [("[::1]", "0::1"), ("fe80::1%eth0", "fe80::1"), ("10.0.0.1", "::ffff:10.0.0.1")] {
+            let name = ServerName::new(text).unwrap();
+            assert!(name.matches(&AlternativeName::Address(address.parse().unwrap())) && name.host().is_none());
+        }
+    }
+
+    #[test]
+    fn what_cannot_be_sent_is_no_name() {
+        for text in ["", ".", "a\0b", &"a".repeat(256)] {
+            assert!(ServerName::new(text).is_none(), "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The certificates that are trusted.
+
+use std::{
+    collections::BTreeSet,
+    env, fmt, fs,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+};
+
+use openssl::x509::X509;
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
+
+use super::fields::Fields;
+
+/// Where distributions keep their bundle.
+const SYSTEM_FILES: [&str; 6] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/pki/tls/cacert.pem",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+const SYSTEM_FOLDERS: &str = "/etc/ssl/certs:/etc/pki/tls/certs";
+
+/// Trusted certificates: authorities of any level, or a peer's own. OpenSSL parses one only when a chain names it.
+pub struct Roots {
+    /// Subject and certificate, as DER.
+    certificates: BTreeSet<(Vec<u8>, Vec<u8>)>,
+    is_system: bool,
+}
+
+impl fmt::Debug for Roots {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Roots({})", self.certificates.len())
+    }
+}
+
+impl Roots {
+    /// `None` if the text has no certificate.
+    #[must_use]
+    pub fn from_pem(pem: &[u8]) -> Option<Arc<Self>> {
+        let certificates: BTreeSet<_> = with_subjects(pem).collect();
+        (!certificates.is_empty()).then(|| Arc::new(Roots { certificates, is_system: false }))
+    }
+
+    /// The system's, read at the first call.
+    pub fn system() -> Arc<Self> {
+        static SYSTEM: OnceLock<Arc<Roots>> = OnceLock::new();
+        let load = || {
+            let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
+            let roots = Roots::read(variable("SSL_CERT_FILE").as_deref(), variable("SSL_CERT_DIR").as_deref());
+            if roots.certificates.is_empty() {
+                tracing::warn!("the system has no root certificates: only peers with a configured CA can be verified");
+            }
+            Arc::new(roots)
+        };
+        Arc::clone(SYSTEM.get_or_init(load))
+    }
+
+    /// One bundle and all files of some folders. As in Go, to name the one does not turn off the other.
+    pub(super) fn read(file: Option<&str>, folders: Option<&str>) -> Self {
+        let files = file.map_or(SYSTEM_FILES.to_vec(), |file| vec![file]);
+        let bundle = files.iter().find_map(|file| fs::read(file).ok());
+        let entries = folders.unwrap_or(SYSTEM_FOLDERS).split(':').flat_map(fs::read_dir).flatten().flatten();
+        let paths: BTreeSet<PathBuf> = entries.flat_map(|entry| entry.path().canonicalize()).collect();
+        let mut certificates = BTreeSet::new();
+        for pem in bundle.into_iter().chain(paths.iter().filter(|path| path.is_file()).flat_map(fs::read)) {
+            certificates.extend(with_subjects(&pem));
+        }
+        Roots { certificates, is_system: true }
+    }
+
+    /// The certificates with this subject, as DER.
+    pub(super) fn named<'a>(&'a self, subject: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
+        let from = self.certificates.range((subject.to_vec(), Vec::new())..);
+        from.take_while(move |(own, _)| own == subject).map(|(_, der)| der.as_slice())
+    }
+
+    /// Those that a server names when it asks for a certificate. The system's are too many.
+    pub(super) fn to_announce(&self) -> impl Iterator<Item = X509> {
+        self.certificates.iter().filter(|_| !self.is_system).flat_map(|(_, der)| X509::from_der(der))
+    }
+}
+
+/// Every certificate in the text; other blocks and broken ones are skipped, as in Go.
+pub(super) fn certificates(pem: &[u8]) -> impl Iterator<Item = CertificateDer<'static>> {
+    CertificateDer::pem_slice_iter(pem).flatten()
+}
+
+fn with_subjects(pem: &[u8]) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+    certificates(pem).filter_map(|der| Some((Fields::read(&der)?.subject.to_vec(), der.to_vec())))
+}

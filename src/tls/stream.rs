@@ -1,0 +1,84 @@
+//! An encrypted connection.
+
+use std::{
+    future::poll_fn,
+    io,
+    pin::Pin,
+    task::{Context, Poll, ready},
+};
+
+use openssl::{error::ErrorStack, ssl::Ssl};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_openssl::SslStream;
+
+use super::{
+    error::{self, library_text, refused},
+    verify::Verdict,
+};
+
+/// TLS over `S`, after the handshake. As in Go, it may end without `close_notify`.
+#[derive(Debug)]
+pub struct Stream<S> {
+    inner: SslStream<S>,
+    /// A second shutdown would wait for the peer's `close_notify`.
+    is_shut_down: bool,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
+    pub(super) async fn handshake(ssl: Ssl, io: S, verdict: Option<Verdict>) -> io::Result<Self> {
+        let inner = SslStream::new(ssl, io).map_err(|error| io::Error::other(library_text(&error)))?;
+        let mut stream = Stream { inner, is_shut_down: false };
+        let done = poll_fn(|context| stream.ready().poll_do_handshake(context)).await;
+        let ssl = stream.inner.ssl();
+        match (done, verdict.as_ref().map(Verdict::get)) {
+            (_, Some(Some(Err(refusal)))) => Err(refused(refusal.to_string())),
+            (Err(failure), _) => Err(error::of_handshake(failure)),
+            // Only a client may do without a certificate.
+            (Ok(()), Some(None)) if !ssl.is_server() || ssl.peer_certificate().is_some() => {
+                Err(refused("tls: the peer's certificate was not verified".to_owned()))
+            }
+            (Ok(()), _) => Ok(stream),
+        }
+    }
+
+    /// Whether ALPN chose HTTP/2.
+    pub fn is_http2(&self) -> bool {
+        self.inner.ssl().selected_alpn_protocol() == Some(b"h2")
+    }
+
+    pub fn get_ref(&self) -> &S {
+        self.inner.get_ref()
+    }
+
+    /// Empties the thread's error queue: OpenSSL would blame this connection for what another one left there.
+    fn ready(&mut self) -> Pin<&mut SslStream<S>> {
+        drop(ErrorStack::get());
+        Pin::new(&mut self.inner)
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.get_mut().ready().poll_read(context, buffer).map_err(error::of_stream)
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.get_mut().ready().poll_write(context, bytes).map_err(error::of_stream)
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().inner).poll_flush(context)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        if this.is_shut_down {
+            return Poll::Ready(Ok(()));
+        }
+        let done = ready!(this.ready().poll_shutdown(context));
+        this.is_shut_down = true;
+        Poll::Ready(done.map_err(error::of_stream))
+    }
+}
