@@ -148,6 +148,7 @@ type Usage = (&'static [u8], &'static str);
 /// Whether the first certificate is a root, or some part of the chain leads to one.
 fn trusted(chain: &[Certificate<'_>], roots: &Roots, usage: Usage) -> Result<(), Refusal> {
     let own = first(chain)?;
+    check_strength(own)?;
     if roots.named(own.fields.subject).any(|root| root == own.der) {
         return validate(&[own]).and_then(|()| check_usage(own, usage));
     }
@@ -246,7 +247,12 @@ fn check_issuer(issuer: &Certificate<'_>, between: usize, is_root: bool) -> Resu
     if issuer.x509.pathlen().is_some_and(|max| usize::try_from(max).is_ok_and(|max| between > max)) {
         return refuse("has too many intermediates for its path length constraint");
     }
-    check_key(&*issuer.x509.public_key()?).or_else(|why| refuse(&format!("has a key that {why}")))
+    check_strength(issuer)
+}
+
+fn check_strength(certificate: &Certificate<'_>) -> Result<(), Refusal> {
+    let key = certificate.x509.public_key()?;
+    check_key(&key).map_err(|why| Refusal::of_use(format!("the key of certificate {} {why}", certificate.name())))
 }
 
 fn check_usage(certificate: &Certificate<'_>, (usage, name): Usage) -> Result<(), Refusal> {

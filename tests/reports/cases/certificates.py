@@ -42,6 +42,9 @@ def through(what, intermediate, *extensions, **refusals):
 for key in ("rsa:1024", "rsa:2048", "P-256", "P-384", "P-521", "ed25519"):
     row(f"a key of {key}", issue(root, NAMES, key=key))
     under(f"an authority with {key}", issue(None, CA, key=key))
+# Only Debian's build of Alertmanager accepts these two.
+row("a key of rsa:768", issue(root, NAMES, key="rsa:768"), both=Differs("has only 768 bits"))
+under("an authority with rsa:768", issue(None, CA, key="rsa:768"), both=Differs("has only 768 bits"))
 for digest in ("sha384", "sha512"):
     under(f"ECDSA with {digest}", root, f"-{digest}")
     under(f"RSA with {digest}", rsa_root, f"-{digest}")
