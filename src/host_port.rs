@@ -22,10 +22,10 @@ pub enum HostPortError {
 }
 
 impl HostPort {
-    /// The host as an address, if it is one.
+    /// The host as an address, if it is one. As in Go, `::ffff:10.0.0.1` is 10.0.0.1.
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
-        self.host.parse().ok()
+        self.host.parse().ok().as_ref().map(IpAddr::to_canonical)
     }
 }
 

@@ -38,6 +38,7 @@ pub mod server_flags;
 pub mod settings;
 mod shrink;
 pub mod silence;
+mod sockets;
 pub mod storage;
 pub mod template;
 pub mod time_zones;

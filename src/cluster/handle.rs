@@ -1,6 +1,12 @@
 //! The handle to a running cluster.
 
-use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -13,7 +19,8 @@ use tokio::{
 
 use super::{
     ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Handler, Kind, Member, NAME_LENGTH_MAX, Network, Notice,
-    ReadReason, State, Urgency, View, address,
+    ReadReason, State, Urgency, View,
+    address::{self, Addresses},
     digest::Digest,
     discovery::Discovery,
     env::Env,
@@ -23,6 +30,10 @@ use super::{
     network::Datagrams,
     node::{Change, Command, Node, Question},
 };
+use crate::sockets;
+
+/// How often a port is asked for that is free for both TCP and UDP, as in Alertmanager.
+const PORT_TRIES_MAX: usize = 10;
 
 /// A node of a cluster. Clones are the same node; it runs until [`Cluster::leave`], or until all are dropped.
 #[derive(Clone)]
@@ -68,10 +79,8 @@ impl Cluster {
         state: Arc<dyn State>,
         handler: Arc<dyn Handler>,
     ) -> Result<Cluster, ClusterError> {
-        if config.name.is_empty() || config.name.len() > NAME_LENGTH_MAX {
-            return Err(ClusterError::Name(config.name));
-        }
-        let (listener, udp, advertised) = listen(&config, &*parts.network).await?;
+        let addresses = prepare(&config, &*parts.network).await?;
+        let (listener, udp, advertised) = listen(&config, addresses, &*parts.network).await?;
         let discovery = Discovery::new(&config.peers)?;
         if address::peers_cannot_reach(advertised, &Vec::from_iter(discovery.addresses())) {
             tracing::warn!(
@@ -104,6 +113,16 @@ impl Cluster {
             // `Err`: the task has ended already.
             Ok(Ok(())) | Err(_) => Ok(cluster),
         }
+    }
+
+    /// What [`Cluster::start`] does before it listens. Returns the address that it would advertise.
+    ///
+    /// # Errors
+    /// An invalid name or an unusable address.
+    pub async fn rehearse(config: &ClusterConfig, network: &dyn Network) -> Result<SocketAddr, ClusterError> {
+        let Addresses { listen, advertised } = prepare(config, network).await?;
+        sockets::check(listen).map_err(|source| ClusterError::Listen { address: listen.to_string(), source })?;
+        Ok(advertised)
     }
 
     #[must_use]
@@ -240,36 +259,63 @@ impl Cluster {
     }
 }
 
-type Listening = (Box<dyn super::network::Listener>, Option<Box<dyn Datagrams>>, SocketAddr);
-
-async fn listen(config: &ClusterConfig, network: &dyn Network) -> Result<Listening, ClusterError> {
-    let wanted = listen_address(config, network).await?;
-    let failed = |source| ClusterError::Listen { address: wanted.to_string(), source };
-    let listener = network.listen(wanted).await.map_err(failed)?;
-    // With port 0, UDP must use the port that TCP got.
-    let bound = listener.local().map_err(failed)?;
-    let udp = match &config.tls {
-        Some(_) => None,
-        None => Some(network.bind(bound).await.map_err(failed)?),
-    };
-    let own = network.own_addresses();
-    let advertised = match address::advertised(config.advertise, bound, &own, config.allow_public_address) {
-        // A node without peers can run without a routable address.
-        Err(ClusterError::NoAddress) if config.peers.is_empty() => SocketAddr::from(([127, 0, 0, 1], bound.port())),
-        other => other?,
-    };
-    Ok((listener, udp, advertised))
+async fn prepare(config: &ClusterConfig, network: &dyn Network) -> Result<Addresses, ClusterError> {
+    if config.name.is_empty() || config.name.len() > NAME_LENGTH_MAX {
+        return Err(ClusterError::Name(config.name.clone()));
+    }
+    let listen = &config.listen;
+    let is_name = !listen.host.is_empty() && listen.ip().is_none();
+    let named = if is_name { addresses_of_name(config, network).await } else { Vec::new() };
+    let is_discovering = config.advertise.is_none() && listen.ip().is_none_or(|ip| ip.is_unspecified());
+    let own = if is_name || is_discovering { network.own_addresses() } else { Vec::new() };
+    let addresses = address::choose(config, &named, &own)?;
+    if is_name && addresses.listen.ip().is_unspecified() {
+        tracing::warn!(
+            component = "cluster",
+            host = listen.host,
+            "--cluster.listen-address has no IP address; listening on all addresses"
+        );
+    }
+    if is_discovering && addresses.advertised.ip().is_unspecified() {
+        tracing::warn!(component = "cluster", "couldn't deduce an advertise address: {}", ClusterError::NoAddress);
+    }
+    Ok(addresses)
 }
 
-async fn listen_address(config: &ClusterConfig, network: &dyn Network) -> Result<SocketAddr, ClusterError> {
-    let listen = &config.listen;
-    if listen.host.is_empty() {
-        return Ok(SocketAddr::from(([0, 0, 0, 0], listen.port)));
+async fn addresses_of_name(config: &ClusterConfig, network: &dyn Network) -> Vec<IpAddr> {
+    // No name server knows `[IPV6,IPV4]`, which the Prometheus operator writes on some dual-stack pods.
+    if config.listen.host.contains(',') {
+        return Vec::new();
     }
-    if let Some(ip) = listen.ip() {
-        return Ok(SocketAddr::new(ip, listen.port));
+    let found = timeout(config.peers_resolve_timeout, network.lookup(&config.listen.host, 0)).await;
+    found.into_iter().flatten().flatten().map(|address| address.ip()).collect()
+}
+
+type Listening = (Box<dyn super::network::Listener>, Option<Box<dyn Datagrams>>, SocketAddr);
+
+async fn listen(
+    config: &ClusterConfig,
+    addresses: Addresses,
+    network: &dyn Network,
+) -> Result<Listening, ClusterError> {
+    let Addresses { listen: wanted, mut advertised } = addresses;
+    let failed = |source| ClusterError::Listen { address: wanted.to_string(), source };
+    let mut tries_left = if wanted.port() == 0 { PORT_TRIES_MAX } else { 1 };
+    loop {
+        tries_left -= 1;
+        let listener = network.listen(wanted).await.map_err(failed)?;
+        // With port 0, UDP must use the port that TCP got.
+        let bound = listener.local().map_err(failed)?;
+        let udp = match &config.tls {
+            Some(_) => None,
+            None => match network.bind(bound).await {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse && tries_left > 0 => continue,
+                udp => Some(udp.map_err(failed)?),
+            },
+        };
+        if advertised.port() == 0 {
+            advertised.set_port(bound.port());
+        }
+        return Ok((listener, udp, advertised));
     }
-    let found = timeout(config.peers_resolve_timeout, network.lookup(&listen.host, listen.port)).await;
-    let first = found.ok().and_then(Result::ok).and_then(|found| found.into_iter().next());
-    first.ok_or_else(|| ClusterError::ListenAddress(listen.host.clone()))
 }

@@ -23,6 +23,7 @@ mod frames;
 mod handle;
 mod handshake;
 mod identity;
+mod interfaces;
 mod link;
 pub mod memberlist;
 pub mod metrics;
@@ -214,8 +215,6 @@ impl ClusterConfig {
 pub enum ClusterError {
     #[error("cannot listen on the cluster address {address}: {source}")]
     Listen { address: String, source: std::io::Error },
-    #[error("--cluster.listen-address {0:?} does not resolve to an address")]
-    ListenAddress(String),
     #[error("--cluster.peer {peer:?}: {source}")]
     Peer { peer: String, source: crate::host_port::HostPortError },
     #[error("no private address was found to advertise to peers; set --cluster.advertise-address")]

@@ -8,8 +8,11 @@ use std::{
 use futures_util::future::BoxFuture;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::{TcpListener, TcpSocket, TcpStream, UdpSocket, lookup_host},
+    net::{TcpListener, TcpStream, UdpSocket, lookup_host},
 };
+
+use super::interfaces;
+use crate::sockets::{self, Wildcard};
 
 /// What a node needs of a network.
 pub trait Network: Send + Sync + 'static {
@@ -18,7 +21,7 @@ pub trait Network: Send + Sync + 'static {
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>>;
     /// All addresses of a host.
     fn lookup<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
-    /// The machine's outgoing addresses, best first.
+    /// The machine's addresses, best first.
     fn own_addresses(&self) -> Vec<IpAddr>;
 }
 
@@ -44,26 +47,20 @@ pub struct System;
 
 /// Half of what Alertmanager requests; the kernel may grant less.
 const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
-const BACKLOG: u32 = 1024;
 
 impl Network for System {
     fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>> {
         Box::pin(async move {
-            let socket = UdpSocket::bind(at).await?;
+            let socket = sockets::udp(at)?;
             // A small buffer costs resends, not correctness.
             let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
-            Ok(Box::new(socket) as Box<dyn Datagrams>)
+            let is_ipv6 = socket.local_addr()?.is_ipv6();
+            Ok(Box::new(Udp { socket, is_ipv6 }) as Box<dyn Datagrams>)
         })
     }
 
     fn listen(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
-        Box::pin(async move {
-            let socket = if at.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-            // A restart must not wait for connections in TIME_WAIT.
-            socket.set_reuseaddr(true)?;
-            socket.bind(at)?;
-            Ok(Box::new(socket.listen(BACKLOG)?) as Box<dyn Listener>)
-        })
+        Box::pin(async move { Ok(Box::new(sockets::tcp(at, Wildcard::BothFamilies)?) as Box<dyn Listener>) })
     }
 
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
@@ -75,34 +72,35 @@ impl Network for System {
     }
 
     fn lookup<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>> {
-        Box::pin(async move { Ok(lookup_host((host, port)).await?.collect()) })
+        Box::pin(async move { Ok(lookup_host((host, port)).await?.map(sockets::unmapped).collect()) })
     }
 
     fn own_addresses(&self) -> Vec<IpAddr> {
-        // Connecting a datagram socket sends nothing: it only asks which address the route starts from.
-        let towards = |own: &str, other: &str| -> io::Result<IpAddr> {
-            let socket = std::net::UdpSocket::bind(own)?;
-            socket.connect(other)?;
-            Ok(socket.local_addr()?.ip())
-        };
-        [("0.0.0.0:0", "192.0.2.1:9"), ("0.0.0.0:0", "10.0.0.1:9"), ("[::]:0", "[2001:db8::1]:9")]
-            .iter()
-            .filter_map(|(own, other)| towards(own, other).ok())
-            .collect()
+        interfaces::addresses()
     }
 }
 
-impl Datagrams for UdpSocket {
+/// Takes and returns IPv4 addresses as such, also on a socket of both families.
+struct Udp {
+    socket: UdpSocket,
+    is_ipv6: bool,
+}
+
+impl Datagrams for Udp {
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
-        self.try_send_to(bytes, to).map(|_| ())
+        let to = if self.is_ipv6 { sockets::mapped(to) } else { sockets::unmapped(to) };
+        self.socket.try_send_to(bytes, to).map(|_| ())
     }
 
     fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>> {
-        Box::pin(self.recv_from(buffer))
+        Box::pin(async move {
+            let (length, from) = self.socket.recv_from(buffer).await?;
+            Ok((length, sockets::unmapped(from)))
+        })
     }
 
     fn local(&self) -> io::Result<SocketAddr> {
-        self.local_addr()
+        self.socket.local_addr()
     }
 }
 
@@ -111,11 +109,35 @@ impl Listener for TcpListener {
         Box::pin(async move {
             let (stream, from) = TcpListener::accept(self).await?;
             stream.set_nodelay(true)?;
-            Ok((Box::new(stream) as Box<dyn Stream>, from))
+            Ok((Box::new(stream) as Box<dyn Stream>, sockets::unmapped(from)))
         })
     }
 
     fn local(&self) -> io::Result<SocketAddr> {
         self.local_addr()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_wildcard_is_reached_by_both_families_and_names_senders_as_they_name_themselves() {
+        let any = SocketAddr::from(([0, 0, 0, 0], 0));
+        let (mut listener, udp) = (System.listen(any).await.unwrap(), System.bind(any).await.unwrap());
+        for host in ["127.0.0.1", "::1"] {
+            // The machine may have no IPv6.
+            let Ok(other) = UdpSocket::bind((host, 0)).await else { continue };
+            let stream = TcpStream::connect((host, listener.local().unwrap().port())).await.unwrap();
+            assert_eq!(listener.accept().await.unwrap().1, stream.local_addr().unwrap());
+            let mut buffer = [0; 8];
+            other.send_to(b"ping", (host, udp.local().unwrap().port())).await.unwrap();
+            let (_, from) = udp.receive(&mut buffer).await.unwrap();
+            assert_eq!(from, other.local_addr().unwrap());
+            udp.send(from, b"pong").unwrap();
+            other.recv(&mut buffer).await.unwrap();
+            assert!(buffer.starts_with(b"pong"));
+        }
     }
 }

@@ -2,16 +2,15 @@
 
 use std::{
     io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{Ipv4Addr, SocketAddr},
 };
 
-use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
-use crate::host_port::{HostPort, HostPortError};
-
-/// Connections that may be waiting to be accepted.
-const BACKLOG: i32 = 4096;
+use crate::{
+    host_port::{HostPort, HostPortError},
+    sockets::{self, Wildcard},
+};
 
 /// A socket to listen on could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -34,55 +33,71 @@ pub enum ListenError {
     Nothing,
 }
 
-/// Opens a socket for each of `addresses`, in their order.
-pub(super) async fn open(addresses: &[String]) -> Result<Vec<TcpListener>, ListenError> {
-    let mut listeners = Vec::with_capacity(addresses.len());
-    for address in addresses {
-        listeners.push(open_one(address).await?);
-    }
-    if listeners.is_empty() { Err(ListenError::Nothing) } else { Ok(listeners) }
+/// Opens a socket for each of `texts`, in their order.
+pub(super) async fn open(texts: &[String]) -> Result<Vec<TcpListener>, ListenError> {
+    let addresses = resolve_all(texts).await?;
+    let one = |(text, at): (&String, &SocketAddr)| {
+        // A socket of both families would take the port from the flag that names an IPv6 address.
+        let is_shared = at.port() != 0 && addresses.iter().any(|other| other.is_ipv6() && other.port() == at.port());
+        let wildcard = if is_shared { Wildcard::OwnFamily } else { Wildcard::BothFamilies };
+        sockets::tcp(*at, wildcard).map_err(|source| ListenError::Bind { address: text.clone(), source })
+    };
+    texts.iter().zip(&addresses).map(one).collect()
 }
 
-async fn open_one(text: &str) -> Result<TcpListener, ListenError> {
-    if text.starts_with("vsock://") {
-        return Err(ListenError::Vsock(text.to_owned()));
-    }
-    let address: HostPort = text.parse()?;
-    let bound = if address.host.is_empty() { bind_everywhere(address.port) } else { bind(resolve(&address).await?) };
-    let to_error = |source| ListenError::Bind { address: text.to_owned(), source };
-    bound.and_then(TcpListener::from_std).map_err(to_error)
-}
-
-/// The first IPv4 address of a host name, else its first address.
-async fn resolve(address: &HostPort) -> Result<SocketAddr, ListenError> {
-    if let Some(ip) = address.ip() {
-        return Ok(SocketAddr::new(ip, address.port));
-    }
-    let to_error = |source| ListenError::Lookup { host: address.host.clone(), source };
-    let found: Vec<SocketAddr> =
-        tokio::net::lookup_host((address.host.as_str(), address.port)).await.map_err(to_error)?.collect();
-    let chosen = found.iter().find(|found| found.is_ipv4()).or(found.first());
-    chosen.copied().ok_or_else(|| to_error(io::Error::new(io::ErrorKind::NotFound, "no such host")))
-}
-
-/// One socket for IPv4 and IPv6, or for IPv4 only if the machine has no IPv6.
-fn bind_everywhere(port: u16) -> io::Result<std::net::TcpListener> {
-    bind(SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), port)).or_else(|error| match error.kind() {
-        io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied => Err(error),
-        _ => bind(SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), port)),
+/// What [`open`] does, short of taking the ports.
+pub(super) async fn rehearse(texts: &[String]) -> Result<(), ListenError> {
+    texts.iter().zip(resolve_all(texts).await?).try_for_each(|(text, at)| {
+        sockets::check(at).map_err(|source| ListenError::Bind { address: text.clone(), source })
     })
 }
 
-fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    if address.is_ipv6() {
-        socket.set_only_v6(!address.ip().is_unspecified())?;
+async fn resolve_all(texts: &[String]) -> Result<Vec<SocketAddr>, ListenError> {
+    let mut addresses = Vec::with_capacity(texts.len());
+    for text in texts {
+        addresses.push(resolve(text).await?);
     }
-    socket.set_reuse_address(true)?;
-    socket.set_nonblocking(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(BACKLOG)?;
-    Ok(socket.into())
+    if addresses.is_empty() { Err(ListenError::Nothing) } else { Ok(addresses) }
+}
+
+/// Of a host name the first IPv4 address counts, else its first address.
+async fn resolve(text: &str) -> Result<SocketAddr, ListenError> {
+    if text.starts_with("vsock://") {
+        return Err(ListenError::Vsock(text.to_owned()));
+    }
+    let address = parse(text, || std::fs::read_to_string("/etc/services").unwrap_or_default())?;
+    if let Some(ip) = address.ip().or(address.host.is_empty().then_some(Ipv4Addr::UNSPECIFIED.into())) {
+        return Ok(SocketAddr::new(ip, address.port));
+    }
+    let to_error = |source| ListenError::Lookup { host: address.host.clone(), source };
+    let found = tokio::net::lookup_host((address.host.as_str(), address.port)).await.map_err(to_error)?;
+    found
+        .min_by_key(SocketAddr::is_ipv6)
+        .ok_or_else(|| to_error(io::Error::new(io::ErrorKind::NotFound, "no such host")))
+}
+
+/// As in Go, the port may be the name of a service, or empty for any. `services` reads `/etc/services`.
+fn parse(text: &str, services: impl FnOnce() -> String) -> Result<HostPort, HostPortError> {
+    let text = if text.is_empty() { ":" } else { text };
+    let parsed = text.parse();
+    let Err(HostPortError::BadPort(_, name)) = &parsed else { return parsed };
+    let port = match name.as_str() {
+        "" => Some(0),
+        "http" => Some(80),
+        "https" => Some(443),
+        name => services().lines().find_map(|line| port_of_service(line, name)),
+    };
+    match (text.strip_suffix(name.as_str()), port) {
+        (Some(host), Some(port)) => format!("{host}{port}").parse(),
+        _ => parsed,
+    }
+}
+
+/// A line is `name port/protocol aliases # comment`.
+fn port_of_service(line: &str, wanted: &str) -> Option<u16> {
+    let mut words = line.split('#').next()?.split_whitespace();
+    let (name, port) = (words.next()?, words.next()?.strip_suffix("/tcp")?);
+    words.chain([name]).any(|name| name.eq_ignore_ascii_case(wanted)).then(|| port.parse().ok())?
 }
 
 /// The sockets that systemd opened for this process (`LISTEN_FDS`).
@@ -101,6 +116,8 @@ pub(super) fn from_systemd() -> Result<Vec<TcpListener>, ListenError> {
 
 #[cfg(test)]
 mod tests {
+    use tokio::net::TcpStream;
+
     use super::*;
 
     async fn opened(address: &str) -> Result<SocketAddr, String> {
@@ -108,19 +125,31 @@ mod tests {
         Ok(listeners[0].local_addr().unwrap())
     }
 
+    fn has_ipv6() -> bool {
+        std::net::TcpListener::bind("[::1]:0").is_ok()
+    }
+
     #[tokio::test]
-    async fn an_address_without_host_accepts_ipv4_and_ipv6() {
-        let listeners = open(&[":0".to_owned()]).await.unwrap();
-        let address = listeners[0].local_addr().unwrap();
-        assert!(tokio::net::TcpStream::connect(("127.0.0.1", address.port())).await.is_ok());
-        if address.is_ipv6() {
-            assert!(tokio::net::TcpStream::connect((Ipv6Addr::LOCALHOST, address.port())).await.is_ok());
+    async fn a_wildcard_accepts_ipv4_and_ipv6() {
+        for wildcard in [":0", "0.0.0.0:0", "[::]:0", "[::ffff:0.0.0.0]:0", ":", ""] {
+            let listeners = open(&[wildcard.to_owned()]).await.unwrap();
+            let port = listeners[0].local_addr().unwrap().port();
+            assert!(TcpStream::connect(("127.0.0.1", port)).await.is_ok(), "{wildcard}");
+            assert_eq!(TcpStream::connect(("::1", port)).await.is_ok(), has_ipv6(), "{wildcard}");
+        }
+    }
+
+    #[test]
+    fn a_port_may_be_the_name_of_a_service() {
+        let services = || "# am 1/tcp\nam 2/udp\nalerts\t9093/tcp am # old\n".to_owned();
+        for (text, port) in [(":http", Some(80)), ("[::1]:am", Some(9093)), ("a:alerts", Some(9093)), (":old", None)] {
+            assert_eq!(parse(text, services).ok().map(|address| address.port), port, "{text}");
         }
     }
 
     #[tokio::test]
     async fn an_ipv4_address_may_be_in_brackets() {
-        assert_eq!(opened("[127.0.0.1]:0").await.unwrap().ip(), IpAddr::V4(Ipv4Addr::LOCALHOST));
+        assert_eq!(opened("[127.0.0.1]:0").await.unwrap().ip(), Ipv4Addr::LOCALHOST);
         assert!(opened("localhost:0").await.is_ok());
     }
 

@@ -105,7 +105,7 @@ impl Server {
             }
         };
         let (stream, from) = listener.accept().await?;
-        Ok((stream, from, permit))
+        Ok((stream, crate::sockets::unmapped(from), permit))
     }
 
     async fn connection(
