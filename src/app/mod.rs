@@ -2,7 +2,8 @@
 //!
 //! [`run`] opens the data directory ([`Opened`]), loads the configuration and starts to notify ([`Node`]), then serves
 //! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight, write the
-//! state. Tests build the same [`Node`] on another [`Machine`].
+//! state. [`rehearse`] takes the same steps, short of listening and writing. Tests build the same [`Node`] on another
+//! [`Machine`].
 
 mod cluster_setup;
 pub mod demo;
@@ -21,7 +22,7 @@ mod state;
 mod supervisor;
 mod telemetry;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::sync::{mpsc, watch};
 
@@ -32,7 +33,7 @@ use crate::{
     nflog,
     server_flags::Options,
     silence,
-    storage::OpenError,
+    storage::{OpenError, Untouched, WriterMode},
     ui::{Ui, UiParts},
     web::{self, ReloadFailed, ReloadRequest, Web},
 };
@@ -125,16 +126,9 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     }
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();
-    let open_files_max = descriptors::raise();
-
-    let opened =
-        Opened::new(options, Machine { open_files_max, memory: memory::available("/".as_ref()), ..Machine::system() })?;
-    let budget = Some(opened.env.memory.alerts).filter(|bytes| *bytes < usize::MAX);
-    tracing::info!(bytes = budget.unwrap_or(0), "memory for alerts (--alerts.max-memory)");
-    let web = Web::bind(web_options(&opened.env.options, open_files_max)?).await?;
-    let port = web.addresses().first().map_or(9093, std::net::SocketAddr::port);
-    let external_url = external_url(opened.env.options.web.external_url.as_deref(), port)?.text;
-    let node = Node::new(opened, &external_url)?.start().await?;
+    let machine = Machine { open_files_max: descriptors::raise(), ..Machine::system() };
+    let Prepared { node, web, external_url } = prepare(options, machine, false).await?;
+    let node = node.start().await?;
 
     let (api, env) = (Arc::clone(&node.api), &node.opened.env);
     let ui = Ui::new(UiParts {
@@ -195,7 +189,48 @@ fn serving(is_reloaded: bool) -> &'static str {
     }
 }
 
-fn web_options(options: &Options, open_files_max: Option<u64>) -> Result<web::WebOptions, ExternalUrlError> {
+/// A node that has loaded everything, and will never serve or notify.
+pub struct Rehearsal {
+    pub node: Node,
+    /// The address for its peers; `None` when clustering is off.
+    pub advertised: Option<SocketAddr>,
+}
+
+/// Starts as [`run`] does, but takes no port, changes no file and contacts no peer or receiver.
+///
+/// # Errors
+/// Why the server would not start. That a port or the data directory is in use is not noticed.
+pub async fn rehearse(options: Options) -> Result<Rehearsal, StartError> {
+    let disk = Arc::new(Untouched::new(&options.storage_path)?);
+    let machine = Machine { disk: Some(disk), writer: WriterMode::Task, ..Machine::system() };
+    let Prepared { node, .. } = prepare(options, machine, true).await?;
+    let advertised = node.opened.rehearse_joining().await?;
+    Ok(Rehearsal { node, advertised })
+}
+
+struct Prepared {
+    node: Node,
+    web: Web,
+    external_url: String,
+}
+
+/// The start, up to joining the cluster.
+async fn prepare(options: Options, machine: Machine, is_rehearsal: bool) -> Result<Prepared, StartError> {
+    let opened = Opened::new(options, Machine { memory: memory::available("/".as_ref()), ..machine })?;
+    let Env { options, machine, memory, .. } = &opened.env;
+    let budget = Some(memory.alerts).filter(|bytes| *bytes < usize::MAX);
+    tracing::info!(bytes = budget.unwrap_or(0), "memory for alerts (--alerts.max-memory)");
+    let web = Web::bind(web_options(options, machine.open_files_max, is_rehearsal)?).await?;
+    let port = web.addresses().first().map_or(9093, SocketAddr::port);
+    let external_url = external_url(options.web.external_url.as_deref(), port)?.text;
+    Ok(Prepared { node: Node::new(opened, &external_url)?, web, external_url })
+}
+
+fn web_options(
+    options: &Options,
+    open_files_max: Option<u64>,
+    is_rehearsal: bool,
+) -> Result<web::WebOptions, ExternalUrlError> {
     let given = &options.web;
     // The prefix does not depend on the port, which is known only when the sockets are open.
     let route_prefix = external_url(given.external_url.as_deref(), 0)?.route_prefix(given.route_prefix.as_deref());
@@ -208,6 +243,7 @@ fn web_options(options: &Options, open_files_max: Option<u64>) -> Result<web::We
         get_concurrency: given.get_concurrency,
         timeout: Some(given.timeout).filter(|timeout| !timeout.is_zero()),
         open_files_max,
+        is_rehearsal,
     })
 }
 

@@ -1,10 +1,10 @@
 //! This node's data directory, the state in it, and its membership in the cluster.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use super::{Env, Machine, StartError, State, cluster_setup, hostname};
 use crate::{
-    cluster::{ClusterMetrics, ClusterParts},
+    cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts},
     coordination::{Coordinator, CoordinatorParts, recall_correction},
     decision_log::{Decisions, Reader},
     intake::Intake,
@@ -85,14 +85,25 @@ impl Opened {
         Ok(Opened { name, state, coordinator, store, env, decisions, member })
     }
 
+    /// `None` when clustering is off.
+    fn cluster_config(&self) -> Result<Option<ClusterConfig>, StartError> {
+        let (Some(member), Some(cluster)) = (&self.member, &self.env.options.cluster) else { return Ok(None) };
+        Ok(Some(cluster_setup::config(cluster, &member.identity, Arc::clone(&member.files))?))
+    }
+
+    /// What [`Opened::join_cluster`] does before it listens. Returns the address that it would advertise.
+    pub(super) async fn rehearse_joining(&self) -> Result<Option<SocketAddr>, StartError> {
+        let Some(config) = self.cluster_config()? else { return Ok(None) };
+        Ok(Some(Cluster::rehearse(&config, &*self.env.machine.network).await?))
+    }
+
     /// Does nothing when clustering is off.
     pub(super) async fn join_cluster(&self, intake: &Intake) -> Result<(), StartError> {
         let env = &self.env;
-        let (Some(coordinator), Some(member), Some(cluster)) = (&self.coordinator, &self.member, &env.options.cluster)
+        let (Some(coordinator), Some(member), Some(config)) = (&self.coordinator, &self.member, self.cluster_config()?)
         else {
             return Ok(());
         };
-        let config = cluster_setup::config(cluster, &member.identity, Arc::clone(&member.files))?;
         let metrics = ClusterMetrics::new(env.metrics.registry());
         if config.tls.is_some() {
             metrics.show_tls(env.metrics.registry());

@@ -1,36 +1,29 @@
 //! `migrate`: shows what Carillon will do with the flags, the configuration and the data of an Alertmanager.
 //!
-//! The server's own modules read the flags and files. The data is loaded into memory, so that the directory is not
-//! changed.
+//! Whether it starts is decided by the server's own start, in a [rehearsal](app::rehearse).
 
 use std::{
     fs,
     io::Write,
+    net::SocketAddr,
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use super::{Context, args::MigrateArgs, error::CtlError, terminal::Paint};
 use crate::{
-    app::BUILD,
+    app::{self, Rehearsal, StartError, State},
     clock::Clock,
-    config::{self, Config, LoadOptions},
+    config::{self, Config, Loaded},
     decision_log,
-    metrics::{Metrics, MetricsOptions},
-    nflog::{Nflog, NflogConfig, Writer},
-    outbox::Outbox,
-    random::Random,
     server_flags::{self, ClusterOptions, Options, ShownFlag},
-    silence::{Dependencies, Silences, SilencesConfig},
-    storage::{DATABASE, JOURNAL, MemoryDisk, Store, WriterMode},
-    template::Templates,
+    storage::{DATABASE, JOURNAL},
 };
 
 const WAY_BACK: &str = "way back";
 const SAME: &str = "as in Alertmanager";
 
 /// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
-const FLAG_NOTES: [(&str, &str); 17] = [
+const FLAG_NOTES: [(&str, &str); 18] = [
     ("web.ui-path", "without effect: the pages are part of the program"),
     ("auto-gomemlimit", "without effect: there is no garbage collector"),
     ("auto-gomemlimit.refresh-interval", "without effect: there is no garbage collector"),
@@ -51,6 +44,7 @@ const FLAG_NOTES: [(&str, &str); 17] = [
     ("cluster.gossip-interval", "as in Alertmanager for repetitions; changes are sent at once"),
     ("cluster.pushpull-interval", "a maximum: states are compared every few seconds"),
     ("cluster.tls-config", "as in Alertmanager: the same file"),
+    ("web.systemd-socket", "needs a socket unit for Carillon's service, which is not checked here"),
     ("web.config.file", "as in Alertmanager: the same file"),
     ("storage.path", "read at the start, and written in Alertmanager's format too, for the way back; see below"),
     ("config.file", "read as in Alertmanager; see below"),
@@ -79,23 +73,20 @@ struct Finding {
 
 /// # Errors
 /// Carillon would not start with these flags and files.
-pub fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let flags: Vec<String> = args.flags.iter().filter(|flag| *flag != "--").cloned().collect();
     let mut report = Report { findings: Vec::new(), clock: context.clock.clone() };
     writeln!(out, "Flags")?;
     let options = report.flags(&flags);
     report.print(out)?;
     if let Some(options) = &options {
-        writeln!(out, "\nConfiguration {}", options.config_file.display())?;
-        report.configuration(options);
-        report.print(out)?;
-        writeln!(out, "\nData in {}", options.storage_path.display())?;
-        report.data(options);
-        report.print(out)?;
-        if let Some(cluster) = &options.cluster {
-            writeln!(out, "\nCluster")?;
-            report.cluster(cluster);
-            report.print(out)?;
+        match app::rehearse(Options::clone(options)).await {
+            Ok(rehearsal) => report.started(&rehearsal, options, out)?,
+            Err(error) => {
+                writeln!(out, "\nStart")?;
+                report.add(Severity::Bad, part_of(&error), error.to_string());
+                report.print(out)?;
+            }
         }
     }
     if report.is_bad() {
@@ -107,6 +98,17 @@ pub fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result
         if has_own_keys { "To go back, first remove the keys named above." } else { "The way back is the same." };
     writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. {back}")?;
     Ok(())
+}
+
+fn part_of(error: &StartError) -> &'static str {
+    match error {
+        StartError::Store(_) => "data",
+        StartError::Silences(_) => "silences",
+        StartError::Nflog(_) => "nflog",
+        StartError::Config(_) | StartError::Apply(_) => "configuration",
+        StartError::ExternalUrl(_) | StartError::Web(_) => "web",
+        _ => "server",
+    }
 }
 
 struct Report {
@@ -176,22 +178,32 @@ impl Report {
         }
     }
 
-    fn configuration(&mut self, options: &Options) {
-        let path = &options.config_file;
-        let loaded = match config::load(path, &LoadOptions { mode: options.features.parse_mode() }) {
-            Ok(loaded) => loaded,
-            Err(error) => return self.add(Severity::Bad, "refused", error.to_string()),
-        };
+    fn started(&mut self, rehearsal: &Rehearsal, options: &Options, out: &mut dyn Write) -> Result<(), CtlError> {
+        let Rehearsal { node, advertised } = rehearsal;
+        writeln!(out, "\nConfiguration {}", options.config_file.display())?;
+        self.configuration(&node.api.config.load(), options);
+        self.print(out)?;
+        writeln!(out, "\nData in {}", options.storage_path.display())?;
+        self.data(&options.storage_path, &node.opened.state);
+        self.print(out)?;
+        if let (Some(cluster), Some(advertised)) = (&options.cluster, advertised) {
+            writeln!(out, "\nCluster")?;
+            self.cluster(cluster, *advertised);
+            self.print(out)?;
+        }
+        Ok(())
+    }
+
+    fn configuration(&mut self, loaded: &Loaded, options: &Options) {
         let config = &loaded.config;
         let integrations: usize = config.receivers.iter().map(|receiver| receiver.integrations.len()).sum();
         let text = format!("loads: {} receivers with {integrations} integrations", config.receivers.len());
         self.add(Severity::Good, "file", text);
-        loaded.warnings.iter().for_each(|warning| self.add(Severity::Note, "warning", warning.clone()));
-        if let Err(error) = Templates::load(&config.templates) {
-            self.add(Severity::Bad, "templates", error.to_string());
+        for warning in loaded.warnings.iter().chain(&loaded.absent_files) {
+            self.add(Severity::Note, "warning", warning.clone());
         }
         self.sections(config, options);
-        self.add(Severity::Note, "more", "carillonctl check-config prints warnings about this file");
+        self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
     }
 
     fn sections(&mut self, config: &Config, options: &Options) {
@@ -206,7 +218,14 @@ impl Report {
         }
     }
 
-    fn cluster(&mut self, cluster: &ClusterOptions) {
+    fn cluster(&mut self, cluster: &ClusterOptions, advertised: SocketAddr) {
+        let is_local = advertised.ip().is_unspecified() || advertised.ip().is_loopback();
+        if is_local && !cluster.peers.is_empty() {
+            let text = format!("other machines cannot reach {advertised}; for them, set --cluster.advertise-address");
+            self.add(Severity::Note, "address", text);
+        } else {
+            self.add(Severity::Good, "address", format!("advertises {advertised}"));
+        }
         if cluster.secret_file.is_some() {
             let text = "Alertmanagers cannot join a node that has it, so both would notify. Set it after the last one is replaced";
             return self.add(Severity::Note, "--cluster.secret-file", text);
@@ -229,8 +248,7 @@ impl Report {
         self.add(Severity::Note, "duplicates", text);
     }
 
-    fn data(&mut self, options: &Options) {
-        let dir = &options.storage_path;
+    fn data(&mut self, dir: &Path, state: &State) {
         if !dir.exists() {
             return self.add(
                 Severity::Note,
@@ -250,76 +268,31 @@ impl Report {
         if dir.metadata().is_ok_and(|data| data.permissions().readonly()) {
             self.add(Severity::Bad, "directory", "cannot be written");
         }
-        let (disk, mut found) = (MemoryDisk::new(), Vec::new());
-        for name in ["silences", "nflog"] {
-            match fs::read(dir.join(name)) {
-                Ok(bytes) => {
-                    disk.set_file(name, bytes);
-                    found.push(name);
-                }
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                    self.add(
-                        Severity::Note,
-                        name,
-                        "not there: Alertmanager writes it every 15 minutes and at a clean stop",
-                    );
-                }
-                Err(error) => self.add(Severity::Bad, name, error.to_string()),
-            }
+        if self.has_snapshot(dir, "silences") {
+            let counts = state.silences.counts(self.clock.now());
+            let text = format!(
+                "{} active, {} pending, {} expired: all are kept, with their ids",
+                counts.active, counts.pending, counts.expired
+            );
+            self.add(Severity::Good, "silences", text);
         }
-        self.snapshots(disk, &found, options);
+        for silence in state.silences.all().iter().filter(|silence| !silence.is_usable()) {
+            let text = "its matchers are invalid: it is kept, but silences nothing";
+            self.add(Severity::Note, format!("silence {}", silence.id), text);
+        }
+        if self.has_snapshot(dir, "nflog") {
+            let text = format!("{} entries: notifications that were sent are not repeated early", state.nflog.len());
+            self.add(Severity::Good, "nflog", text);
+        }
         self.other_files(dir);
     }
 
-    /// Loads the data as the server does at the start, but into memory. Only the files in `found` are counted.
-    fn snapshots(&mut self, disk: MemoryDisk, found: &[&str], options: &Options) {
-        let metrics = Metrics::new(MetricsOptions::default(), BUILD, &self.clock);
-        let store = match Store::on(Arc::new(disk), Arc::clone(&metrics), WriterMode::Task) {
-            Ok(store) => store,
-            Err(error) => return self.add(Severity::Bad, "store", error.to_string()),
-        };
-        let (clock, random) = (self.clock.clone(), Random::system());
-        let silences = Silences::open(
-            SilencesConfig {
-                retention: options.retention,
-                count_max: options.max_silences,
-                size_bytes_max: options.max_silence_size_bytes,
-                log_changes: false,
-                mode: options.features.parse_mode(),
-            },
-            Dependencies {
-                store: store.clone(),
-                outbox: Outbox::none(),
-                clock: clock.clone(),
-                random,
-                metrics: Arc::clone(&metrics),
-            },
-        );
-        match silences {
-            Ok(_) if !found.contains(&"silences") => {}
-            Ok(silences) => {
-                let counts = silences.counts(clock.now());
-                let text = format!(
-                    "{} active, {} pending, {} expired: all are kept, with their ids",
-                    counts.active, counts.pending, counts.expired
-                );
-                self.add(Severity::Good, "silences", text);
-                for silence in silences.all().iter().filter(|silence| !silence.is_usable()) {
-                    let text = "its matchers are invalid: it is kept, but silences nothing";
-                    self.add(Severity::Note, format!("silence {}", silence.id), text);
-                }
-            }
-            Err(error) => self.add(Severity::Bad, "silences", error.to_string()),
+    fn has_snapshot(&mut self, dir: &Path, name: &str) -> bool {
+        let exists = dir.join(name).exists();
+        if !exists {
+            self.add(Severity::Note, name, "not there: Alertmanager writes it every 15 minutes and at a clean stop");
         }
-        let config = NflogConfig { retention: options.retention, writer: Writer::named("migrate") };
-        match Nflog::open(config, store, Outbox::none(), clock, metrics) {
-            Ok(_) if !found.contains(&"nflog") => {}
-            Ok(log) => {
-                let text = format!("{} entries: notifications that were sent are not repeated early", log.len());
-                self.add(Severity::Good, "nflog", text);
-            }
-            Err(error) => self.add(Severity::Bad, "nflog", error.to_string()),
-        }
+        exists
     }
 
     fn other_files(&mut self, dir: &Path) {
@@ -351,7 +324,7 @@ mod tests {
         let Cli { globals, command: Command::Migrate(args) } = *cli else { panic!("another command") };
         let mut out = Vec::new();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let result = runtime.block_on(async { run(&args, &Context::new(globals).unwrap(), &mut out) });
+        let result = runtime.block_on(async { run(&args, &Context::new(globals).unwrap(), &mut out).await });
         (String::from_utf8(out).unwrap(), result.is_ok())
     }
 
@@ -365,6 +338,7 @@ mod tests {
         fs::write(path("data/other"), "").unwrap();
         fs::create_dir(path("data/decisions")).unwrap();
         let flags = [
+            "--cluster.listen-address=127.0.0.1:9094".to_owned(),
             "--cluster.peer=127.0.0.1:9094".to_owned(),
             format!("--config.file={}", path("am.yml")),
             format!("--storage.path={}", path("data")),
@@ -383,11 +357,48 @@ mod tests {
         ] {
             assert!(text.contains(part), "{part}\n{text}");
         }
-        let (text, _) = migrate(&[&flags[..], &["--cluster.secret-file=secret".to_owned()]].concat());
+        assert_eq!(fs::read_dir(path("data")).unwrap().count(), 3, "nothing is written");
+        fs::write(path("secret"), "0123456789abcdef".repeat(4)).unwrap();
+        let (text, _) = migrate(&[&flags[..], &[format!("--cluster.secret-file={}", path("secret"))]].concat());
         assert!(text.contains("Alertmanagers cannot join") && !text.contains("this node joins"), "{text}");
         fs::write(path("data/silences"), "damaged").unwrap();
         let (text, good) = migrate(&flags);
         assert!(!good && text.contains("BAD   silences: "), "{text}");
+    }
+
+    #[test]
+    fn what_stops_the_start_is_bad_and_a_port_in_use_is_not() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        fs::write(path("am.yml"), "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
+        fs::write(path("junk"), "junk: [").unwrap();
+        let with = |flag: &str| {
+            let storage = Some(format!("--storage.path={}", path("data"))).filter(|_| !flag.starts_with("--storage"));
+            migrate(
+                &[format!("--config.file={}", path("am.yml")), flag.to_owned()]
+                    .into_iter()
+                    .chain(storage)
+                    .collect::<Vec<_>>(),
+            )
+        };
+        for (flag, reason) in [
+            (format!("--web.config.file={}", path("junk")), "junk"),
+            (format!("--cluster.tls-config={}", path("missing")), "missing"),
+            (format!("--cluster.secret-file={}", path("missing")), "missing"),
+            (format!("--storage.path={}", path("junk/data")), "cannot create the storage directory"),
+            (format!("--cluster.peer-name={}", "n".repeat(300)), "cannot be used"),
+            ("--web.external-url=ftp://am".to_owned(), "only http and https"),
+            ("--web.listen-address=9093".to_owned(), "missing port"),
+        ] {
+            let (text, good) = with(&flag);
+            assert!(!good && text.split_once("  BAD   ").unwrap().1.contains(reason), "{flag}\n{text}");
+        }
+        let running = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        for flag in ["web", "cluster"] {
+            let (text, good) = with(&format!("--{flag}.listen-address={}", running.local_addr().unwrap()));
+            assert!(good, "{text}");
+        }
+        assert!(!dir.path().join("data").exists());
     }
 
     #[test]

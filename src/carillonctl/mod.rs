@@ -119,7 +119,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::Template(TemplateCommand::Render(args)) => template::run(&args, &context.clock, out),
         Command::Receiver(ReceiverCommand::Test(args)) => receiver::test(&args, context, out).await,
         Command::Diff(args) => diff::run(&args, context, out).await,
-        Command::Migrate(args) => migrate::run(&args, context, out),
+        Command::Migrate(args) => migrate::run(&args, context, out).await,
         Command::Completion(args) => {
             let script = match args.shell {
                 Shell::Bash => complete::BASH,

@@ -141,7 +141,22 @@ impl Directory {
     /// # Errors
     /// When `path` cannot be a directory, for example because there is a file of that name.
     pub fn create(path: &Path) -> Result<Self, OpenError> {
-        match fs::create_dir_all(path) {
+        Self::after(fs::create_dir_all(path), path)
+    }
+
+    /// Fails where [`Directory::create`] would, but creates nothing.
+    pub(super) fn uncreated(path: &Path) -> Result<Self, OpenError> {
+        let is_in_the_way = |part: &Path| part.symlink_metadata().is_ok() && !part.is_dir();
+        let outcome = if path.ancestors().any(is_in_the_way) {
+            Err(ErrorKind::NotADirectory.into())
+        } else {
+            path.metadata().map(drop)
+        };
+        Self::after(outcome, path)
+    }
+
+    fn after(creating: io::Result<()>, path: &Path) -> Result<Self, OpenError> {
+        match creating {
             Err(source) if !may_recover(&source) => Err(OpenError::Create { path: path.display().to_string(), source }),
             _ => Ok(Directory { path: path.to_owned(), lock: Arc::default() }),
         }

@@ -24,6 +24,7 @@ mod queue;
 mod replies;
 pub mod snapshot;
 pub mod timestamp;
+mod untouched;
 mod write_buffer;
 mod writer;
 
@@ -44,6 +45,7 @@ pub use disk::{DATABASE, Directory, Disk, JOURNAL, SmallFiles};
 pub use memory::MemoryDisk;
 pub use overlay::Overlay;
 use tokio::sync::oneshot;
+pub use untouched::Untouched;
 use writer::Shared;
 
 use crate::metrics::Metrics;

@@ -61,6 +61,8 @@ pub struct WebOptions {
     pub timeout: Option<Duration>,
     /// Limit of file descriptors of the process. `None`: unlimited.
     pub open_files_max: Option<u64>,
+    /// Check the addresses, but open no socket.
+    pub is_rehearsal: bool,
 }
 
 /// A request to reload the configuration; the result is sent back on the channel.
@@ -101,10 +103,11 @@ impl Web {
         if let Some(tls) = &tls {
             tls.current()?;
         }
-        let listeners = if options.systemd_socket {
-            listen::from_systemd()?
-        } else {
-            listen::open(&options.listen_addresses).await?
+        let listeners = match (options.systemd_socket, options.is_rehearsal) {
+            (true, false) => listen::from_systemd()?,
+            (false, false) => listen::open(&options.listen_addresses).await?,
+            (true, true) => Vec::new(),
+            (false, true) => listen::rehearse(&options.listen_addresses).await.map(|()| Vec::new())?,
         };
         Ok(Web { options, listeners, file, tls })
     }
