@@ -45,6 +45,8 @@ use crate::{clock::Clock, settings::HttpConfig, trace};
 const DRAINS_MAX: usize = 64;
 /// Length of a redirect chain including the first request, as in Go.
 pub(super) const REQUESTS_MAX: usize = 10;
+/// How often a request is sent again that an HTTP/2 server has turned away unprocessed.
+pub(super) const RESENDS_MAX: usize = 5;
 /// Default limit of a response body.
 const BODY_BYTES_MAX: usize = 64 << 10;
 /// An unwanted body up to this size is read, so that its connection can be reused.
@@ -282,8 +284,14 @@ impl Inner {
         let mut headers = self.headers_for(hop).await?;
         let mut secrets: Vec<HeaderValue> = headers.values().filter(|value| value.is_sensitive()).cloned().collect();
         let mut is_renewed = false;
+        let mut resends = 0;
         loop {
-            let mut lease = self.lease(&hop.target, &transport).await?;
+            // In a burst, others may use up the next shared connection too.
+            let mut lease = if resends < 2 {
+                self.lease(&hop.target, &transport).await?
+            } else {
+                self.dial(&hop.target, &transport).await?
+            };
             let request = hop.request(headers, lease.sender.is_http2(), transport.via)?;
             let sent_before = sent.swap(true, Ordering::Relaxed);
             let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
@@ -305,12 +313,18 @@ impl Inner {
             };
             let unwritten = error.take_message();
             let error = error.into_error();
-            if unwritten.is_some() || io_source(&error).is_some_and(is_handshake_refusal) {
+            let is_turned_away = lease.sender.is_http2() && (unwritten.is_some() || is_unprocessed(&error, hop));
+            if unwritten.is_some() || is_turned_away || io_source(&error).is_some_and(is_handshake_refusal) {
                 sent.store(sent_before, Ordering::Relaxed);
             }
             match unwritten {
                 // The pooled connection was already closed. Nothing was written, so a retry is safe.
                 Some(request) if lease.reused => headers = request.into_parts().0.headers,
+                _ if is_turned_away && resends < RESENDS_MAX => {
+                    resends += 1;
+                    headers = self.headers_for(hop).await?;
+                    secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
+                }
                 _ => return Err(connection_failure(&error)),
             }
         }
@@ -333,6 +347,10 @@ impl Inner {
                 return Ok(lease);
             }
         }
+        self.dial(target, transport).await
+    }
+
+    async fn dial(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
         // Boxed because it is rarely needed and would make every request's future several times larger.
         let connecting =
             Box::pin(self.connector.connect(target, transport.via.map(AsRef::as_ref), transport.tls.as_ref()));
@@ -548,6 +566,23 @@ fn io_source(error: &hyper::Error) -> Option<&io::Error> {
     error.source().and_then(|source| source.downcast_ref::<io::Error>())
 }
 
+fn http2_source(error: &hyper::Error) -> Option<&h2::Error> {
+    error.source().and_then(|source| source.downcast_ref())
+}
+
+/// Whether the server certainly has not acted on this HTTP/2 request (RFC 9113, section 8.7). Servers retire connections
+/// after some requests or some time, and at a reload.
+fn is_unprocessed(error: &hyper::Error, hop: &Hop) -> bool {
+    match http2_source(error) {
+        // h2 reports GOAWAY only for streams after the last one that the server has accepted.
+        Some(source) => {
+            source.is_remote() && (source.is_go_away() || source.reason() == Some(h2::Reason::REFUSED_STREAM))
+        }
+        // hyper drops a request that waits for a free stream when GOAWAY comes, before it has sent any of the body.
+        None => error.is_user() && !hop.body.is_empty(),
+    }
+}
+
 /// Converts a connection error, using Go's message where there is one.
 pub(super) fn connection_failure(error: &hyper::Error) -> Failure {
     let text = if let Some(source) = io_source(error) {
@@ -555,6 +590,8 @@ pub(super) fn connection_failure(error: &hyper::Error) -> Failure {
             Some(alert) => format!("remote error: tls: {alert}"),
             None => format!("read tcp: {}", io_text(source)),
         }
+    } else if let Some(source) = http2_source(error) {
+        format!("http2: {}", source.reason().map_or_else(|| source.to_string(), |reason| format!("{reason:?}")))
     } else if error.is_incomplete_message() || error.is_closed() || error.is_canceled() {
         "EOF".to_owned()
     } else if error.is_parse() {

@@ -1,6 +1,7 @@
 //! The client against servers and proxies in this process, on loopback.
 
 mod auth;
+mod http2;
 mod proxies;
 mod redirects;
 mod requests;
