@@ -5,7 +5,10 @@
 
 use http::{HeaderMap, header};
 
-use super::request::{Address, Pairs, escaped};
+use super::{
+    csrf::is_own_page,
+    request::{Address, Pairs, escaped},
+};
 
 /// Parameters of the confirmation of an earlier change (see `done`).
 const DROPPED: [&str; 4] = ["done", "id", "count", "was"];
@@ -24,10 +27,7 @@ impl Back {
             return Self::parse(field);
         }
         let referer = url::Url::parse(headers.get(header::REFERER)?.to_str().ok()?).ok()?;
-        let has = |name: &str, value: &str| headers.get(name).is_some_and(|found| found == value);
-        let is_own = has("sec-fetch-site", "same-origin")
-            || has("host", referer.authority())
-            || referer.origin().ascii_serialization() == external_origin;
+        let is_own = is_own_page(&referer.origin().ascii_serialization(), headers, external_origin);
         Self::parse(&referer[url::Position::BeforePath..url::Position::AfterQuery]).filter(|_| is_own)
     }
 

@@ -11,7 +11,7 @@ use super::{
     html::{self, number},
     layout::{Health, Layout, Tab},
     request::PageRequest,
-    response::{assets_version, render},
+    response::{ADD_SLASH, assets_version, render},
     snapshot::Snapshot,
 };
 use crate::{
@@ -78,6 +78,8 @@ impl<'a> Context<'a> {
             login: request.visitor.login.clone(),
             read_only: request.visitor.read_only,
             token: request.token.clone(),
+            hosts: request.hosts.clone(),
+            inline_script: if request.is_start_page { ADD_SLASH } else { "" },
             node: cluster.name,
             made: request.time.clock(request.time.now),
             zone: request.time.zone_text(),

@@ -1,9 +1,9 @@
 //! Protection against cross-site request forgery.
 //!
-//! A change must pass two checks. `Sec-Fetch-Site` must be `same-origin`; without that header, `Origin` must be the
-//! request's `Host` or `--web.external-url`. And the form's token must match the browser's cookie, which other sites
-//! cannot read. The token is masked differently on each page, so that compression does not leak it. The server keeps no
-//! state, so every node accepts the forms of every other.
+//! A change must pass two checks. It must come from this origin ([`is_same_origin`]), and the form's token must match
+//! the browser's cookie. The token is not enough, because a page at another port or in a sibling domain can set that
+//! cookie. It is masked differently on each page, so that compression does not leak it. The server keeps no state, so
+//! every node accepts the forms of every other.
 
 use http::{HeaderMap, header};
 
@@ -63,20 +63,36 @@ fn unhex(text: &str) -> Option<[u8; 16]> {
     hex::FromHex::from_hex(text).ok()
 }
 
-/// False if the headers show that the request comes from another origin.
+/// Sent by the pages' script. Another origin can set a header only after a preflight, which the pages never grant.
+const SCRIPT_HEADER: &str = "x-carillon-form";
+
+/// The hosts under which the browser addresses this server, as far as the request tells. A form cannot set these
+/// headers.
+pub fn request_hosts(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let values = ["host", "x-forwarded-host"].into_iter().flat_map(|name| headers.get_all(name));
+    values.filter_map(|value| value.to_str().ok()).flat_map(|list| list.split(',')).map(str::trim)
+}
+
+/// Whether the page at `origin` (scheme, host and port), which made this request, is known to be this server's.
+#[must_use]
+pub fn is_own_page(origin: &str, headers: &HeaderMap, external_origin: &str) -> bool {
+    // Browsers send it only over HTTPS and to the local host.
+    if let Some(site) = headers.get("sec-fetch-site") {
+        return site == "same-origin";
+    }
+    let is_own_host = |(_, host)| request_hosts(headers).any(|own| own == host);
+    origin == external_origin
+        || origin.split_once("://").is_some_and(is_own_host)
+        || headers.contains_key(SCRIPT_HEADER)
+}
+
+/// False if the request may come from another origin.
 #[must_use]
 pub fn is_same_origin(headers: &HeaderMap, external_origin: &str) -> bool {
-    let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
-    match (text("sec-fetch-site"), text("origin")) {
-        (Some(site), _) => site == "same-origin",
-        (None, Some(origin)) => {
-            let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-            let own = origin.split_once("://").is_some_and(|(_, rest)| host == Some(rest));
-            own || origin == external_origin
-        }
-        // Neither: an old browser or no browser. The token decides.
-        (None, None) => true,
-    }
+    let origin = headers.get(header::ORIGIN);
+    // With neither it is an old browser or no browser, and the token decides.
+    (origin.is_none() && !headers.contains_key("sec-fetch-site"))
+        || is_own_page(origin.and_then(|origin| origin.to_str().ok()).unwrap_or("null"), headers, external_origin)
 }
 
 #[cfg(test)]
@@ -122,6 +138,11 @@ mod tests {
             (&[("origin", "https://am.example"), ("host", "10.0.0.1:9093")], true),
             (&[("origin", "https://evil.example"), ("host", "h:1")], false),
             (&[("origin", "null"), ("host", "h:1")], false),
+            (&[("origin", "http://am"), ("host", "10.0.0.1:9093"), ("x-forwarded-host", "am, inner")], true),
+            (&[("origin", "http://am:81"), ("host", "am"), ("x-forwarded-host", "am")], false),
+            (&[("origin", "http://am"), ("host", "upstream")], false),
+            (&[("origin", "http://am"), ("host", "upstream"), ("x-carillon-form", "1")], true),
+            (&[("sec-fetch-site", "same-site"), ("x-carillon-form", "1")], false),
             (&[], true),
         ] {
             assert_eq!(is_same_origin(&headers(pairs), external), want, "{pairs:?}");

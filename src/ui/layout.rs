@@ -30,6 +30,10 @@ pub struct Layout {
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,
+    /// For `proxied.js`.
+    pub hosts: String,
+    /// Runs before any link is followed; empty on most pages.
+    pub inline_script: &'static str,
     /// This node's name; `None` without a cluster.
     pub node: Option<String>,
     pub made: super::times::Moment,

@@ -88,7 +88,7 @@ use hyper::body::Body as HttpBody;
 use self::{
     back::Back,
     context::Context,
-    csrf::{Secret, is_same_origin},
+    csrf::{Secret, is_same_origin, request_hosts},
     form_body::FormReader,
     request::{PageRequest, Pairs, cookie_text},
     response::{SCRIPT, STYLE, asset, not_allowed, plain, see_other},
@@ -185,6 +185,11 @@ impl Ui {
             author: cookie_text(&parts.headers, AUTHOR_COOKIE),
             root: if endpoint == Endpoint::Preview { root_of_editor(&parts) } else { endpoint.root() },
             token: secret.token(&self.random),
+            hosts: request_hosts(&parts.headers)
+                .chain(self.origin.strip_prefix("http://"))
+                .collect::<Vec<_>>()
+                .join(" "),
+            is_start_page: parts.uri.path().ends_with('/'),
         };
         let mut answer = if parts.method != Method::POST {
             self.route(endpoint, &request, None).await

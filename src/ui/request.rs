@@ -124,6 +124,10 @@ pub struct PageRequest {
     pub root: &'static str,
     /// The CSRF token for the page's forms.
     pub token: String,
+    /// The hosts whose plain HTTP forms the server recognizes as its own, separated by spaces.
+    pub hosts: String,
+    /// Asked for as `/`, which a proxy may have made of a path without a trailing slash.
+    pub is_start_page: bool,
 }
 
 impl PageRequest {

@@ -16,12 +16,18 @@ pub const SCRIPT: &str = concat!(
     include_str!("assets/editor.js"),
     include_str!("assets/views.js"),
     include_str!("assets/wall.js"),
-    include_str!("assets/live.js")
+    include_str!("assets/live.js"),
+    include_str!("assets/proxied.js")
 );
 
+/// A proxy that strips `/am` serves the start page there too, where its relative links would miss the prefix. Only the
+/// browser can tell, and it cannot load a script file then. [`POLICY`] has the hash of this text.
+pub const ADD_SLASH: &str = "location.pathname.endsWith('/') || \
+                             location.replace(location.origin + location.pathname + '/' + location.search + location.hash)";
+
 const POLICY: HeaderValue = HeaderValue::from_static(
-    "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
-     base-uri 'none'; frame-ancestors 'none'",
+    "default-src 'none'; style-src 'self'; script-src 'self' 'sha256-d+wBgpVTxnoXtK81oap7UFy97KfTgU+NLDJzU+kmwAs='; \
+     img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
 );
 
 /// A hash of the static files. It is part of their URLs, so that browsers can cache them forever.
@@ -99,4 +105,18 @@ pub fn see_other(to: &str) -> Answer {
         answer.headers_mut().insert(header::LOCATION, value);
     }
     answer
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::{Engine as _, prelude::BASE64_STANDARD};
+    use sha2::{Digest as _, Sha256};
+
+    use super::*;
+
+    #[test]
+    fn the_policy_allows_the_inline_script_by_its_hash() {
+        let source = format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(ADD_SLASH)));
+        assert!(POLICY.to_str().unwrap().contains(&source), "{source}");
+    }
 }

@@ -67,7 +67,8 @@ pub fn remember_author(request: &PageRequest, author: &str, answer: &mut Answer)
 /// The error for a form that fails the CSRF check.
 pub fn stale_form() -> Html {
     let text = "<b>Nothing was changed.</b> The page was opened on another site, in another browser, or a long time \
-                ago. Check it and try again.";
+                ago. Check it and try again. If a proxy stands before this server, start the server with \
+                <code>--web.external-url</code> set to the address in the browser.";
     Html(text.to_owned())
 }
 

@@ -72,8 +72,9 @@ async fn hostile_labels_are_text_on_every_page() {
         "/ui/live".to_owned(),
         format!("/ui/preview?n=a&o=%3D&v={}&on=0", escaped(evil)),
     ] {
-        let reply = browser.get(&path).await;
+        let mut reply = browser.get(&path).await;
         assert_eq!(reply.status, 200, "{path}");
+        reply.text = reply.text.replacen(&format!("<script>{}</script>", super::response::ADD_SLASH), "", 1);
         let lower = without_values(&reply.text).to_lowercase();
         for bad in ["<script>", "<img", "href=\"javascript", " onclick=", "\u{202e}", "\u{0}"] {
             assert!(!lower.contains(bad), "{path} has {bad:?}");

@@ -91,7 +91,11 @@ impl Routes {
             }
         }
         if let Some(endpoint) = path.strip_prefix(self.prefix.as_str()).and_then(Endpoint::of) {
-            return Target::Ui(endpoint);
+            return if method == Method::OPTIONS {
+                Target::Methods(names(endpoint.methods()))
+            } else {
+                Target::Ui(endpoint)
+            };
         }
         let decoded = percent_decode_str(path).decode_utf8_lossy();
         let clean = cleaned(&decoded);
@@ -103,13 +107,18 @@ impl Routes {
         {
             return Target::Page(page, label);
         }
-        if !self.prefix.is_empty() && *decoded == *"/" && method == Method::GET {
-            return Target::Prefix(self.prefix.clone());
+        if !self.prefix.is_empty() && *decoded == *"/" {
+            let methods: &'static [Method] = &[Method::GET, Method::HEAD];
+            return if methods.contains(method) {
+                Target::Prefix(self.prefix.clone())
+            } else {
+                Target::Methods(names(methods))
+            };
         }
         if let Some(near) = self.near(method, &decoded) {
             return Target::Near(escaped(&near));
         }
-        self.methods(&decoded).map_or(Target::NotFound, Target::Methods)
+        self.find(&decoded).map_or(Target::NotFound, |(.., methods)| Target::Methods(names(methods)))
     }
 
     /// The label for metrics, if the path has a handler.
@@ -152,14 +161,13 @@ impl Routes {
     fn is_ui(&self, path: &str) -> bool {
         path.strip_prefix(self.prefix.as_str()).and_then(Endpoint::of).is_some()
     }
+}
 
-    /// The methods of a known path and OPTIONS, sorted.
-    fn methods(&self, path: &str) -> Option<Vec<&'static str>> {
-        let (.., methods) = self.find(path)?;
-        let mut names: Vec<&str> = methods.iter().map(Method::as_str).chain(["OPTIONS"]).collect();
-        names.sort_unstable();
-        Some(names)
-    }
+/// These methods and OPTIONS, sorted.
+fn names(methods: &'static [Method]) -> Vec<&'static str> {
+    let mut names: Vec<&str> = methods.iter().map(Method::as_str).chain(["OPTIONS"]).collect();
+    names.sort_unstable();
+    names
 }
 
 fn is_clean(path: &str) -> bool {

@@ -96,12 +96,20 @@ impl Service {
     where
         B: HttpBody<Data = Bytes>,
     {
+        // A question about the server itself. Go answers it before any login.
+        if request.method() == Method::OPTIONS && request.uri().path() == "*" {
+            return pages::empty_ok();
+        }
+        let is_head = request.method() == Method::HEAD;
         let span = self.api.tracer.incoming(&request, || self.routes.label(request.method(), request.uri().path()));
         let is_api = || matches!(self.routes.target(request.method(), request.uri().path()), Target::Api(_));
         let mut answer = match &self.cors_origin {
             Some(allowed) if is_api() => span.enter(Box::pin(self.with_cors(allowed, request))).await,
             _ => span.enter(self.admitted(request)).await,
         };
+        if is_head {
+            remove_body(&mut answer);
+        }
         span.answered(answer.status());
         if span.is_recording() && answer.body().is_generated() {
             answer.body_mut().hold(span);
@@ -218,7 +226,7 @@ impl Service {
                 let compress = pages::takes_gzip(request.headers());
                 let (label, answer) = (endpoint.label(), Box::pin(self.ui.handle(endpoint, request, visitor)).await);
                 let answer = if compress { Box::pin(pages::compressed(answer)).await } else { answer };
-                self.observed_with_size(label, &method, started, without_body(&method, answer))
+                self.observed_with_size(label, &method, started, answer)
             }
             Target::Page(page, label) => match self.page(page, label, &method, request.headers(), started) {
                 Some(answer) => answer,
@@ -337,12 +345,12 @@ pub(super) fn method_label(method: &Method) -> &'static str {
     }
 }
 
-/// Removes the body of a response to HEAD.
-fn without_body(method: &Method, mut answer: Answer) -> Answer {
-    if method == Method::HEAD {
-        *answer.body_mut() = Body::empty();
+/// For a response to HEAD. Over HTTP/2 hyper would send the body, which is a protocol error.
+fn remove_body(answer: &mut Answer) {
+    if let Some(length) = answer.body().known_len().filter(|length| *length > 0) {
+        answer.headers_mut().insert(header::CONTENT_LENGTH, length.into());
     }
-    answer
+    *answer.body_mut() = Body::empty();
 }
 
 fn unauthorized() -> Answer {

@@ -139,6 +139,27 @@ async fn the_root_is_redirected_to_the_prefix() {
 }
 
 #[tokio::test]
+async fn health_checks_by_options_pass_with_and_without_a_prefix() {
+    for (prefix, path) in [("", "/"), ("", "*"), ("/am", "/"), ("/am", "*"), ("/am", "/am/")] {
+        let (service, _reload) = service(&WebOptions { route_prefix: prefix.into(), ..WebOptions::default() });
+        let answer = service.answer(request("OPTIONS", path)).await;
+        assert_eq!(header_of(&answer, header::ALLOW), (path != "*").then_some("GET, HEAD, OPTIONS"));
+        assert_eq!(text(answer).await, (200, String::new()), "{prefix} {path}");
+    }
+}
+
+#[tokio::test]
+async fn no_response_to_head_has_a_body() {
+    let (service, _reload) = service(&WebOptions::default());
+    for path in ["/", "/metrics", "/nosuch", "/api/v2/status", "/ui", "/ui/stream"] {
+        assert_eq!(text(service.answer(request("HEAD", path)).await).await.1, "", "{path}");
+    }
+    let running = plain().await;
+    let answer = exchange(running.address, "HEAD /nosuch HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").await;
+    assert!(answer.contains("Content-Length: 19\r\n") && answer.ends_with("\r\n\r\n"), "{answer}");
+}
+
+#[tokio::test]
 async fn a_reload_answers_with_its_result() {
     let (service, mut reload) = service(&WebOptions::default());
     let app = async {

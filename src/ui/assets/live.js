@@ -135,7 +135,7 @@ async function applyUpdate(update, rows) {
 }
 
 function followServer() {
-  const lost = $('#lost'), isPaused = () => document.hidden && !isWall;
+  const lost = $('#lost'), isPaused = () => !alertList.isConnected || (document.hidden && !isWall);
   let answeredAt = Date.now(), askedAt = 0, eventAt = 0, version = '', stream, isRunning = false, runAgain = false;
 
   function showAlive() {
