@@ -92,6 +92,10 @@ impl fmt::Debug for Value {
 /// Keys with their new values, of one table.
 pub type Changes = Vec<(Box<[u8]>, Value)>;
 
+/// How long a start waits for a database that is in use. After `kubectl delete --force` the old process is still ending.
+const LOCK_WAIT: Duration = Duration::from_secs(10);
+const LOCK_POLL: Duration = Duration::from_millis(100);
+
 /// Keys with their values as they are on disk.
 pub type Records = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -192,14 +196,34 @@ impl Drop for Handle {
 
 impl Store {
     /// Opens or creates the database in the directory `path`, which is created with its parents if missing. Must be
-    /// called inside a tokio runtime.
+    /// called inside a tokio runtime. Blocks for some seconds while another process has the file.
     ///
     /// # Errors
     /// When the directory cannot be created, another process has the file, or it is damaged. A file that can be read
     /// but not written (full or broken disk, read-only file system) is no error: the store starts degraded.
     pub fn open(path: &Path, metrics: Arc<Metrics>) -> Result<Store, OpenError> {
-        let directory = Directory::create(path)?;
-        Store::on(Arc::new(directory), metrics, WriterMode::Thread)
+        Store::open_within(path, &metrics, LOCK_WAIT)
+    }
+
+    fn open_within(path: &Path, metrics: &Arc<Metrics>, limit: Duration) -> Result<Store, OpenError> {
+        let directory: Arc<dyn Disk> = Arc::new(Directory::create(path)?);
+        let mut waited = Duration::ZERO;
+        loop {
+            match Store::on(Arc::clone(&directory), Arc::clone(metrics), WriterMode::Thread) {
+                Err(OpenError::Locked { path }) if waited < limit => {
+                    if waited.is_zero() {
+                        tracing::warn!(
+                            path,
+                            ?limit,
+                            "the database is in use by another process; waiting for it to end"
+                        );
+                    }
+                    std::thread::sleep(LOCK_POLL);
+                    waited += LOCK_POLL;
+                }
+                opened => return opened,
+            }
+        }
     }
 
     /// The same on any disk.

@@ -409,7 +409,7 @@ async fn on_a_real_directory_only_one_server_starts_and_files_are_replaced_whole
     let path = place.path().join("deep").join("er");
     let store = Store::open(&path, metrics()).unwrap();
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
-    let error = Store::open(&path, metrics()).err().unwrap().to_string();
+    let error = Store::open_within(&path, &metrics(), Duration::from_millis(200)).err().unwrap().to_string();
     assert!(error.contains("in use by another process"), "{error}");
     store.disk().replace("silences", &mut |out| out.write_all(b"old")).unwrap();
     store.disk().replace("silences", &mut |out| out.write_all(b"new!")).unwrap();
@@ -429,9 +429,23 @@ async fn a_directory_stays_locked_while_its_database_is_closed() {
     let place = tempfile::tempdir().unwrap();
     let directory = Directory::create(place.path()).unwrap();
     drop(directory.open_database(&redb::Builder::new()).unwrap());
-    assert!(matches!(Store::open(place.path(), metrics()), Err(OpenError::Locked { .. })));
+    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
     drop(directory);
     assert!(Store::open(place.path(), metrics()).is_ok());
+}
+
+#[tokio::test]
+async fn a_start_waits_for_a_process_that_is_ending() {
+    let place = tempfile::tempdir().unwrap();
+    let directory = Directory::create(place.path()).unwrap();
+    let database = directory.open_database(&redb::Builder::new()).unwrap();
+    let ending = std::thread::spawn(move || {
+        std::thread::sleep(3 * LOCK_POLL);
+        drop((database, directory));
+    });
+    let store = Store::open(place.path(), metrics()).unwrap();
+    store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+    ending.join().unwrap();
 }
 
 /// A file system that is frozen for a backup.
