@@ -4,6 +4,7 @@
 //! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight, write the
 //! state. Tests build the same [`Node`] on another [`Machine`].
 
+mod auto_reload;
 mod cluster_setup;
 pub mod demo;
 mod descriptors;
@@ -161,7 +162,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Reloads the configuration on SIGHUP and on `POST /-/reload`. Returns on SIGTERM or SIGINT.
+/// Reloads the configuration on SIGHUP, on `POST /-/reload` and by `--config.auto-reload`, until SIGTERM or SIGINT.
 async fn reload_until_stopped(
     node: &Node,
     supervisor: &Supervisor,
@@ -171,6 +172,7 @@ async fn reload_until_stopped(
     loop {
         let request = tokio::select! {
             Some(request) = requests.recv() => Some(request),
+            () = node.files_changed() => None,
             signal = signals.next() => match signal {
                 Signal::Reload => None,
                 Signal::Stop => return,

@@ -114,6 +114,11 @@ impl Node {
         self.reloader.reload().await
     }
 
+    /// See [`Reloader::files_changed`].
+    pub(super) async fn files_changed(&self) {
+        self.reloader.files_changed().await;
+    }
+
     /// Waits for notifications in flight, leaves the cluster, saves the state and closes the data directory.
     pub async fn stop(&self) {
         let coordinator = self.opened.coordinator.as_ref();

@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -13,12 +13,12 @@ use std::{
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
 
-use super::{BUILD, Env, Machine, Notifiers, State, Telemetry};
+use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch};
 use crate::{
     alert::text::format_go_duration,
     alert_store::Alerts,
     clock::{Clock, delta},
-    config::{self, ConfigError, LoadOptions, Loaded, Receiver, Route},
+    config::{self, Config, ConfigError, LoadOptions, Loaded, Receiver, Route},
     dispatch::{Dispatcher, Plan},
     event_recorder::Events,
     http_client::ClientOptions,
@@ -51,10 +51,14 @@ pub enum ReloadError {
     Apply(#[from] ApplyError),
 }
 
+/// By the receiver's name.
+type Integrations = HashMap<Arc<str>, Vec<Integration>>;
+
 /// Builds the dispatcher's [`Plan`] from a configuration.
 pub(super) struct Planner {
     path: PathBuf,
     options: LoadOptions,
+    watch: Option<Watch>,
     retention: Duration,
     events: Events,
     traces: Arc<TraceExport>,
@@ -71,6 +75,7 @@ impl Planner {
         Planner {
             path: options.config_file.clone(),
             options: LoadOptions { mode: options.features.parse_mode() },
+            watch: options.config_auto_reload.map(|interval| Watch::new(options.config_file.clone(), interval)),
             retention: options.retention,
             events: events.clone(),
             traces: Arc::clone(traces),
@@ -82,6 +87,10 @@ impl Planner {
     }
 
     pub fn load(&self) -> Result<Loaded, ConfigError> {
+        self.watch.as_ref().map_or_else(|| self.read(), |watch| watch.around(|| self.read()))
+    }
+
+    fn read(&self) -> Result<Loaded, ConfigError> {
         (self.machine.config)(&self.path, &self.options)
     }
 
@@ -97,10 +106,8 @@ impl Planner {
         integrations::client_options(BUILD.version, &self.clock, &self.machine.random, &self.metrics)
     }
 
-    /// Builds templates, used receivers and inhibition rules, and logs warnings. Applies `tracing` as the last step
-    /// that can fail.
-    pub fn plan(&self, loaded: &Loaded) -> Result<Plan, ApplyError> {
-        let config = &loaded.config;
+    /// Builds the templates and the receivers that routes use.
+    fn receivers(&self, config: &Config) -> Result<(Arc<Templates>, Integrations), ApplyError> {
         let templates = Arc::new(Templates::load(&config.templates)?.with_clock(self.clock.clone()));
         let context = BuildContext::new(
             Arc::clone(&templates),
@@ -111,12 +118,19 @@ impl Planner {
         );
         let context = BuildContext { pacers: self.pacers.clone(), ..context };
         let mut integrations = HashMap::new();
-        for receiver in &config.receivers {
-            if is_used(&config.route, &receiver.name) {
-                integrations.insert(Arc::clone(&receiver.name), build(receiver, &context, &self.machine.notifiers)?);
-            } else {
-                tracing::info!(component = "configuration", receiver = %receiver.name, "skipping creation of receiver not referenced by any route");
-            }
+        for receiver in config.receivers.iter().filter(|receiver| is_used(&config.route, &receiver.name)) {
+            integrations.insert(Arc::clone(&receiver.name), build(receiver, &context, &self.machine.notifiers)?);
+        }
+        Ok((templates, integrations))
+    }
+
+    /// Builds templates, used receivers and inhibition rules, and logs warnings. Applies `tracing` as the last step
+    /// that can fail.
+    pub fn plan(&self, loaded: &Loaded) -> Result<Plan, ApplyError> {
+        let config = &loaded.config;
+        let (templates, integrations) = self.receivers(config)?;
+        for receiver in config.receivers.iter().filter(|receiver| !integrations.contains_key(&receiver.name)) {
+            tracing::info!(component = "configuration", receiver = %receiver.name, "skipping creation of receiver not referenced by any route");
         }
         self.traces.apply(config.tracing.as_ref(), &self.client_options())?;
         let inhibitor = Arc::new(Inhibitor::new(&config.inhibit_rules));
@@ -194,6 +208,8 @@ pub(super) struct Reloader {
     dispatcher: Dispatcher,
     /// One reload at a time.
     reloading: Mutex<()>,
+    /// The last reload failed at a receiver. The cause may be a file that is not watched, such as a Secret that comes late.
+    lacks_receiver: AtomicBool,
 }
 
 impl Reloader {
@@ -206,6 +222,7 @@ impl Reloader {
             config_hash: Arc::clone(&state.config_hash),
             dispatcher: dispatcher.clone(),
             reloading: Mutex::default(),
+            lacks_receiver: AtomicBool::new(false),
         }
     }
 
@@ -219,12 +236,26 @@ impl Reloader {
         Arc::clone(&self.current)
     }
 
+    /// Returns when `--config.auto-reload` calls for a reload; without the flag, never.
+    pub async fn files_changed(&self) {
+        let planner = &self.planner;
+        let Some(watch) = &planner.watch else { return std::future::pending().await };
+        let is_mended = || {
+            self.lacks_receiver.load(Ordering::Relaxed)
+                && planner.read().is_ok_and(|loaded| planner.receivers(&loaded.config).is_ok())
+        };
+        watch.changed(is_mended).await;
+        tracing::info!(component = "configuration", "Configuration file change detected, reloading the configuration.");
+    }
+
     /// Reads the file again and applies it if it is valid.
     pub async fn reload(&self) -> Result<(), ReloadError> {
         let _reloading = self.reloading.lock().await;
         let file = self.planner.path.display().to_string();
         tracing::info!(component = "configuration", file, "Loading configuration file");
         let outcome = self.replace();
+        let lacks_receiver = matches!(outcome, Err(ReloadError::Apply(ApplyError::Receiver { .. })));
+        self.lacks_receiver.store(lacks_receiver, Ordering::Relaxed);
         if outcome.is_ok() {
             self.planner.apply_events(&self.current.load_full()).await;
         }

@@ -31,6 +31,13 @@ const NO_COLLECTOR: &str = "Accepted for compatibility; without effect, since th
 /// In the order of `--help`.
 pub(super) const FLAGS: &[Flag] = &[
     flag("config.file", Text, "alertmanager.yml", "Configuration file."),
+    flag(
+        "config.auto-reload",
+        Bool("no-config.auto-reload"),
+        "",
+        "Reload the configuration when its file or one of its templates has changed.",
+    ),
+    flag("config.auto-reload-interval", Duration, "30s", "Time between the checks of --config.auto-reload."),
     flag("storage.path", Text, "data/", "Directory for everything that outlives the process."),
     flag("data.retention", Duration, "120h", "How long expired silences and log entries are kept."),
     flag(

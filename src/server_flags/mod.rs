@@ -35,6 +35,8 @@ pub struct CliError(pub String);
 #[derive(Clone, Debug)]
 pub struct Options {
     pub config_file: PathBuf,
+    /// The time between checks for a changed configuration; `None`: there are none.
+    pub config_auto_reload: Option<Duration>,
     pub storage_path: PathBuf,
     pub retention: Duration,
     /// Never zero.
@@ -414,6 +416,8 @@ impl Options {
         check_memory_limit(values, &features)?;
         Ok(Options {
             config_file: values.text("config.file").into(),
+            config_auto_reload: Some(values.positive("config.auto-reload-interval")?)
+                .filter(|_| values.bool("config.auto-reload")),
             storage_path: values.text("storage.path").into(),
             retention: values.positive("data.retention")?,
             maintenance_interval: values.positive("data.maintenance-interval")?,
@@ -588,6 +592,16 @@ mod tests {
         ] {
             assert_eq!(run(args).unwrap_err(), text, "{args:?}");
         }
+    }
+
+    #[test]
+    fn automatic_reloads_need_their_flag_and_an_interval() {
+        let interval = |args: &[&str]| run(args).map(|options| options.config_auto_reload.map(|time| time.as_secs()));
+        assert_eq!(interval(&["--config.auto-reload"]), Ok(Some(30)));
+        assert_eq!(interval(&["--config.auto-reload", "--config.auto-reload-interval=2m"]), Ok(Some(120)));
+        assert_eq!(interval(&["--config.auto-reload-interval=2m"]), Ok(None));
+        let error = interval(&["--config.auto-reload", "--config.auto-reload-interval=0s"]).unwrap_err();
+        assert_eq!(error, "--config.auto-reload-interval must be greater than 0");
     }
 
     #[test]

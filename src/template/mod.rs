@@ -127,6 +127,12 @@ impl Templates {
         Ok(Self::over(set))
     }
 
+    /// The files that [`Templates::load`] reads.
+    #[must_use]
+    pub fn files(globs: &[PathBuf]) -> Vec<PathBuf> {
+        globs.iter().flat_map(|pattern| set::matches(pattern).unwrap_or_default()).collect()
+    }
+
     /// The shipped templates and the given files: name and text.
     pub fn from_texts<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, TemplateError> {
         let mut set = Set::shipped()?;

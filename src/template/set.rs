@@ -93,7 +93,7 @@ fn replace(trees: &mut BTreeMap<Arc<str>, Arc<Tree>>, name: Arc<str>, tree: Arc<
     }
 }
 
-fn matches(pattern: &Path) -> Result<Vec<PathBuf>, TemplateError> {
+pub fn matches(pattern: &Path) -> Result<Vec<PathBuf>, TemplateError> {
     let text = pattern.to_string_lossy();
     // Stars do not cross folders, dot files match like others, and `**` is two stars.
     let options = glob::MatchOptions {
