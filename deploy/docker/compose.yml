@@ -27,7 +27,7 @@ x-node: &node
   restart: unless-stopped
 
 x-prometheus: &prometheus
-  image: prom/prometheus:v3.5.0
+  image: docker.io/prom/prometheus:v3.5.0
   command:
     - --config.file=/etc/prometheus/prometheus.yml
     - --storage.tsdb.path=/prometheus
@@ -73,7 +73,7 @@ services:
     volumes: *prometheus-files
 
   mail:
-    image: axllent/mailpit:v1.27
+    image: docker.io/axllent/mailpit:v1.27
     ports: ["8025:8025"]
     restart: unless-stopped
 

@@ -44,6 +44,7 @@ fn the_image_has_the_layout_of_alertmanagers() {
     // A number, so that a cluster can see that it is not root.
     assert_eq!(last("USER"), "65534:65534");
     assert!(last("EXPOSE").split(' ').any(|port| port == "9093"));
+    assert!(last("RUN").ends_with("'alertmanager.url: http://localhost:9093' > /etc/amtool/config.yml"));
     let build = instructions().into_iter().find(|(name, _)| name == "RUN").unwrap().1;
     for part in [
         "--bin carillon --bin carillonctl",

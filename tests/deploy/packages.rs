@@ -1,8 +1,12 @@
 //! The packaging scripts, as far as they run without root. `tests/packages/run` installs their results.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
+use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
-use crate::{deploy, output, tool};
+use crate::{
+    deploy, output, read,
+    support::{Server, dir_with},
+    tool,
+};
 
 pub const FILES: &[&str] = &[
     "packages/build",
@@ -11,6 +15,7 @@ pub const FILES: &[&str] = &[
     "packages/debian/postinst",
     "packages/debian/postrm",
     "packages/debian/prerm",
+    "packages/image/wget",
     "packages/musl/cc",
     "packages/musl/find_object.c",
     "packages/release",
@@ -68,6 +73,26 @@ fn wrong_arguments_are_explained() {
         assert_eq!(result.status.code(), Some(1), "{args:?}");
         assert!(String::from_utf8_lossy(&result.stderr).contains(message), "{result:?}");
     }
+}
+
+#[test]
+fn the_images_wget_takes_a_timeout_in_every_notation() {
+    if tool("busybox").is_none() {
+        return;
+    }
+    let wget = |timeout: &str, address: &str| {
+        let mut command = Command::new("busybox");
+        command.arg("sh").arg(deploy("packages/image/wget")).args(timeout.split_whitespace());
+        let result = command.args(["-Y", "off", "-O-", &format!("http://{address}/-/healthy")]).output().unwrap();
+        (result.status.code(), String::from_utf8(result.stdout).unwrap())
+    };
+    let dir = dir_with(&read("../config/minimal.yml"));
+    let server = Server::start(dir.path(), &[]);
+    for timeout in ["", "-T 20", "-T20", "-qT 20", "--timeout 20", "--timeout=20"] {
+        assert_eq!(wget(timeout, &server.address), (Some(0), "OK".to_owned()), "{timeout}");
+    }
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    assert_eq!(wget("-T 1", &silent.local_addr().unwrap().to_string()), (Some(1), String::new()));
 }
 
 #[test]
