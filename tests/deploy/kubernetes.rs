@@ -1,7 +1,7 @@
-//! The kustomize base and the three-node overlay. These tests check that the objects are consistent with each other,
-//! not that they follow Kubernetes' schemas (see deploy/README.md).
+//! The kustomize base, its overlay and components, and the values for Helm. These tests check that the objects are
+//! consistent with each other. `tests/kubernetes/run` applies them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path, process::Command};
 
 use serde_json::Value;
 
@@ -14,12 +14,26 @@ pub const FILES: &[&str] = &[
     "kubernetes/base/service.yaml",
     "kubernetes/base/service-headless.yaml",
     "kubernetes/base/statefulset.yaml",
-    "kubernetes/base/servicemonitor.yaml",
     "kubernetes/overlays/three-nodes/kustomization.yaml",
     "kubernetes/overlays/three-nodes/statefulset.yaml",
     "kubernetes/overlays/three-nodes/poddisruptionbudget.yaml",
     "kubernetes/overlays/three-nodes/networkpolicy.yaml",
+    "kubernetes/components/dashboard/kustomization.yaml",
+    "kubernetes/components/ingress/kustomization.yaml",
+    "kubernetes/components/ingress/ingress.yaml",
+    "kubernetes/components/ingress/statefulset.yaml",
+    "kubernetes/components/prometheusrule/kustomization.yaml",
+    "kubernetes/components/prometheusrule/prometheusrule.yaml",
+    "kubernetes/components/servicemonitor/kustomization.yaml",
+    "kubernetes/components/servicemonitor/servicemonitor.yaml",
+    "kubernetes/helm/alertmanager.yaml",
+    "kubernetes/helm/kube-prometheus-stack.yaml",
+    "kubernetes/prometheus.yml",
+    "monitoring/kustomization.yaml",
 ];
+
+const COMPONENTS: [&str; 4] = ["ingress", "servicemonitor", "prometheusrule", "dashboard"];
+const ROUTE_PREFIX: &str = "carillon/route-prefix";
 
 fn base(file: &str) -> Value {
     yaml(&format!("kubernetes/base/{file}"))
@@ -27,6 +41,14 @@ fn base(file: &str) -> Value {
 
 fn overlay(file: &str) -> Value {
     yaml(&format!("kubernetes/overlays/three-nodes/{file}"))
+}
+
+fn component(name: &str, file: &str) -> Value {
+    yaml(&format!("kubernetes/components/{name}/{file}.yaml"))
+}
+
+fn monitor() -> Value {
+    component("servicemonitor", "servicemonitor")
 }
 
 fn pod(statefulset: &Value) -> &Value {
@@ -49,10 +71,34 @@ fn labels() -> Value {
     base("kustomization.yaml")["labels"][0]["pairs"].clone()
 }
 
-/// The arguments as the kubelet expands them.
+/// An argument as the kubelet expands it from a container's `env`.
+fn expand(arg: &str, env: &Value) -> String {
+    let replace = |arg: String, variable: &Value| {
+        let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+            None => variable["value"].clone(),
+            Some("status.podIP") => "10.1.2.3".into(),
+            Some("metadata.name") => "carillon-0".into(),
+            Some("metadata.namespace") => "team".into(),
+            Some("metadata.labels['app.kubernetes.io/instance']") => "release".into(),
+            Some(field) => {
+                assert_eq!(field, format!("metadata.annotations['{ROUTE_PREFIX}']"));
+                route_prefix(&base("statefulset.yaml")).into()
+            }
+        };
+        arg.replace(&format!("$({})", variable["name"].as_str().unwrap()), value.as_str().unwrap())
+    };
+    let arg = env.as_array().unwrap().iter().fold(arg.to_owned(), replace);
+    assert!(!arg.contains("$("), "{arg}");
+    arg
+}
+
 fn args(statefulset: &Value) -> Vec<String> {
-    let args = texts(&container(statefulset)["args"]);
-    args.iter().map(|arg| arg.replace("$(POD_IP)", "10.1.2.3").replace("$(POD_NAME)", "carillon-0")).collect()
+    let env = container(&base("statefulset.yaml"))["env"].clone();
+    texts(&container(statefulset)["args"]).iter().map(|arg| expand(arg, &env)).collect()
+}
+
+fn route_prefix(statefulset: &Value) -> &str {
+    statefulset["spec"]["template"]["metadata"]["annotations"][ROUTE_PREFIX].as_str().unwrap()
 }
 
 #[test]
@@ -88,7 +134,10 @@ fn the_configuration_loads_and_is_mounted_at_the_flags_path() {
             |name: &str| mounts.iter().find(|m| m["name"] == name).unwrap()["mountPath"].as_str().unwrap().to_owned();
         assert_eq!(options.config_file.to_str().unwrap(), format!("{}/alertmanager.yml", mount("config")));
         assert_eq!(options.storage_path.to_str().unwrap(), mount("data"));
+        assert!(options.config_auto_reload.is_some());
+        assert_eq!(options.web.route_prefix.as_deref(), Some("/"), "an external URL must not move the probes");
     }
+    assert_eq!(map["options"]["disableNameSuffixHash"], true);
 }
 
 #[test]
@@ -113,7 +162,7 @@ fn mounts_have_volumes_and_ports_have_names() {
         assert!(["/-/healthy", "/-/ready"].contains(&probe["path"].as_str().unwrap()));
     }
     // A pod is scraped once: of its services only one has the port that the monitor asks for.
-    let monitored = base("servicemonitor.yaml")["spec"]["endpoints"][0]["port"].clone();
+    let monitored = monitor()["spec"]["endpoints"][0]["port"].clone();
     let has = |file: &str| values(&base(file)["spec"]["ports"], "name").contains(monitored.as_str().unwrap());
     assert_eq!((has("service.yaml"), has("service-headless.yaml")), (true, false));
 }
@@ -127,6 +176,7 @@ fn the_nodes_find_each_other_by_the_headless_service_before_they_are_ready() {
     let cluster = options(&args(&overlay("statefulset.yaml"))).cluster.unwrap();
     let name = headless["metadata"]["name"].as_str().unwrap();
     assert_eq!(cluster.peers, [format!("{name}:9094")]);
+    assert_eq!(cluster.label, "team/carillon");
     assert_eq!((cluster.listen_address.port, cluster.peer_name.as_deref()), (9094, Some("carillon-0")));
     let protocols: BTreeSet<_> = headless["spec"]["ports"]
         .as_array()
@@ -161,7 +211,7 @@ fn nodes_are_kept_apart_and_taken_down_one_at_a_time_with_time_to_drain() {
         &budget["spec"]["selector"],
         &policy["spec"]["podSelector"],
         &spread["labelSelector"],
-        &base("servicemonitor.yaml")["spec"]["selector"],
+        &monitor()["spec"]["selector"],
     ];
     for selector in selectors {
         assert_eq!(selector["matchLabels"], labels());
@@ -187,12 +237,84 @@ fn the_pod_has_minimal_privileges() {
 }
 
 #[test]
-fn kustomize_builds_both() {
-    for (folder, kinds) in [("base", 6), ("overlays/three-nodes", 8)] {
-        let Some(mut command) = tool("kubectl") else { return };
-        command.arg("kustomize").arg(deploy(&format!("kubernetes/{folder}")));
-        let text = output(command);
-        assert_eq!(text.lines().filter(|line| line.starts_with("kind: ")).count(), kinds, "{text}");
-        assert!(text.contains("image: registry.example.org/carillon:v0.35.1"));
+fn the_ingress_its_links_the_probes_and_amtool_agree_on_the_path() {
+    let (plain, patch) = (base("statefulset.yaml"), component("ingress", "statefulset"));
+    let (prefix, rule) = (route_prefix(&patch), &component("ingress", "ingress")["spec"]["rules"][0]);
+    let path = &rule["http"]["paths"][0];
+    assert_eq!(path["path"], prefix);
+    assert_eq!(path["backend"]["service"]["name"], base("service.yaml")["metadata"]["name"]);
+    let url = expand("$(EXTERNAL_URL)", &container(&patch)["env"]);
+    assert_eq!(url, format!("http://{}{prefix}", rule["host"].as_str().unwrap()));
+    for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
+        let path = |set| container(set)[probe]["httpGet"]["path"].as_str().unwrap();
+        assert_eq!(path(&patch), format!("{prefix}{}", path(&plain)));
+    }
+    let amtool = &component("ingress", "kustomization")["configMapGenerator"][0];
+    assert_eq!(texts(&amtool["literals"]), [format!("config.yml=alertmanager.url: http://localhost:9093{prefix}")]);
+}
+
+#[test]
+fn prometheus_reads_the_path_from_the_pods_annotation() {
+    let label = format!("__meta_kubernetes_pod_annotation_{}", ROUTE_PREFIX.replace(['/', '-'], "_"));
+    let config = yaml("kubernetes/prometheus.yml");
+    for sources in [
+        &config["alerting"]["alertmanagers"][0]["relabel_configs"][1]["source_labels"],
+        &config["scrape_configs"][0]["relabel_configs"][1]["source_labels"],
+        &monitor()["spec"]["endpoints"][0]["relabelings"][0]["sourceLabels"],
+    ] {
+        assert_eq!(texts(sources), [label.as_str()]);
+    }
+}
+
+#[test]
+fn the_prometheusrule_has_the_rules_of_deploy_monitoring() {
+    assert!(
+        component("prometheusrule", "prometheusrule")["spec"] == yaml("monitoring/alerts.yml"),
+        "replace what follows `spec:` by the output of: sed -n '/^groups:/,$ {{s/^./  &/; p}}' deploy/monitoring/alerts.yml"
+    );
+}
+
+#[test]
+fn the_values_for_helm_have_the_image_room_for_the_decision_log_and_a_label() {
+    let image = &base("kustomization.yaml")["images"][0];
+    let chart = yaml("kubernetes/helm/alertmanager.yaml");
+    let stack = &yaml("kubernetes/helm/kube-prometheus-stack.yaml")["alertmanager"]["alertmanagerSpec"];
+    assert_eq!([&chart["image"]["tag"], &stack["image"]["tag"]], [&image["newTag"]; 2]);
+    let size = &base("statefulset.yaml")["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"];
+    let claim = &stack["storage"]["volumeClaimTemplate"]["spec"]["resources"]["requests"]["storage"];
+    assert_eq!([&chart["persistence"]["size"], claim], [size; 2]);
+    let flag =
+        |(name, value): (&String, &Value)| format!("--{name}={}", expand(value.as_str().unwrap(), &chart["extraEnv"]));
+    let flags: Vec<String> = chart["extraArgs"].as_object().unwrap().iter().map(flag).collect();
+    assert_eq!(options(&flags).cluster.unwrap().label, "team/release");
+}
+
+/// The kinds that `kubectl kustomize` makes of a directory.
+fn kinds(folder: &Path) -> Option<Vec<String>> {
+    let mut command = tool("kubectl")?;
+    command.arg("kustomize").arg(folder);
+    let text = output(command);
+    assert!(text.contains("image: registry.example.org/carillon:v0.35.1"));
+    Some(text.lines().filter_map(|line| line.strip_prefix("kind: ")).map(str::to_owned).collect())
+}
+
+#[test]
+fn kustomize_needs_no_crds_until_a_component_is_switched_on() {
+    let Some(plain) = kinds(&deploy("kubernetes/base")) else { return };
+    assert_eq!(plain, ["ServiceAccount", "ConfigMap", "Service", "Service", "StatefulSet"]);
+    let cluster = kinds(&deploy("kubernetes/overlays/three-nodes")).unwrap();
+    assert_eq!(cluster[plain.len()..], ["PodDisruptionBudget", "NetworkPolicy"]);
+
+    let copy = tempfile::tempdir().unwrap();
+    assert!(Command::new("cp").arg("-r").arg(deploy(".")).arg(copy.path().join("deploy")).status().unwrap().success());
+    let folder = copy.path().join("deploy/kubernetes/overlays/three-nodes");
+    let mut text = std::fs::read_to_string(folder.join("kustomization.yaml")).unwrap();
+    for name in COMPONENTS {
+        text = text.replace(&format!("# - ../../components/{name}"), &format!("  - ../../components/{name}"));
+    }
+    std::fs::write(folder.join("kustomization.yaml"), text).unwrap();
+    let all = kinds(&folder).unwrap();
+    for (kind, count) in [("Ingress", 1), ("ServiceMonitor", 1), ("PrometheusRule", 1), ("ConfigMap", 3)] {
+        assert_eq!(all.iter().filter(|found| *found == kind).count(), count, "{kind}");
     }
 }

@@ -11,7 +11,6 @@ resources:
   - service.yaml
   - service-headless.yaml
   - statefulset.yaml
-  - servicemonitor.yaml
 images:
   # Yours: deploy/docker/Dockerfile builds it. The tag is the Alertmanager version it stands in for.
   - name: carillon
@@ -21,3 +20,6 @@ configMapGenerator:
   - name: carillon-config
     files:
       - alertmanager.yml
+    # The name stays, so that a change restarts nothing: the nodes reload it.
+    options:
+      disableNameSuffixHash: true

@@ -13,6 +13,8 @@ spec:
     metadata:
       annotations:
         kubectl.kubernetes.io/default-container: alertmanager
+        # The path below which everything is served. Prometheus reads it too.
+        carillon/route-prefix: /
     spec:
       serviceAccountName: carillon
       automountServiceAccountToken: false
@@ -32,8 +34,11 @@ spec:
           image: carillon
           args:
             - --config.file=/etc/alertmanager/config/alertmanager.yml
+            - --config.auto-reload
             - --storage.path=/alertmanager
             - --web.listen-address=:9093
+            - --web.external-url=$(EXTERNAL_URL)
+            - --web.route-prefix=$(ROUTE_PREFIX)
             - --cluster.listen-address=
           env:
             - name: POD_IP
@@ -44,6 +49,17 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            # Where people reach it; links in notifications start with it. Its path does not move the probes or the API.
+            - name: EXTERNAL_URL
+              value: ""
+            - name: ROUTE_PREFIX
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.annotations['carillon/route-prefix']
             - name: MIMALLOC_ALLOW_THP
               value: "0"
           ports:
@@ -81,9 +97,12 @@ spec:
                 command: ["/bin/sleep", "5"]
           resources:
             requests:
-              cpu: 10m
-              memory: 64Mi
+              # Far more than it uses: the request is its share when the machine is busy.
+              cpu: 100m
+              # As much as the limit, so that it is among the last to be evicted.
+              memory: 256Mi
             limits:
+              # Alerts may take a quarter of it (--alerts.max-memory).
               memory: 256Mi
           securityContext:
             allowPrivilegeEscalation: false

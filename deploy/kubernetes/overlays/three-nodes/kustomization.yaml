@@ -6,5 +6,10 @@ resources:
   - ../../base
   - poddisruptionbudget.yaml
   - networkpolicy.yaml
+components:
+# - ../../components/ingress
+# - ../../components/servicemonitor
+# - ../../components/prometheusrule
+# - ../../components/dashboard
 patches:
   - path: statefulset.yaml

@@ -26,13 +26,16 @@ spec:
         - name: alertmanager
           args:
             - --config.file=/etc/alertmanager/config/alertmanager.yml
+            - --config.auto-reload
             - --storage.path=/alertmanager
             - --web.listen-address=:9093
+            - --web.external-url=$(EXTERNAL_URL)
+            - --web.route-prefix=$(ROUTE_PREFIX)
             - --cluster.listen-address=[$(POD_IP)]:9094
             - --cluster.peer-name=$(POD_NAME)
             # One name for all pods: whatever it resolves to is a peer, and it is looked up again and again.
             - --cluster.peer=carillon-headless:9094
-            - --cluster.label=monitoring/carillon
+            - --cluster.label=$(POD_NAMESPACE)/carillon
             - --cluster.secret-file=/etc/alertmanager/cluster-secret/secret
             - --cluster.reconnect-timeout=5m
           volumeMounts:

@@ -1,0 +1,5 @@
+# The dashboard, for Grafana's sidecar.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+  - ../../../monitoring

@@ -1,0 +1,230 @@
+# Below `spec` is a copy of deploy/monitoring/alerts.yml, which kustomize cannot include. A test compares them.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: carillon
+  labels:
+    app.kubernetes.io/name: alertmanager
+    app.kubernetes.io/instance: carillon
+spec:
+  groups:
+    - name: carillon
+      rules:
+        # Fires always. Route it to a service that raises an alarm when it stops arriving. Nothing else can report
+        # that notifications are down.
+        - alert: Watchdog
+          expr: vector(1)
+          labels: {severity: none}
+          annotations:
+            summary: Alerts get through
+
+        - alert: CarillonAbsent
+          expr: absent(alertmanager_build_info)
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: Prometheus sees no node
+            description: No node answers scrapes. Whether they can notify anybody is not known; check whether the Watchdog arrives.
+
+        - alert: CarillonNotificationsFail
+          expr: |
+            sum by (job, instance, integration) (rate(alertmanager_notification_requests_failed_total[10m]))
+              > 0.1 * sum by (job, instance, integration) (rate(alertmanager_notification_requests_total[10m]))
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
+            description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are kept and retried; the log says why it fails."
+
+        - alert: CarillonNothingDelivered
+          expr: |
+            sum by (job, integration) (increase(alertmanager_notification_requests_total[30m])) > 0
+              and sum by (job, integration) (increase(alertmanager_notification_requests_failed_total[30m]))
+                >= sum by (job, integration) (increase(alertmanager_notification_requests_total[30m]))
+          for: 10m
+          labels: {severity: critical}
+          annotations:
+            summary: "Nothing is delivered by {{ $labels.integration }}"
+            description: "Every attempt of the last half hour failed, on every node. People are not notified through this integration."
+
+        - alert: CarillonNotificationsWait
+          expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[10m])) > 0
+          for: 20m
+          labels: {severity: warning}
+          annotations:
+            summary: "Notifications queue up on {{ $labels.instance }}"
+            description: Attempts wait for others to end, because too many are under way. A receiver is slow or hangs.
+
+        - alert: CarillonNotificationsForced
+          expr: increase(alertmanager_notifications_forced_total[30m]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} had to force a notification"
+            description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
+
+        - alert: CarillonAlertsRefused
+          expr: increase(alertmanager_alerts_refused_total[10m]) + increase(alertmanager_alerts_evicted_total[10m]) > 0
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.instance }} has no room for all alerts"
+            description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+
+        - alert: CarillonAlertMemoryNearlyFull
+          expr: alertmanager_alerts_memory_bytes / (alertmanager_alerts_memory_limit_bytes > 0) > 0.8
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "Alerts take over 80% of their memory on {{ $labels.instance }}"
+            description: Beyond it, alerts of the largest alertname are refused. Raise the memory limit or --alerts.max-memory.
+
+        - alert: CarillonStoreDegraded
+          expr: alertmanager_store_degraded == 1
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.instance }} cannot write to its disk"
+            description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or mend the volume.
+
+        - alert: CarillonStoreFallsBehind
+          expr: alertmanager_store_queue_length > 20000 or increase(alertmanager_store_queue_full_total[10m]) > 0
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The disk of {{ $labels.instance }} is too slow"
+            description: "{{ $value }} records wait to be written, or found no room in the queue."
+
+        - alert: CarillonSnapshotFails
+          expr: |
+            increase(alertmanager_silences_maintenance_errors_total[1h]) > 0
+              or increase(alertmanager_nflog_maintenance_errors_total[1h]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} could not write Alertmanager's snapshot files"
+            description: Nothing is lost, but going back to Alertmanager would find old state.
+
+        - alert: CarillonMembersMissing
+          expr: |
+            max_over_time(alertmanager_cluster_members[2m])
+              < on (job) group_left () count by (job) (alertmanager_cluster_enabled == 1)
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.instance }} does not see all nodes"
+            description: "It sees {{ $value }}. Nodes that do not see each other each do the whole work: notifications may come twice."
+
+        - alert: CarillonPeerGone
+          expr: alertmanager_cluster_peer_up == 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} misses {{ $labels.peer }}"
+            description: Until it is back, an alert that ran out is called resolved 15 minutes later than usual.
+
+        - alert: CarillonUdpBlocked
+          expr: |
+            alertmanager_cluster_peer_reachable{protocol="udp"} == 0
+              and on (job, instance, peer) alertmanager_cluster_peer_up == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "No UDP from {{ $labels.peer }} to {{ $labels.instance }}"
+            description: The nodes go on over TCP, a little slower. Open UDP on the cluster port in both directions.
+
+        - alert: CarillonPeerLags
+          expr: alertmanager_cluster_peer_unacknowledged_deltas > 1000
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.peer }} does not keep up with {{ $labels.instance }}"
+            description: "{{ $value }} changes are not acknowledged."
+
+        - alert: CarillonNotSettled
+          expr: alertmanager_cluster_settled == 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} has not exchanged state with its peers"
+            description: It runs, but knows only what it found on its own disk.
+
+        - alert: CarillonClockOff
+          expr: abs(alertmanager_cluster_clock_correction_milliseconds) > 2000
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The clock of {{ $labels.instance }} is off"
+            description: "By {{ $value }} ms against the median of the nodes. It works with the median; mend its time synchronisation."
+
+        - alert: CarillonStrangers
+          expr: sum by (job, instance, reason) (increase(alertmanager_cluster_strangers_total[15m])) > 10
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} is called by strangers ({{ $labels.reason }})"
+            description: "seal: a node has another secret, or none. label: another cluster's --cluster.label. version: a node too old or too new. foreign: no node at all, such as an Alertmanager among the peers."
+
+        - alert: CarillonNameTwice
+          expr: increase(alertmanager_cluster_peer_name_conflicts_total[15m]) > 0
+          labels: {severity: critical}
+          annotations:
+            summary: "Two nodes have one name (seen by {{ $labels.instance }})"
+            description: A data directory was copied, or --cluster.peer-name is the same twice. The younger node is refused.
+
+        - alert: CarillonStandsStill
+          expr: increase(alertmanager_cluster_gaps_total[30m]) > 3
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} stands still again and again"
+            description: For over a second each time. It has too little CPU, or the machine pauses.
+
+        - alert: CarillonReloadFailed
+          expr: max_over_time(alertmanager_config_last_reload_successful[5m]) == 0
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.instance }} did not take its new configuration"
+            description: The old one is in effect. The log says what is wrong; amtool check-config finds it beforehand.
+
+        - alert: CarillonConfigurationsDiffer
+          expr: count by (job) (count_values by (job) ("hash", alertmanager_config_hash)) > 1
+          for: 20m
+          labels: {severity: critical}
+          annotations:
+            summary: "The nodes of {{ $labels.job }} have different configurations"
+            description: Groups of one are not those of another, and notifications may come twice.
+
+        # Normal for the minute of a rolling change.
+        - alert: CarillonAlertsNotShared
+          expr: increase(alertmanager_foreign_alerts_total[5m]) > 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} does not take the alerts of a peer"
+            description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
+
+        - alert: CarillonRequestsRefused
+          expr: |
+            sum by (job, instance) (increase(alertmanager_http_limit_reached_total[10m])) > 0
+              or sum by (job, instance) (increase(alertmanager_http_concurrency_limit_exceeded_total[10m])) > 0
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} refuses requests"
+            description: Too many connections, queries or large bodies at once. alertmanager_http_limit_reached_total says which.
+
+        - alert: CarillonLimitReached
+          expr: |
+            sum by (job, instance, limit) (increase(alertmanager_limit_reached_total{limit!="live_pages"}[15m])) > 0
+              or sum by (job, instance, limit) (increase(alertmanager_cluster_limit_reached_total[15m])) > 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} is at its limit of {{ $labels.limit }}"
+            description: Something came faster than it can be worked off. Comparing states repairs what peers missed.
+
+        - alert: CarillonDescriptorsRunOut
+          expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) alertmanager_build_info
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} has few file descriptors left"
+            description: Raise the limit (LimitNOFILE= in the unit), or find who holds so many connections.
