@@ -5,6 +5,7 @@
 //! state. [`rehearse`] takes the same steps, short of listening and writing. Tests build the same [`Node`] on another
 //! [`Machine`].
 
+mod auto_reload;
 mod cluster_setup;
 pub mod demo;
 mod descriptors;
@@ -155,7 +156,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Reloads the configuration on SIGHUP and on `POST /-/reload`. Returns on SIGTERM or SIGINT.
+/// Reloads the configuration on SIGHUP, on `POST /-/reload` and by `--config.auto-reload`, until SIGTERM or SIGINT.
 async fn reload_until_stopped(
     node: &Node,
     supervisor: &Supervisor,
@@ -165,6 +166,7 @@ async fn reload_until_stopped(
     loop {
         let request = tokio::select! {
             Some(request) = requests.recv() => Some(request),
+            () = node.files_changed() => None,
             signal = signals.next() => match signal {
                 Signal::Reload => None,
                 Signal::Stop => return,
