@@ -50,6 +50,9 @@ const FLAG_NOTES: [(&str, &str); 18] = [
     ("config.file", "read as in Alertmanager; see below"),
 ];
 
+const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alertmanager accepts are refused, such as those with RSA \
+                         keys below 1,024 bits or SHA-1 in the handshake (docs/differences.md). Send a test notification after the switch";
+
 /// The Alertmanager of Debian and Ubuntu has other default paths.
 const DEBIAN_CONFIG: &str = "/etc/prometheus/alertmanager.yml";
 const DEBIAN_FLAGS: &str = "works without flags. Here they have to be given: --config.file=/etc/prometheus/alertmanager.yml \
@@ -203,6 +206,10 @@ impl Report {
             self.add(Severity::Note, "warning", warning.clone());
         }
         self.sections(config, options);
+        let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
+        if loaded.original.contains("tls_config") || options.web.config_file.is_some() || has_cluster_tls {
+            self.add(Severity::Note, "TLS", TLS_PEERS);
+        }
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
     }
 

@@ -45,6 +45,8 @@ agree("web certificate with a P-521 key", web="tls_server_config: {cert_file: p5
 agree("web max_version TLS11", web="tls_server_config: {cert_file: p256.crt, key_file: p256.key, min_version: TLS10, max_version: TLS11}")
 agree("receiver with max_version TLS11", receiver="    http_config: {tls_config: {max_version: TLS11}}")
 agree("web configuration that is not YAML", web="junk: [")
+warned = ctl("migrate", *agree("receiver with its own CA", receiver=f"    http_config: {{tls_config: {{ca_file: {ROOT}/p256.crt}}}}").command()[1:])
+check("note  TLS:" in warned.stdout, "  and says which TLS peers are refused")
 agree("missing --cluster.tls-config", f"--cluster.listen-address=127.0.0.1:{free_port()}", f"--cluster.tls-config={ROOT}/missing.yml")
 agree("external URL without a scheme", "--web.external-url=alerts.example")
 agree("storage path that is a file", storage=f"{ROOT}/p256.crt")
