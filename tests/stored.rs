@@ -1,7 +1,7 @@
 //! What earlier releases stored opens whole. Each directory in `tests/stored` was left by a server that was killed after
 //! it had notified of an alert that fires and of one that was over by then, while its receiver refused a third one, and
 //! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered;
-//! `format-2` also has the zones of its alerts' times.
+//! `format-2` also has the zones of its alerts' times; `format-3` is of a cluster's node, with its peer's address.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -9,6 +9,7 @@ use carillon::{
     alert::{Labels, Zone, Zones},
     app::{self, Machine},
     clock::{Clock, Time},
+    coordination::recall_addresses,
     nflog::{AlertHash, History, LastStatus, Nflog},
     server_flags::Options,
     silence::Silences,
@@ -22,6 +23,7 @@ struct Opened {
     nflog: Arc<Nflog>,
     alerts: Vec<String>,
     zones: Vec<Zones>,
+    peers: Vec<String>,
 }
 
 fn open(recorded: &str, at: i64) -> Opened {
@@ -32,12 +34,14 @@ fn open(recorded: &str, at: i64) -> Opened {
     }
     let clock = Clock::simulated(Time::from_timestamp(at, 0).unwrap());
     let options = Options { storage_path: home.path().into(), ..Options::of_line("").unwrap() };
-    let app::State { silences, nflog, alerts, .. } =
-        app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap().state;
+    let opened = app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap();
+    let found = recall_addresses(&**opened.store.disk());
+    let peers = found.iter().map(|found| format!("{} {} {}", found.name, found.host, found.address)).collect();
+    let app::State { silences, nflog, alerts, .. } = opened.state;
     let zones = alerts.snapshot().iter().map(|entry| entry.alert().zones).collect();
     let mut alerts: Vec<String> = alerts.snapshot().iter().map(|entry| entry.alert().name().to_owned()).collect();
     alerts.sort_unstable();
-    Opened { _home: home, silences, nflog, alerts, zones }
+    Opened { _home: home, silences, nflog, alerts, zones, peers }
 }
 
 impl Opened {
@@ -50,11 +54,16 @@ impl Opened {
 
 #[tokio::test(start_paused = true)]
 async fn what_earlier_releases_stored_opens_whole() {
-    for (recorded, at, zone) in
-        [("format-1", 1_797_790_000, 0), ("missed", 1_797_790_000, 0), ("format-2", 1_798_272_300, 330)]
-    {
+    for (recorded, at, zone) in [
+        ("format-1", 1_797_790_000, 0),
+        ("missed", 1_797_790_000, 0),
+        ("format-2", 1_798_272_300, 330),
+        ("format-3", 1_798_290_800, 330),
+    ] {
         let opened = open(recorded, at);
         assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
+        let peer = (recorded == "format-3").then_some("peer localhost 127.0.0.1:29094");
+        assert_eq!(opened.peers, Vec::from_iter(peer), "{recorded}");
         let silences = opened.silences.query(&carillon::silence::Query::default());
         let (silence, _) = silences.first().unwrap_or_else(|| panic!("{recorded}: the silence is lost"));
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
