@@ -6,8 +6,7 @@
 mod support;
 
 use std::{
-    io::Read,
-    net::TcpStream,
+    io::{BufRead, BufReader, Read},
     path::Path,
     process::{Command, Stdio},
     sync::Arc,
@@ -16,7 +15,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use support::{Server, cluster, dir_with, hook::Hook, http, pass, wait_for};
+use support::{Server, dir_with, hook::Hook, http, pass, wait_for};
 
 const NO_INTEGRATION: &str = "{route: {receiver: r, group_wait: 1h}, receivers: [{name: r}]}";
 
@@ -102,16 +101,16 @@ fn an_unread_log_does_not_block_the_server() {
     const PIPE_BYTES: usize = 56 << 10;
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
-    let address = format!("127.0.0.1:{}", cluster::free_ports(1)[0]);
     let mut server = Command::new(env!("CARGO_BIN_EXE_carillon"))
         .arg(format!("--config.file={}", dir.path().join("alertmanager.yml").display()))
         .arg(format!("--storage.path={}", dir.path().join("data").display()))
-        .arg(format!("--web.listen-address={address}"))
-        .args(["--cluster.listen-address=", "--log.level=debug"])
+        .args(["--web.listen-address=127.0.0.1:0", "--cluster.listen-address=", "--log.level=debug"])
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    wait_for("it serves", Duration::from_secs(30), || TcpStream::connect(&address).ok());
+    let mut pipe = BufReader::new(server.stderr.take().unwrap());
+    let listening = |line: String| Some(line.split_once("msg=\"Listening on\" address=")?.1.to_owned());
+    let address = (&mut pipe).lines().map(Result::unwrap).find_map(listening).unwrap();
     let alerts: Vec<Value> = (0..ALERTS).map(|n| json!({"labels": {"alertname": format!("A{n}")}})).collect();
     let posted = http::request(&address, "POST", "/api/v2/alerts", Some(&json!(alerts).to_string())).unwrap();
     assert_eq!(posted.status, 200);
@@ -120,7 +119,7 @@ fn an_unread_log_does_not_block_the_server() {
     let quickest = (0..20).map(|_| probe(&address)).min().unwrap();
     server.kill().unwrap();
     let mut log = Vec::new();
-    server.stderr.take().unwrap().read_to_end(&mut log).unwrap();
+    pipe.read_to_end(&mut log).unwrap();
     server.wait().unwrap();
     assert!(log.len() >= PIPE_BYTES, "the pipe was not full: {} bytes", log.len());
     assert!(quickest < Duration::from_millis(100), "{quickest:?}");
