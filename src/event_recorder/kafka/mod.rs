@@ -1,6 +1,6 @@
 //! The Kafka output. All records have the host name as their key, so they go to one partition.
 //!
-//! One task asks a configured broker for that partition's leader, connects to it, and sends one batch at a time, which
+//! One task asks a broker for that partition's leader, connects to it, and sends one batch at a time, which
 //! keeps the order. After an error it starts over with the same batch, so a lost response causes duplicates.
 
 mod connection;
@@ -16,7 +16,7 @@ use prometheus::IntCounterVec;
 use tokio::{
     sync::{Semaphore, mpsc},
     task::JoinSet,
-    time::{Instant, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 
 use self::{
@@ -43,11 +43,19 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// The leader is looked up again after this time: partitions may have been added, and firewalls drop idle connections.
 const LEADER_AGE_MAX: Duration = Duration::from_secs(180);
+/// Brokers that are remembered beside the configured ones.
+const LEARNED_MAX: usize = 100;
+/// The longest wait that a broker can demand.
+const THROTTLE_MAX: Duration = Duration::from_mins(5);
 
 struct Producer {
     label: String,
-    /// The first one is asked for metadata; it moves to the end if that fails.
+    configured: Vec<HostPort>,
+    /// These, and those that the latest metadata names. The first is asked for metadata. It moves to the end after any
+    /// failure, since its metadata may be stale.
     brokers: Vec<HostPort>,
+    /// A broker with a quota reads nothing until then (KIP-219).
+    throttled_until: Instant,
     connector: Connector,
     topic: String,
     key: Bytes,
@@ -88,9 +96,12 @@ pub fn start(
         client_config(tls).map_err(OutputError::KafkaTls)?;
     }
     let brokers: Result<_, _> = config.brokers.iter().map(|broker| address(broker)).collect();
+    let brokers: Vec<HostPort> = brokers.map_err(OutputError::KafkaBroker)?;
     let producer = Producer {
         label: label.to_owned(),
-        brokers: brokers.map_err(OutputError::KafkaBroker)?,
+        configured: brokers.clone(),
+        brokers,
+        throttled_until: clock.monotonic(),
         connector: Connector {
             dialer: Dialer::new(clock.clone()),
             tls: config.tls.clone(),
@@ -168,6 +179,7 @@ impl Producer {
                 Err(error) if !error.is_final() => self.report(&error, 0),
                 result => return result,
             }
+            self.brokers.rotate_left(1);
             sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF_MAX);
         }
@@ -175,29 +187,46 @@ impl Producer {
 
     /// One attempt. The connection is kept only if it succeeds.
     async fn produce(&mut self, batch: &[u8]) -> Result<(), Error> {
+        if self.clock.monotonic() < self.throttled_until {
+            sleep_until(self.throttled_until).await;
+        }
         let now = self.clock.monotonic();
         self.leader.take_if(|leader| now >= leader.valid_until || !leader.connection.is_idle());
         let mut leader = match self.leader.take() {
             Some(leader) => leader,
-            None => self.connect_to_leader().await.inspect_err(|_| self.brokers.rotate_left(1))?,
+            None => self.connect_to_leader().await?,
         };
         leader.connection.send(&Request::produce(&self.topic, leader.partition, self.acks, batch)).await?;
         if self.acks != Acks::None {
-            wire::read_produced(&leader.connection.receive().await?)?;
+            let (code, throttle) = wire::read_produced(&leader.connection.receive().await?)?;
+            self.throttled_until = self.clock.monotonic() + throttle.min(THROTTLE_MAX);
+            Error::check(code)?;
         }
         self.leader = Some(leader);
         Ok(())
     }
 
-    async fn connect_to_leader(&self) -> Result<Leader, Error> {
-        let broker = self.brokers.first().ok_or(Error::NO_LEADER)?;
-        let mut connection = self.connector.connect(broker).await?;
+    async fn connect_to_leader(&mut self) -> Result<Leader, Error> {
+        let broker = self.brokers.first().ok_or(Error::NO_LEADER)?.clone();
+        let mut connection = self.connector.connect(&broker).await?;
         connection.send(&Request::metadata(&self.topic)).await?;
-        let (partition, leader) = wire::read_leader(&connection.receive().await?, &self.key)?;
-        if leader != *broker {
+        let metadata = connection.receive().await?;
+        self.learn(wire::read_brokers(&metadata)?);
+        let (partition, leader) = wire::read_leader(&metadata, &self.key)?;
+        if leader != broker {
             connection = self.connector.connect(&leader).await?;
         }
         Ok(Leader { connection, partition, valid_until: self.clock.monotonic() + LEADER_AGE_MAX })
+    }
+
+    fn learn(&mut self, mut named: Vec<HostPort>) {
+        named.truncate(LEARNED_MAX);
+        // A broker that is starting names nobody.
+        if !named.is_empty() {
+            self.brokers.retain(|broker| self.configured.contains(broker) || named.contains(broker));
+        }
+        named.retain(|broker| !self.brokers.contains(broker));
+        self.brokers.append(&mut named);
     }
 
     fn report(&self, error: &Error, dropped: usize) {

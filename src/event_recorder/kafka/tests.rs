@@ -85,12 +85,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
     async fn answer_batch(&mut self, acks: i16, events: &str, error: i16) {
         self.expect_batch(acks, events).await;
-        let mut body = b"\0\0\0\x01\0\x01t\0\0\0\x01".to_vec();
-        body.put_i32(wire::key_hash(b"host") % 5);
-        body.put_i16(error);
-        body.put_bytes(0, 28);
-        self.respond(&body).await;
+        self.respond(&produced(error, 0)).await;
     }
+}
+
+fn produced(error: i16, throttle_ms: i32) -> Vec<u8> {
+    let mut body = b"\0\0\0\x01\0\x01t\0\0\0\x01".to_vec();
+    body.put_i32(wire::key_hash(b"host") % 5);
+    body.put_i16(error);
+    body.put_bytes(0, 24);
+    body.put_i32(throttle_ms);
+    body
 }
 
 /// Five partitions in reverse order, all led by broker 7 at this port.
@@ -142,12 +147,39 @@ async fn a_batch_passes_a_broken_broker_and_follows_the_leader() {
     client.stream.write_all(b"HTTP/1.1 400 Bad Request\r\n").await.unwrap();
     old.accept_as_leader().await.answer_batch(-1, "ab", 6).await;
     workers.queue.try_send("c".into()).unwrap();
-    old.accept().await.answer_metadata(&new).await;
+    // Its metadata was stale, so another broker is asked.
+    broken.accept().await.answer_metadata(&new).await;
     let mut client = new.accept().await;
     client.answer_batch(-1, "ab", 0).await;
     client.answer_batch(-1, "c", 0).await;
     finish(workers).await;
     assert_eq!(["unknown", "broker"].map(|kind| errors.with_label_values(&["k", kind]).get()), [1, 1]);
+}
+
+#[tokio::test]
+async fn a_broker_that_the_metadata_named_is_asked_when_the_configured_one_is_gone() {
+    let (seed, leader) = (Broker::start().await, Broker::start().await);
+    let (workers, _) = producer(&[&seed], "leader", None, "a");
+    seed.accept().await.answer_metadata(&leader).await;
+    leader.accept().await.answer_batch(1, "a", 0).await;
+    drop(seed);
+    workers.queue.try_send("b".into()).unwrap();
+    leader.accept_as_leader().await.answer_batch(1, "b", 0).await;
+    finish(workers).await;
+}
+
+#[tokio::test]
+async fn nothing_is_sent_while_the_broker_throttles() {
+    let broker = Broker::start().await;
+    let (workers, _) = producer(&[&broker], "leader", None, "a");
+    let mut client = broker.accept_as_leader().await;
+    client.expect_batch(1, "a").await;
+    let began = Clock::system().monotonic();
+    client.respond(&produced(0, 300)).await;
+    workers.queue.try_send("b".into()).unwrap();
+    client.answer_batch(1, "b", 0).await;
+    assert!(Clock::system().monotonic() - began >= Duration::from_millis(300));
+    finish(workers).await;
 }
 
 #[tokio::test]

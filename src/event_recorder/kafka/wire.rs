@@ -3,7 +3,10 @@
 //! Brokers since Kafka 2.1 accept these versions, so none are negotiated. Callers keep strings below
 //! [`STRING_BYTES_MAX`] and batches far below 2 GiB, so the casts of lengths lose nothing.
 
-use std::io::{self, Write as _};
+use std::{
+    io::{self, Write as _},
+    time::Duration,
+};
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use prost::encoding::encode_varint;
@@ -76,14 +79,23 @@ impl Request {
     }
 }
 
+/// Reads a Metadata response: the addresses of the cluster's brokers.
+pub fn read_brokers(mut body: &[u8]) -> Result<Vec<HostPort>, Error> {
+    Ok(brokers(&mut body)?.into_iter().map(|(_, address)| address).collect())
+}
+
+fn brokers(body: &mut &[u8]) -> Result<Vec<(i32, HostPort)>, Error> {
+    body.try_get_i32()?; // throttle time: in this version the broker has waited already
+    array(body, |body| {
+        let (id, host, port, _rack) = (body.try_get_i32()?, string(body)?, body.try_get_i32()?, string(body)?);
+        Ok((id, HostPort { host, port: u16::try_from(port).map_err(|_| Error::Malformed)? }))
+    })
+}
+
 /// Reads a Metadata response: the partition for `key`, and the address of its leader.
 pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error> {
     let body = &mut body;
-    body.try_get_i32()?; // throttle time
-    let brokers = array(body, |body| {
-        let (id, host, port, _rack) = (body.try_get_i32()?, string(body)?, body.try_get_i32()?, string(body)?);
-        Ok((id, HostPort { host, port: u16::try_from(port).map_err(|_| Error::Malformed)? }))
-    })?;
+    let brokers = brokers(body)?;
     let (_cluster, _controller, _topics) = (string(body)?, body.try_get_i32()?, body.try_get_i32()?);
     Error::check(body.try_get_i16()?)?;
     let (_topic, _is_internal) = (string(body)?, body.try_get_u8()?);
@@ -100,11 +112,12 @@ pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error
     Ok((partition, address))
 }
 
-/// Reads a Produce response for one partition.
-pub fn read_produced(mut body: &[u8]) -> Result<(), Error> {
+/// Reads a Produce response for one partition: its error code, and how long to wait before the next request.
+pub fn read_produced(mut body: &[u8]) -> Result<(i16, Duration), Error> {
     let (_topics, _topic) = (body.try_get_i32()?, string(&mut body)?);
-    let (_partitions, _partition) = (body.try_get_i32()?, body.try_get_i32()?);
-    Error::check(body.try_get_i16()?)
+    let (_partitions, _partition, code) = (body.try_get_i32()?, body.try_get_i32()?, body.try_get_i16()?);
+    let (_offset, _appended_at, _first_offset) = (body.try_get_i64()?, body.try_get_i64()?, body.try_get_i64()?);
+    Ok((code, Duration::from_millis(body.try_get_i32()?.try_into().unwrap_or(0))))
 }
 
 /// A batch of records that share their key and time. `values` must not be empty.
