@@ -11,7 +11,7 @@ use super::{
 use crate::{
     alert::{
         Labels,
-        matcher::{Matcher, ParseMode, parse_matcher},
+        matcher::{Matcher, ParseMode, parse_matcher, parse_matchers},
         re2::Anchored,
     },
     config::Receiver,
@@ -137,7 +137,14 @@ impl WantedReceivers {
 
 /// The matchers in the parameters called `name`, or the error of the first invalid one.
 pub(super) fn matchers(query: &Query<'_>, name: &str, mode: ParseMode) -> Result<Vec<Matcher>, String> {
-    query.all(name).map(|text| parse_matcher(mode, text).map_err(|error| error.to_string())).collect()
+    let mut all = Vec::new();
+    for text in query.all(name) {
+        // Clients written for API v1 send a list in braces.
+        let is_list = text.starts_with('{') && text.ends_with('}');
+        let parsed = if is_list { parse_matchers(mode, text) } else { parse_matcher(mode, text).map(|one| vec![one]) };
+        all.extend(parsed.map_err(|error| error.to_string())?);
+    }
+    Ok(all)
 }
 
 /// An invalid parameter; the text is the response.

@@ -1,8 +1,8 @@
 //! The cluster's metrics, with Alertmanager's names (docs/alertmanager/metrics.md).
 
 use prometheus::{
-    Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
-    core::Collector,
+    Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
+    Registry, core::Collector,
 };
 
 /// Registered only when clustering is enabled.
@@ -57,6 +57,9 @@ pub struct ClusterMetrics {
     /// Labels `peer`, `protocol`.
     pub peer_reachable: IntGaugeVec,
     pub peer_lag: IntGaugeVec,
+    pub peer_clock_offset_seconds: GaugeVec,
+    pub clock_correction_seconds: Gauge,
+    /// These two were released before those in seconds.
     pub peer_clock_offset_milliseconds: IntGaugeVec,
     pub clock_correction_milliseconds: IntGauge,
     pub alertmanagers: IntGauge,
@@ -284,6 +287,14 @@ impl ClusterMetrics {
                 &["peer"],
                 "Deltas that a peer has not acknowledged.",
             ),
+            peer_clock_offset_seconds: m.add(GaugeVec::new(
+                Opts::new("alertmanager_cluster_peer_clock_offset_seconds", "A peer's clock minus this node's."),
+                &["peer"],
+            )),
+            clock_correction_seconds: m.add(Gauge::new(
+                "alertmanager_cluster_clock_correction_seconds",
+                "Offset from this node's clock to the members' median.",
+            )),
             peer_clock_offset_milliseconds: m.gauges(
                 "cluster_peer_clock_offset_milliseconds",
                 &["peer"],

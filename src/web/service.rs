@@ -1,11 +1,12 @@
 //! Handles one request: checks rate, login, concurrency and time, and passes it to the API, the web interface or one of
 //! the server's own pages. It knows nothing of sockets.
 
-use std::{path::PathBuf, pin::pin, sync::Arc, time::Duration};
+use std::{collections::HashMap, path::PathBuf, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use hyper::body::Body as HttpBody;
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
     time::Instant,
@@ -28,6 +29,8 @@ use crate::{
     web_config::{Settings, WebFile, WebFileError},
 };
 
+const V1_LOG_INTERVAL: Duration = Duration::from_mins(1);
+
 /// Answers requests. Shared by all connections.
 pub(super) struct Service {
     api: Arc<Api>,
@@ -40,6 +43,8 @@ pub(super) struct Service {
     timeout: Option<Duration>,
     guard: Option<Guard>,
     reload: mpsc::Sender<ReloadRequest>,
+    /// By route, and whether it was a POST.
+    v1_logged_at: Mutex<HashMap<(&'static str, bool), Instant>>,
 }
 
 /// What the web configuration file demands of requests.
@@ -74,6 +79,7 @@ impl Service {
             clock,
             metrics,
             reload,
+            v1_logged_at: Mutex::default(),
         }
     }
 
@@ -266,13 +272,27 @@ impl Service {
                 answer
             }
             Page::Healthy | Page::Ready => pages::ok(method),
-            Page::V1Gone => pages::v1_gone(),
+            Page::V1Gone => {
+                self.log_v1(method, label);
+                pages::v1_gone()
+            }
             Page::Reload if cors::is_cross_origin(headers) => {
                 pages::error(StatusCode::FORBIDDEN, "Pages of other origins may not reload the configuration.")
             }
             Page::Reload => return None,
         };
         Some(self.observed_with_size(label, method, started, answer))
+    }
+
+    /// A sender that posts here loses all its alerts, and often does not say so.
+    fn log_v1(&self, method: &Method, label: &'static str) {
+        let (now, key) = (self.clock.monotonic(), (label, method == Method::POST));
+        let mut logged = self.v1_logged_at.lock();
+        if logged.get(&key).is_none_or(|at| now >= *at + V1_LOG_INTERVAL) {
+            logged.insert(key, now);
+            tracing::warn!(path = format!("/api/v1{label}"), %method,
+                "v1 API received a request on a removed endpoint: let the client use /api/v2");
+        }
     }
 
     /// Asks for a reload and waits for its result.

@@ -86,6 +86,7 @@ impl ViewPublisher {
         let down = everyone(view).filter(|member| !member.is_live()).count();
         m.failed_peers.set(number(down + never_reached));
         m.settled.set(i64::from(view.settled));
+        m.clock_correction_seconds.set(view.clock_correction().as_seconds_f64());
         m.clock_correction_milliseconds.set(view.clock_correction().num_milliseconds());
         let known: Vec<&str> = everyone(view).map(|member| member.name.as_str()).collect();
         for member in everyone(&self.view.load()).filter(|member| !known.contains(&member.name.as_str())) {
@@ -95,6 +96,7 @@ impl ViewPublisher {
             let _ = m.peer_lag.remove_label_values(&labels);
             let _ = m.pings_seconds.remove_label_values(&labels);
             let _ = m.alive_messages_total.remove_label_values(&labels);
+            let _ = m.peer_clock_offset_seconds.remove_label_values(&labels);
             let _ = m.peer_clock_offset_milliseconds.remove_label_values(&labels);
             for protocol in ["udp", "tcp"] {
                 let _ = m.peer_reachable.remove_label_values(&[&member.name, protocol]);
@@ -104,8 +106,9 @@ impl ViewPublisher {
             let labels = [member.name.as_str()];
             m.peer_up.with_label_values(&labels).set(i64::from(member.is_live()));
             m.peer_lag.with_label_values(&labels).set(number(member.lag));
-            let offset = member.clock_offset.map_or(0, |offset| offset.num_milliseconds());
-            m.peer_clock_offset_milliseconds.with_label_values(&labels).set(offset);
+            let offset = member.clock_offset.unwrap_or_default();
+            m.peer_clock_offset_seconds.with_label_values(&labels).set(offset.as_seconds_f64());
+            m.peer_clock_offset_milliseconds.with_label_values(&labels).set(offset.num_milliseconds());
             for (protocol, ok) in [("udp", member.udp), ("tcp", member.tcp)] {
                 m.peer_reachable.with_label_values(&[&member.name, protocol]).set(i64::from(ok == Some(true)));
             }

@@ -147,12 +147,12 @@ spec:
             description: It runs, but knows only what it found on its own disk.
 
         - alert: CarillonClockOff
-          expr: abs(alertmanager_cluster_clock_correction_milliseconds) > 2000
+          expr: abs(alertmanager_cluster_clock_correction_seconds) > 2
           for: 5m
           labels: {severity: warning}
           annotations:
             summary: "The clock of {{ $labels.instance }} is off"
-            description: "By {{ $value }} ms against the median of the nodes. It works with the median; mend its time synchronisation."
+            description: "By {{ $value }} s against the median of the nodes. It works with the median; mend its time synchronisation."
 
         - alert: CarillonStrangers
           expr: sum by (job, instance, reason) (increase(alertmanager_cluster_strangers_total[15m])) > 10
