@@ -306,6 +306,8 @@ impl Batch {
             external_url: external_url.clone(),
             memory,
             log_count: seen.map_or(0, |entry| entry.log_count),
+            logged_at: seen.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
+            form: Default::default(),
             handed_over: HandedOver::default(),
             faults: Default::default(),
         }

@@ -209,6 +209,7 @@ fn panicked() -> Outcome {
         progress: Progress::Ambiguous,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     };
     Outcome::Failed(Failure { error, cut_off: None })
 }

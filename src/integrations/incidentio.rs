@@ -164,6 +164,10 @@ fn error_detail(response: &Response) -> String {
 }
 
 impl Notifier for IncidentIo {
+    fn has_forms(&self) -> bool {
+        false
+    }
+
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         Box::pin(self.send(notification))
     }

@@ -390,6 +390,8 @@ impl Jira {
     fn description(&self, render: &Render<'_>) -> Result<Option<String>, NotifyError> {
         let template = &self.config.description.0.template;
         let description = match self.is_version_3 {
+            // It has to be a JSON document.
+            true if render.replaces_texts() => return Ok(None),
             true => render.fewer("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
             false => render.fitted("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
         };

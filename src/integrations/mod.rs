@@ -6,6 +6,7 @@
 
 pub mod common;
 mod notification;
+mod plainer;
 mod registry;
 pub mod trial;
 
@@ -35,7 +36,7 @@ pub use chat::Pacers;
 use chat::{dingtalk, feishu, googlechat, matrix, wecom};
 pub use common::inherit::Shared;
 pub use notification::{
-    FailureReason, Faults, HandedOver, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
+    FailureReason, Faults, Form, HandedOver, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
     Progress, Reason, Receipt,
 };
 pub use registry::{GlobalKeys, IntegrationConfig, Settings};
@@ -136,5 +137,5 @@ pub enum BuildError {
 /// # Errors
 /// Certificates, keys or proxies that cannot be used.
 pub fn build(config: &IntegrationConfig, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-    config.settings.build(context)
+    Ok(plainer::around(config.settings.build(context)?, config.kind))
 }

@@ -90,7 +90,10 @@ impl MsTeams {
         http_status::check(&response, &[], self.sender.now())?;
         let body = String::from_utf8_lossy(&response.body);
         match FAILURES.iter().any(|words| body.to_lowercase().contains(&words.to_lowercase())) {
-            true => Err(NotifyError { retry: body.contains("429"), ..http_status::refused(&format!("Teams: {body}")) }),
+            true => {
+                let retry = body.contains("429");
+                Err(NotifyError { retry, may_be_content: !retry, ..http_status::refused(&format!("Teams: {body}")) })
+            }
             false => Ok(Receipt::default()),
         }
     }

@@ -14,6 +14,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::common::text::key_hash;
 use crate::{
     alert::{Alert, Fingerprint, Labels},
     clock::Time,
@@ -81,11 +82,25 @@ pub struct Notification {
     pub memory: Memory,
     /// How many notifications of the group this integration has delivered before.
     pub log_count: u64,
+    /// When the last of them was.
+    pub logged_at: Option<Time>,
+    pub form: Form,
     pub handed_over: HandedOver,
     pub faults: Faults,
 }
 
-/// Template errors for which a fallback text was sent. Clones share the list.
+/// How much of the configured texts a message has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Form {
+    #[default]
+    Configured,
+    /// Without markup or links: a line for each alert.
+    Plain,
+    /// One line that names the group.
+    Subject,
+}
+
+/// Why another text than the configured one was sent. Clones share the list.
 #[derive(Clone, Debug, Default)]
 pub struct Faults(Arc<Mutex<Vec<String>>>);
 
@@ -132,6 +147,23 @@ impl Notification {
             debug_assert!(known.is_none_or(|known| known == alert.fingerprint()), "each alert has its own");
             (known.unwrap_or_else(|| alert.fingerprint()), alert)
         })
+    }
+
+    /// For services that drop a message whose id they know: the same for all attempts on all nodes, and for nothing
+    /// else. `origin` tells the integration from others with the same destination.
+    ///
+    /// The count of the log tells a repeat from a retry, but begins again after a start with an empty directory. So the
+    /// time of the last notification is added, or for the first one the second in which the alerts were accepted. Nodes
+    /// may disagree about that second, which at worst costs a duplicate.
+    #[must_use]
+    pub fn id(&self, origin: &str) -> String {
+        let accepted = || self.alerts.iter().map(|alert| alert.accepted_at.timestamp()).min();
+        let since = self.logged_at.map(|at| at.timestamp_millis()).or_else(accepted).unwrap_or_default();
+        let mut key = format!("{origin}\n{}\n{}\n{} {since}", self.receiver, self.group_key, self.log_count);
+        for (fingerprint, alert) in self.fingerprinted() {
+            key += &format!("\n{fingerprint} {} {}", alert.period, alert.resolved_at(self.now));
+        }
+        key_hash(&key)
     }
 
     /// Whether anything fires.
@@ -243,6 +275,8 @@ pub struct NotifyError {
     /// Counts as a failed notification although it is retried. Alertmanager gives up here, and alerts on that metric
     /// have to fire as they do with Alertmanager.
     pub counts_at_once: bool,
+    /// The receiver may have refused the text, so that a plainer [`Form`] could get through.
+    pub may_be_content: bool,
 }
 
 pub type NotifyFuture<'a> = Pin<Box<dyn Future<Output = Result<Receipt, NotifyError>> + Send + 'a>>;
@@ -253,6 +287,11 @@ pub type NotifyFuture<'a> = Pin<Box<dyn Future<Output = Result<Receipt, NotifyEr
 /// configured `timeout` it applies itself. Dropping the future abandons the attempt.
 pub trait Notifier: Send + Sync {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a>;
+
+    /// Whether its messages are for people, and follow [`Notification::form`].
+    fn has_forms(&self) -> bool {
+        true
+    }
 
     /// Whether it limits its own rate. The pipeline then calls [`Notifier::admit`] before each attempt.
     fn is_paced(&self) -> bool {

@@ -61,6 +61,8 @@ const SHORT_RUNES_MAX: usize = 3_000;
 /// Errors that are retried.
 const TRANSIENT: [&str; 6] =
     ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable", "request_timeout"];
+/// Errors that the text may have caused, beside [`TOO_LONG`].
+const BAD_CONTENT: [&str; 2] = ["invalid_arguments", "no_text"];
 /// Errors which mean that the message is too long.
 const TOO_LONG: [&str; 3] = ["msg_too_long", "invalid_attachments", "msg_blocks_too_long"];
 
@@ -460,7 +462,8 @@ impl Slack {
                     return Err(Refusal::Lost(error));
                 }
                 let retry = TRANSIENT.contains(&reply.error.as_str());
-                Err(Refusal::Final(NotifyError { retry, ..error }))
+                let may_be_content = BAD_CONTENT.iter().chain(&TOO_LONG).any(|code| *code == reply.error);
+                Err(Refusal::Final(NotifyError { retry, may_be_content, ..error }))
             }
         }
     }

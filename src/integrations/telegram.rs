@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use http::{HeaderValue, header::USER_AGENT};
-use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::{
-    BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt,
-    Settings, Shared,
+    BuildContext, BuildError, FailureReason, Form, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
+    Receipt, Settings, Shared,
     common::{
         http_status,
         inherit::{inherit_secret, inherit_url},
@@ -37,8 +36,6 @@ use crate::{
 
 const TEXT_RUNES_MAX: usize = 4096;
 const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
-/// Telegram's error for invalid markup, such as a `_` from a label.
-const BAD_MARKUP: &str = "can't parse entities";
 
 structure! {
     /// One entry of `telegram_configs`.
@@ -108,13 +105,9 @@ impl Settings for TelegramConfig {
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let sender = Sender::new("telegram", self.http_config.as_deref(), context)?
             .with_timeout(self.timeout())
-            .escaping_markup();
-        Ok(Box::new(Telegram {
-            sender,
-            config: self.clone(),
-            api_url: HttpUrl::text(self.api_url.as_ref()),
-            unreadable: Mutex::default(),
-        }))
+            .escaping_markup()
+            .with_plain_mode();
+        Ok(Box::new(Telegram { sender, config: self.clone(), api_url: HttpUrl::text(self.api_url.as_ref()) }))
     }
 }
 
@@ -123,8 +116,6 @@ struct Telegram {
     sender: Sender,
     config: TelegramConfig,
     api_url: String,
-    /// The last text whose markup Telegram could not read.
-    unreadable: Mutex<String>,
 }
 
 /// The response body of the bot API.
@@ -146,7 +137,7 @@ struct ReplyParameters {
     migrate_to_chat_id: Option<i64>,
 }
 
-/// Changed for a second request if the chat has moved or the markup is rejected.
+/// Changed for a second request if the chat has moved.
 struct Message {
     chat_id: i64,
     parse_mode: String,
@@ -162,11 +153,15 @@ struct Refusal {
 impl Telegram {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        self.post(&mut render).await.map_err(|error| render.hide(error))
+        self.post(&mut render, notification.form).await.map_err(|error| render.hide(error))
     }
 
-    async fn post(&self, render: &mut Render<'_>) -> Result<Receipt, NotifyError> {
-        let text = self.text(render)?;
+    async fn post(&self, render: &mut Render<'_>, form: Form) -> Result<Receipt, NotifyError> {
+        let (text, parse_mode) = match (form, self.config.parse_mode.as_str()) {
+            (Form::Configured, mode) => (self.text(render)?, mode.to_owned()),
+            (_, "HTML") => (without_markup(&self.text(render)?), String::new()),
+            _ => (self.text(render)?, String::new()),
+        };
         let token = render
             .plain_secret("bot_token_file", &self.config.bot_token.source(&self.config.bot_token_file))
             .await
@@ -175,7 +170,6 @@ impl Telegram {
             render.add_secrets([key.to_owned()]);
         }
         let url = format!("{}/bot{token}/sendMessage", self.api_url.trim_end_matches('/'));
-        let parse_mode = self.config.parse_mode.clone();
         let mut message = Message { chat_id: self.chat().await?, parse_mode, text };
         let mut moved = false;
         loop {
@@ -190,24 +184,9 @@ impl Telegram {
                     tracing::warn!(integration = "telegram", chat_id, "the group has a new id: set chat_id to it");
                     (message.chat_id, moved) = (chat_id, true);
                 }
-                None if error.message.contains(BAD_MARKUP) && self.is_refused_again(&message) => {
-                    tracing::warn!(integration = "telegram", err = %error, "Telegram cannot read the markup: plain text is sent");
-                    if message.parse_mode == "HTML" {
-                        message.text = without_markup(&message.text);
-                    }
-                    message.parse_mode.clear();
-                }
                 None => return Err(error),
             }
         }
-    }
-
-    /// The markup is dropped only when the same text is rejected twice.
-    fn is_refused_again(&self, message: &Message) -> bool {
-        let mut unreadable = self.unreadable.lock();
-        let is_known = *unreadable == message.text;
-        unreadable.clone_from(&message.text);
-        is_known && !message.parse_mode.is_empty()
     }
 
     fn text(&self, render: &Render<'_>) -> Result<String, NotifyError> {
@@ -267,6 +246,7 @@ impl Telegram {
         let error = NotifyError {
             reason: FailureReason::from_status(code),
             retry_after: Some(wait).filter(|wait| !wait.is_zero()),
+            may_be_content: code == 400 && !reply.description.contains("not found"),
             ..retryable(refused)
         };
         Err(Refusal { error, moved_to: parameters.migrate_to_chat_id })

@@ -53,6 +53,8 @@ impl Trial<'_> {
             external_url: self.external_url,
             memory: Default::default(),
             log_count: 0,
+            logged_at: None,
+            form: Default::default(),
             handed_over: Default::default(),
             faults: Default::default(),
         }

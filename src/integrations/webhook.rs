@@ -109,6 +109,10 @@ impl Webhook {
 }
 
 impl Notifier for Webhook {
+    fn has_forms(&self) -> bool {
+        false
+    }
+
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         Box::pin(self.send(notification))
     }
@@ -162,6 +166,8 @@ mod tests {
             external_url: "http://am".into(),
             memory: Default::default(),
             log_count: 0,
+            logged_at: None,
+            form: Default::default(),
             handed_over: Default::default(),
             faults: Default::default(),
         }

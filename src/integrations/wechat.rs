@@ -13,6 +13,7 @@ use url::form_urlencoded::Serializer;
 use super::{
     BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress,
     Receipt, Settings, Shared,
+    chat::wecom,
     common::{
         http_status,
         inherit::{inherit_base, inherit_secret, inherit_text},
@@ -45,8 +46,9 @@ const TOKEN_INVALID: i64 = 40014;
 const TOKEN_EXPIRED: i64 = 42001;
 /// "Busy, try again".
 const BUSY: i64 = -1;
-/// Too many calls in a minute, or at once.
-const RATE_LIMITED: [i64; 2] = [45009, 45033];
+const WRONG_SECRET: i64 = 40001;
+/// Illegal characters, an invalid parameter, an empty text, and one that is too long.
+const BAD_CONTENT: [i64; 4] = [40033, 40058, 44004, 45002];
 
 structure! {
     /// One entry of `wechat_configs`.
@@ -179,18 +181,10 @@ impl WeChat {
                 if token_is_bad {
                     self.forget(&token).await;
                 }
-                Err(NotifyError {
-                    message: reply.errmsg,
-                    // A new token that is said to be invalid will not become valid by asking again.
-                    retry: code == TOKEN_EXPIRED
-                        || (token_is_bad && !is_new)
-                        || code == BUSY
-                        || RATE_LIMITED.contains(&code),
-                    reason: FailureReason::Other,
-                    progress: Progress::Refused,
-                    retry_after: None,
-                    counts_at_once: false,
-                })
+                let error = refusal(&reply);
+                // A new token that is said to be invalid will not become valid by asking again.
+                let retry = error.retry || code == TOKEN_EXPIRED || (token_is_bad && !is_new);
+                Err(NotifyError { retry, may_be_content: BAD_CONTENT.contains(&code), ..error })
             }
         }
     }
@@ -228,11 +222,10 @@ impl WeChat {
                 response.status
             ))
         })?;
-        if reply.errcode == BUSY {
-            return Err(NotifyError { retry: true, ..http_status::unsendable(format!("gettoken: {}", reply.errmsg)) });
-        }
         if reply.access_token.is_empty() {
-            return Err(http_status::unsendable(format!("invalid APISecret for CorpID: {corporation}")));
+            let error = not_sent(refusal(&reply));
+            let what = if reply.errcode == WRONG_SECRET { "invalid APISecret" } else { "no token" };
+            return Err(NotifyError { message: format!("{what} for CorpID: {corporation}: {error}"), ..error });
         }
         Ok(reply.access_token)
     }
@@ -271,10 +264,21 @@ impl WeChat {
                 progress: Progress::Refused,
                 retry_after: http_status::retry_after(response, self.sender.now()),
                 counts_at_once: false,
+                may_be_content: false,
             });
         }
         serde_json::from_slice(&response.body)
             .map_err(|error| http_status::unreadable(&format!("could not read the answer: {error}")))
+    }
+}
+
+fn refusal(reply: &Reply) -> NotifyError {
+    let (code, wait) = (reply.errcode, wecom::rate_limit(reply.errcode));
+    NotifyError {
+        retry: code == BUSY || wait.is_some(),
+        reason: if wait.is_some() { FailureReason::RateLimited } else { FailureReason::Other },
+        retry_after: wait,
+        ..http_status::refused(&format!("{} (error code {code})", reply.errmsg))
     }
 }
 

@@ -163,6 +163,7 @@ pub fn cut_off(limit: Duration) -> NotifyError {
         progress: Progress::Ambiguous,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 
@@ -178,6 +179,7 @@ mod tests {
             progress: Progress::Refused,
             retry_after: retry_after.map(Duration::from_secs),
             counts_at_once: false,
+            may_be_content: false,
         }
     }
 

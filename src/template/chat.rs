@@ -81,12 +81,35 @@ impl Markup {
         if self != Markup::Text && starts_block(line) {
             out.push(ZERO_WIDTH_SPACE);
         }
-        let (mut chars, mut before) = (line.chars().peekable(), '\n');
-        while let Some(c) = chars.next() {
-            self.push_escaped(&mut out, before, c, chars.peek().copied().unwrap_or('\n'));
+        let (mut chars, mut before, mut url_end) = (line.char_indices().peekable(), '\n', 0);
+        while let Some((at, c)) = chars.next() {
+            if at >= url_end {
+                url_end = at + url_length(&line[at..]);
+            }
+            let after = chars.peek().map_or('\n', |(_, after)| *after);
+            let push = if at < url_end { Self::push_in_url } else { Self::push_escaped };
+            push(self, &mut out, before, c, after);
             before = c;
         }
         out
+    }
+
+    /// An escape would become part of the link. A percent-encoded character is no markup, and leads to the same page.
+    fn push_in_url(self, out: &mut String, before: char, c: char, after: char) {
+        let is_in_word = before.is_ascii_alphanumeric() && after.is_ascii_alphanumeric();
+        let is_markup = match c {
+            '*' | '~' | '\\' => self != Markup::Text,
+            '_' => self != Markup::Text && !is_in_word,
+            '@' => !is_in_word,
+            ']' => after == '(',
+            _ => false,
+        };
+        if is_markup {
+            // Writing to a String does not fail.
+            let _ = write!(out, "%{:02X}", u32::from(c));
+        } else {
+            out.push(c);
+        }
     }
 
     fn push_escaped(self, out: &mut String, before: char, c: char, after: char) {
@@ -114,6 +137,16 @@ impl Markup {
             _ => out.push(c),
         }
     }
+}
+
+/// The bytes of the HTTP or HTTPS URL that `text` begins with; 0 if there is none.
+#[must_use]
+pub fn url_length(text: &str) -> usize {
+    if !text.starts_with("http://") && !text.starts_with("https://") {
+        return 0;
+    }
+    let is_end = |c: char| if c.is_ascii() { !c.is_ascii_graphic() || "<>`".contains(c) } else { !c.is_alphanumeric() };
+    text.find(is_end).unwrap_or(text.len())
 }
 
 /// Whether Markdown would read the line as a heading, quote, list, rule, table or link definition.
@@ -155,6 +188,23 @@ mod tests {
     }
 
     #[test]
+    fn a_url_in_a_text_leads_to_the_same_page() {
+        for url in [
+            "https://kibana.example.org/app/discover#/view/errors?_g=(a:!(x))&_a=logs-*",
+            "http://grafana/d/node_exporter?var-job=$__all&var-x=~y",
+            "https://user@wiki.example.org/@ops/磁盘_已满",
+            "http://[::1]:9090/graph?g0.expr=a[5m]",
+        ] {
+            for markup in MARKDOWN.into_iter().chain([Markup::Text]) {
+                let escaped = markup.escape(&format!("see {url} *now*"));
+                let sent = escaped.split(' ').nth(1).unwrap();
+                assert_eq!(percent_encoding::percent_decode_str(sent).decode_utf8().unwrap(), url, "{markup:?}");
+                assert!(markup == Markup::Text || !escaped.ends_with(" *now*"), "{escaped}");
+            }
+        }
+    }
+
+    #[test]
     fn a_url_cannot_end_its_link() {
         assert_eq!(Markup::WeCom.link("a", "http://h/?q=f(x) <@all>"), "[a](http://h/?q=f%28x%29%20%3C@all%3E)");
         assert_eq!(Markup::Matrix.link("a", "http://h/?a&\""), "<a href=\"http://h/?a&amp;%22\">a</a>");
@@ -165,7 +215,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_tag_link_or_heading_survives(text in r"[a<>\[\]()*~#\\ \n\r磁]{0,30}") {
+        fn no_tag_link_or_heading_survives(text in r"([a<>\[\]()*~#\\ \n\r磁]|http://){0,30}") {
             for markup in MARKDOWN {
                 let escaped = format!("\n{}", markup.escape(&text));
                 prop_assert!(!["<", "](", "**", "~~", "\n#", "\n>"].iter().any(|mark| escaped.contains(mark)), "{escaped}");

@@ -30,6 +30,8 @@ pub struct Data {
     pub common_annotations: Labels,
     pub route_labels: Labels,
     pub external_url: Arc<str>,
+    /// For DingTalk only: `.AtMobiles` of prometheus-webhook-dingtalk's templates.
+    pub at_mobiles: Option<Arc<[String]>>,
 }
 
 /// The input for [`Data`].
@@ -77,6 +79,7 @@ impl Data {
             route_labels: source.route_labels.clone(),
             external_url: Arc::clone(source.external_url),
             alerts: alert_list(alerts),
+            at_mobiles: None,
         }
     }
 
@@ -109,6 +112,7 @@ impl Data {
             common_annotations: data.common_annotations.into_labels(),
             route_labels: data.route_labels.into_labels(),
             external_url: data.external_url.into(),
+            at_mobiles: None,
             alerts: alert_list(data.alerts.unwrap_or_default().into_iter().map(JsonAlert::into_alert).collect()),
         })
     }
@@ -153,6 +157,7 @@ impl Default for Data {
             common_annotations: Labels::default(),
             route_labels: Labels::default(),
             external_url: none,
+            at_mobiles: None,
         }
     }
 }

@@ -38,6 +38,12 @@ pub fn member(value: &Value, name: &str) -> Member {
         return Member::Method(method);
     }
     match value {
+        Value::Data(data) if name == "AtMobiles" => data.at_mobiles.as_ref().map_or(Member::None, |numbers| {
+            Member::Field(Value::flat_list(
+                ListKind::Strings,
+                numbers.iter().map(|number| Value::text(number.as_str())).collect(),
+            ))
+        }),
         Value::Data(data) => field_of(data.fields(), name),
         Value::Alert(alert) => field_of(alert.fields(), name),
         Value::Pair(key, text) => match name {

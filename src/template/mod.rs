@@ -43,7 +43,7 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 use parking_lot::Mutex;
 
 pub(crate) use builtins::html_escaped;
-pub use chat::Markup;
+pub use chat::{Markup, url_length};
 pub use data::{Data, DataSource};
 
 use crate::{alert::Labels, clock::Clock};

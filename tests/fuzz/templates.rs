@@ -571,6 +571,8 @@ pub fn notification() -> Notification {
         external_url: Arc::from("http://am.example.org"),
         memory: BTreeMap::new(),
         log_count: 0,
+        logged_at: None,
+        form: Default::default(),
         handed_over: Default::default(),
         faults: Default::default(),
     }

@@ -81,6 +81,8 @@ fn notification(reason: Reason, alerts: Vec<Alert>) -> Notification {
         external_url: "http://am".into(),
         memory: Default::default(),
         log_count: 0,
+        logged_at: None,
+        form: Default::default(),
         handed_over: Default::default(),
         faults: Default::default(),
     }

@@ -20,6 +20,7 @@ mod msteamsv2;
 mod opsgenie;
 mod pagerduty;
 mod pushover;
+mod refused;
 mod restart;
 mod rocketchat;
 mod services;

@@ -76,8 +76,13 @@ async fn a_fifo_topic_knows_the_group_and_tells_its_messages_apart() {
     let first = id(&vendor);
     build(&list).notify(&firing()).await.unwrap();
     assert_eq!(id(&vendor), first, "another attempt is the same message");
-    build(&list).notify(&resolved()).await.unwrap();
-    assert_ne!(id(&vendor), first);
+    let (mut repeat, mut after_an_empty_start) = (firing(), firing());
+    repeat.log_count += 1;
+    after_an_empty_start.alerts[0].accepted_at += chrono::TimeDelta::seconds(9);
+    for other in [repeat, after_an_empty_start, resolved()] {
+        build(&list).notify(&other).await.unwrap();
+        assert_ne!(id(&vendor), first);
+    }
     assert_eq!(self::form(&vendor.last())["MessageGroupId"], form["MessageGroupId"]);
 }
 

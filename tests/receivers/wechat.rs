@@ -87,7 +87,10 @@ async fn a_token_that_is_no_good_any_more_is_replaced() {
         notifier.notify(&firing()).await.unwrap();
         vendor.answer_with(move |seen| if is_token(seen) { token() } else { said(code, "bad token") });
         let error = notifier.notify(&firing()).await.unwrap_err();
-        assert_eq!((error.retry, error.reason, error.message.as_str()), (true, FailureReason::Other, "bad token"));
+        assert_eq!(
+            (error.retry, error.reason, error.message),
+            (true, FailureReason::Other, format!("bad token (error code {code})"))
+        );
         vendor.answer_with(|seen| if is_token(seen) { token() } else { said(0, "ok") });
         notifier.notify(&firing()).await.unwrap();
         assert_eq!(tokens(&vendor), 2);

@@ -295,6 +295,7 @@ fn answer_of(end: End) -> Answer {
             progress,
             retry_after: None,
             counts_at_once: false,
+            may_be_content: false,
         })
     };
     match end {
@@ -307,6 +308,7 @@ fn answer_of(end: End) -> Answer {
             progress: Progress::Refused,
             retry_after: None,
             counts_at_once: false,
+            may_be_content: false,
         }),
         End::BadGateway => error("unexpected status code 502", FailureReason::ServerError, Progress::Refused),
         End::NotSent => error("connection refused", FailureReason::Other, Progress::NotSent),

@@ -82,6 +82,7 @@ impl Notifier for PagerClient {
                     progress: Progress::Refused,
                     retry_after: None,
                     counts_at_once: false,
+                    may_be_content: false,
                 });
             }
             self.pager.received.lock().unwrap().push(line);

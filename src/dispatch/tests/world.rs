@@ -187,6 +187,7 @@ fn refused(status: u16, retry_after: Option<Duration>) -> NotifyError {
         progress: Progress::Refused,
         retry_after,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 

@@ -8,7 +8,7 @@ use super::{Options, service::Service};
 use crate::{
     alert::Labels,
     integrations::{
-        Notification,
+        Form, Notification,
         common::{
             fallback::{self, Fallback},
             limit::{Limit, largest},
@@ -69,11 +69,6 @@ impl Part {
         Arc::new(Part { mentions: Mentions::default(), ..self.clone() })
     }
 
-    pub fn title_only(&self) -> Arc<Part> {
-        let text = "The chat refused the text of this notification.".to_owned();
-        Arc::new(Part { title: self.subject.clone(), text, ..self.clone() })
-    }
-
     /// The escaped title between `open` and `close`; empty without a title.
     pub fn heading(&self, markup: Markup, open: &str, close: &str) -> String {
         if self.title.is_empty() { String::new() } else { format!("{open}{}{close}", markup.escape(&self.title)) }
@@ -81,6 +76,10 @@ impl Part {
 }
 
 impl Mentions {
+    pub fn is_empty(&self) -> bool {
+        !self.all && self.users.is_empty() && self.mobiles.is_empty()
+    }
+
     /// The mentions of all parts.
     pub fn of(parts: &[Arc<Part>]) -> Self {
         let union = |ids: fn(&Mentions) -> &Vec<String>| {
@@ -111,11 +110,11 @@ impl<'a> Composer<'a> {
         Composer { service, options, templates, notification, data, data_without_mentions: OnceCell::new() }
     }
 
-    pub fn part(&self) -> Arc<Part> {
+    pub fn part(mut self) -> Arc<Part> {
         let title = one_line(&self.field("title", &self.options.keys.title));
         let origin = origin(self.options, self.notification);
         let mut part = Part {
-            id: notification_id(origin, self.notification),
+            id: self.notification.id(&origin.to_string()),
             origin,
             is_firing: self.notification.is_firing(),
             subject: if title.is_empty() { one_line(&fallback::subject(self.notification)) } else { title.clone() },
@@ -128,6 +127,7 @@ impl<'a> Composer<'a> {
             part.mentions.users = self.mentioned("mention_users", &self.options.keys.mention_users, &mut part);
             part.mentions.mobiles = self.mentioned("mention_mobiles", &self.options.mention_mobiles, &mut part);
         }
+        self.data.at_mobiles = (self.service.name() == "dingtalk").then(|| part.mentions.mobiles.as_slice().into());
         part.text = self.fitted_text(&mut part);
         // Chats refuse empty messages.
         if part.text.is_empty() {
@@ -157,7 +157,8 @@ impl<'a> Composer<'a> {
 
     /// The text for as many whole alerts as fit; if not even one does, its beginning.
     fn fitted_text(&self, part: &mut Part) -> String {
-        let alerts = self.notification.alerts.len();
+        // A plainer form counts the alerts that it leaves out by itself.
+        let alerts = if self.notification.form == Form::Configured { self.notification.alerts.len() } else { 1 };
         let max_alerts = usize::try_from(self.options.keys.max_alerts).ok().filter(|max| *max > 0);
         let most = alerts.min(max_alerts.unwrap_or(alerts)).min(ALERTS_MAX);
         let frame = part.clone();
@@ -183,13 +184,18 @@ impl<'a> Composer<'a> {
     /// The text for the first `count` alerts, firing ones first.
     fn text(&self, count: usize) -> String {
         let (markup, source) = (self.service.markup(), &self.options.text);
+        if let Some(plain) = Fallback::Alerts.in_form(self.notification) {
+            return markup.escape(&plain);
+        }
         let rendered = if self.templates.is_default(source) {
             self.templates.text(source, &self.data.with_first(count))
         } else if markup == Markup::Matrix {
             self.templates.html(source, &self.data.with_first(count))
         } else {
             let data = self.data_without_mentions.get_or_init(|| without_mentions(self.notification).template_data());
-            self.templates.text(source, &data.with_first(count))
+            let mut data = data.with_first(count);
+            data.at_mobiles.clone_from(&self.data.at_mobiles);
+            self.templates.text(source, &data)
         };
         rendered.unwrap_or_else(|error| markup.escape(&self.fallback("text", &error))).trim().to_owned()
     }
@@ -208,7 +214,11 @@ impl<'a> Composer<'a> {
     }
 
     fn field(&self, field: &str, source: &str) -> String {
-        self.templates.text(source, &self.data).unwrap_or_else(|error| self.fallback(field, &error))
+        let configured =
+            || self.templates.text(source, &self.data).unwrap_or_else(|error| self.fallback(field, &error));
+        // The configured title has the robot's keyword, if it needs one.
+        let is_replaced = self.notification.form == Form::Subject;
+        Fallback::of(field).in_form(self.notification).filter(|_| is_replaced).unwrap_or_else(configured)
     }
 
     fn fallback(&self, field: &str, error: &TemplateError) -> String {
@@ -243,15 +253,6 @@ pub(super) fn subject(parts: &[Arc<Part>]) -> String {
 /// Joins the texts that are not empty.
 pub(super) fn join(texts: impl IntoIterator<Item = String>, separator: &str) -> String {
     texts.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(separator)
-}
-
-/// The count of the log tells a repeat from a retry.
-fn notification_id(origin: u64, notification: &Notification) -> String {
-    let alerts = notification.fingerprinted().map(|(fingerprint, alert)| {
-        let (start, is_resolved) = (alert.starts_at.timestamp_millis(), alert.resolved_at(notification.now));
-        format!("{fingerprint} {} {start} {is_resolved}", alert.period)
-    });
-    key_hash(&format!("{origin} {} {}", notification.log_count, join(alerts, " ")))
 }
 
 fn one_line(text: &str) -> String {

@@ -8,7 +8,7 @@ use super::{
     ChatKeys, Options,
     compose::{Mentions, Part, join, subject},
     robot::{self, Cause},
-    service::{Destination, Remedy, Sending, Service, post},
+    service::{Destination, Sending, Service, post},
 };
 use crate::{
     integrations::{
@@ -96,7 +96,9 @@ impl DingTalk {
 
     fn section(&self, part: &Part) -> String {
         // A mention works only if the text has it too.
-        let mentions = part.mentions.tags(None, |id| format!("@{id}"));
+        let is_in_text = |tag: &String| part.text.split(|c: char| !c.is_ascii_graphic()).any(|word| word == tag);
+        let mentions =
+            part.mentions.tags(None, |id| Some(format!("@{id}")).filter(|tag| !is_in_text(tag)).unwrap_or_default());
         if self.is_text {
             return join([part.heading(Markup::Text, "", ""), part.text.clone(), mentions], "\n");
         }
@@ -147,11 +149,11 @@ fn cause(code: i64, message: &str) -> Cause {
     match code {
         -1 => Cause::Busy,
         130_101 | 410_100 => Cause::RateLimited(BLOCK),
+        660_026 => Cause::RateLimited(robot::MINUTE),
         310_000 if says(&["keyword", "关键词"]) => robot::NO_KEYWORD,
         310_000 if says(&["whitelist", "白名单"]) => robot::WRONG_IP,
         310_000 => robot::WRONG_SIGNATURE,
         300_005 | 400_013 | 400_101 | 400_102 | 400_106 => robot::WRONG_URL,
-        430_101..=430_104 => Cause::Content(Remedy::TitleOnly),
         _ => Cause::Other,
     }
 }

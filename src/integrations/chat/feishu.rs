@@ -8,7 +8,7 @@ use super::{
     ChatKeys, Options,
     compose::{Part, join, subject},
     robot::{self, Cause},
-    service::{Destination, Remedy, Sending, Service, post},
+    service::{Destination, Sending, Service, post},
 };
 use crate::{
     integrations::{
@@ -152,13 +152,13 @@ fn signature(timestamp_seconds: i64, secret: &str) -> String {
 
 fn cause(code: i64, message: &str) -> Cause {
     match code {
-        11_232 | 11_233 | 99_991_400 => Cause::RateLimited(RATE_LIMIT_PAUSE),
+        11_232 | 11_233 | 11_247 | 99_991_400 => Cause::RateLimited(RATE_LIMIT_PAUSE),
         9_499 if message.contains("too many request") => Cause::RateLimited(RATE_LIMIT_PAUSE),
         19_001 => robot::WRONG_URL,
         19_021 => robot::WRONG_SIGNATURE,
         19_022 => robot::WRONG_IP,
         19_024 => robot::NO_KEYWORD,
-        11_246 => Cause::Content(Remedy::NoMentions),
+        11_235 | 11_246 => Cause::MaybeMentions,
         _ => Cause::Other,
     }
 }

@@ -110,6 +110,10 @@ impl Service for Matrix {
         MESSAGES_PER_MINUTE
     }
 
+    fn has_own_limit(&self) -> bool {
+        true
+    }
+
     fn fits(&self, parts: &[Arc<Part>]) -> bool {
         content(parts).to_string().len() <= CONTENT_BYTES_MAX
     }

@@ -201,12 +201,13 @@ impl Chat {
         };
         let (parts, without) = match (remedy, parts) {
             (Some(Remedy::NewThread), _) => (parts.to_vec(), "thread"),
-            (Some(Remedy::NoMentions), [part]) => (vec![part.without_mentions()], "mentions"),
-            (Some(Remedy::TitleOnly), [part]) => (vec![part.title_only()], "text"),
+            (Some(Remedy::NoMentions), [part]) if !part.mentions.is_empty() => {
+                (vec![part.without_mentions()], "mentions")
+            }
             // One part may be the cause, and must not keep the others from being delivered.
             (_, [_, _, ..]) if error.reason == FailureReason::ClientError => {
                 pacer.split(parts);
-                return Err(NotifyError { retry: true, ..error });
+                return Err(NotifyError { retry: true, may_be_content: false, ..error });
             }
             _ => return Err(error),
         };

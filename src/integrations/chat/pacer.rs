@@ -42,6 +42,9 @@ const LAG_MAX: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = WINDOW;
 /// The longest pause that a service can ask for: DingTalk's block.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
+/// The longest interval that is learned from a server's waits, and how long it is kept after the last of them.
+const LEARNED_MAX: Duration = Duration::from_secs(30);
+const LEARNED_FOR: Duration = Duration::from_mins(30);
 /// Fewer than the attempts that one integration may run at once.
 const PARTS_MAX: usize = 50;
 /// Entries of [`State::halves`].
@@ -59,12 +62,16 @@ pub struct Pacers(Arc<Mutex<HashMap<String, Arc<Pacer>>>>);
 pub(super) struct Pacer {
     clock: Clock,
     messages_per_minute: u32,
+    has_own_limit: bool,
     state: Mutex<State>,
 }
 
 struct State {
     /// Between two requests of this node.
     interval: Duration,
+    /// The interval that the server has demanded, and until when it is followed.
+    learned: Option<(Duration, Instant)>,
+    accepted_at: Option<Instant>,
     next_request_at: Instant,
     next_round_at: Instant,
     /// Set when the service reports that its limit is exceeded.
@@ -108,17 +115,19 @@ impl Pacers {
         }
         let now = clock.monotonic();
         pacers.retain(|_, pacer| Arc::strong_count(pacer) > 1 || pacer.state.lock().next_request_at > now);
-        let pacer = Arc::new(Pacer::new(service.messages_per_minute(), clock));
+        let pacer = Arc::new(Pacer::new(service, clock));
         pacers.insert(address, Arc::clone(&pacer));
         pacer
     }
 }
 
 impl Pacer {
-    fn new(messages_per_minute: u32, clock: &Clock) -> Self {
-        let now = clock.monotonic();
+    fn new(service: &dyn Service, clock: &Clock) -> Self {
+        let (now, messages_per_minute) = (clock.monotonic(), service.messages_per_minute());
         let state = State {
             interval: interval(messages_per_minute, 1),
+            learned: None,
+            accepted_at: None,
             next_request_at: now,
             next_round_at: now,
             paused_until: now,
@@ -127,7 +136,12 @@ impl Pacer {
             halves: HashMap::new(),
             splits: 0,
         };
-        Pacer { clock: clock.clone(), messages_per_minute, state: Mutex::new(state) }
+        Pacer {
+            clock: clock.clone(),
+            messages_per_minute,
+            has_own_limit: service.has_own_limit(),
+            state: Mutex::new(state),
+        }
     }
 
     /// Fails with the moment to ask again, unless a round is open or can start. A retry starts one a little later than a
@@ -152,7 +166,9 @@ impl Pacer {
         part: impl FnOnce() -> Arc<Part>,
     ) -> Result<(), Instant> {
         let mut state = self.state.lock();
-        state.interval = interval(self.messages_per_minute, nodes);
+        state.learned.take_if(|(_, until)| *until <= self.clock.monotonic());
+        let learned = state.learned.map_or(Duration::ZERO, |(interval, _)| interval);
+        state.interval = interval(self.messages_per_minute, nodes).max(learned);
         let key = state.merge_key(destination, origin);
         if state.current_round(self.clock.monotonic())?.is_some_and(|round| round.key != key) {
             return Err(state.next_round_at);
@@ -231,11 +247,20 @@ impl Pacer {
         parts.sort_by(|a, b| (!a.is_firing, &a.title, &a.id).cmp(&(!b.is_firing, &b.title, &b.id)));
         self.check_not_paused()?;
         let sent = send(parts.clone()).await;
-        let mut state = self.state.lock();
+        let (mut state, now) = (self.state.lock(), self.clock.monotonic());
         match &sent {
-            Ok(_) => parts.iter().for_each(|part| _ = state.halves.remove(&part.origin)),
+            Ok(_) => {
+                state.accepted_at = Some(now);
+                parts.iter().for_each(|part| _ = state.halves.remove(&part.origin));
+            }
             Err(NotifyError { reason: FailureReason::RateLimited, retry_after: Some(pause), .. }) => {
-                state.pause(self.clock.monotonic() + PAUSE_MAX.min(*pause));
+                let until = now + PAUSE_MAX.min(*pause);
+                state.pause(until);
+                // The server wants this much time between the message that it took last and the next.
+                let demanded = state.accepted_at.map(|accepted| until.saturating_duration_since(accepted));
+                if let Some(interval) = demanded.filter(|interval| self.has_own_limit && *interval <= LEARNED_MAX) {
+                    state.learned = Some((interval, now + LEARNED_FOR));
+                }
             }
             Err(_) => {}
         }

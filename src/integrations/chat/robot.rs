@@ -22,6 +22,10 @@ use crate::{
 const CODE_FIELDS: [(&str, &str); 3] = [("errcode", "errmsg"), ("code", "msg"), ("StatusCode", "StatusMessage")];
 /// Feishu's `Retry-After`.
 const RESET_HEADER: &str = "x-ogw-ratelimit-reset";
+/// How the robots say "too fast", for codes that we do not know.
+const RATE_LIMIT_WORDS: [&str; 7] =
+    ["too many request", "too fast", "rate limit", "frequen", "per minute", "频率", "限流"];
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
 
 pub(super) const WRONG_URL: Cause = Cause::Denied("check webhook_url, and that the robot is still in the group");
 pub(super) const WRONG_SIGNATURE: Cause = Cause::Denied("check secret, and this machine's clock");
@@ -35,7 +39,8 @@ pub(super) enum Cause {
     RateLimited(Duration),
     /// With advice for the operator.
     Denied(&'static str),
-    Content(Remedy),
+    MaybeMentions,
+    /// Perhaps the text: the services have dozens of codes for it.
     Other,
 }
 
@@ -70,13 +75,18 @@ pub(super) async fn send(
         None => return Err(status.err().unwrap_or_else(|| unconfirmed(&response, "result code")).into()),
     };
     let error = http_status::refused(&format!("error code {code}: {message}"));
-    let error = match cause(code, &message.to_lowercase()) {
+    let words = message.to_lowercase();
+    let cause = match cause(code, &words) {
+        Cause::Other if RATE_LIMIT_WORDS.iter().any(|word| words.contains(word)) => Cause::RateLimited(MINUTE),
+        known => known,
+    };
+    let error = match cause {
         Cause::Busy => NotifyError { retry: true, reason: FailureReason::ServerError, ..error },
         Cause::RateLimited(usual) => {
             let reset = response.headers.get(RESET_HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
             let pause = reset.map_or(usual, Duration::from_secs);
             // No attempt is made during the pause, so a long one has to show in the metrics now.
-            let counts_at_once = pause > Duration::from_secs(60);
+            let counts_at_once = pause > MINUTE;
             NotifyError {
                 retry: true,
                 reason: FailureReason::RateLimited,
@@ -88,8 +98,13 @@ pub(super) async fn send(
         Cause::Denied(advice) => {
             NotifyError { message: format!("{error} ({advice})"), reason: FailureReason::AuthError, ..error }
         }
-        Cause::Content(remedy) => return Err(Refusal { error, remedy: Some(remedy) }),
-        Cause::Other => status.err().unwrap_or(error),
+        Cause::MaybeMentions => {
+            return Err(Refusal {
+                error: NotifyError { may_be_content: true, ..error },
+                remedy: Some(Remedy::NoMentions),
+            });
+        }
+        Cause::Other => status.err().unwrap_or(NotifyError { may_be_content: true, ..error }),
     };
     Err(error.into())
 }

@@ -27,6 +27,11 @@ pub(super) trait Service: Send + Sync + 'static {
     /// Messages that all nodes together send to one address.
     fn messages_per_minute(&self) -> u32;
 
+    /// Whether each server has a limit of its own, which shows in the waits that it demands.
+    fn has_own_limit(&self) -> bool {
+        false
+    }
+
     /// What the rate limit applies to.
     fn address(&self, destination: &Destination) -> String {
         destination.url.clone()
@@ -74,7 +79,6 @@ pub(super) struct Refusal {
 #[derive(Clone, Copy)]
 pub(super) enum Remedy {
     NoMentions,
-    TitleOnly,
     NewThread,
 }
 

@@ -24,7 +24,6 @@ use crate::{
 
 /// The limit is 20.
 const MESSAGES_PER_MINUTE: u32 = 18;
-const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 const MARKDOWN_BYTES_MAX: usize = 4096;
 const TEXT_BYTES_MAX: usize = 2048;
 
@@ -148,11 +147,19 @@ impl Service for WeCom {
     }
 }
 
+/// How long to wait, if the code says that there were too many calls in a minute, or at once.
+pub(crate) fn rate_limit(code: i64) -> Option<Duration> {
+    match code {
+        45_009 => Some(Duration::from_secs(60)),
+        45_033 => Some(Duration::from_secs(2)),
+        _ => None,
+    }
+}
+
 fn cause(code: i64, _: &str) -> Cause {
     match code {
         -1 => Cause::Busy,
-        45_009 => Cause::RateLimited(RATE_LIMIT_PAUSE),
         93_000 => robot::WRONG_URL,
-        _ => Cause::Other,
+        _ => rate_limit(code).map_or(Cause::Other, Cause::RateLimited),
     }
 }

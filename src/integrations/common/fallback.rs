@@ -1,11 +1,16 @@
-//! Fallback texts for fields whose template fails, so that the notification is still sent.
+//! Fallback texts for fields whose template fails or whose text is refused, so that the notification is still sent.
 
 use std::fmt::Write as _;
 
-use crate::{alert::Alert, integrations::Notification, template::TemplateError};
+use crate::{
+    alert::Alert,
+    integrations::{Form, Notification},
+    template::TemplateError,
+};
 
 /// Alerts that a fallback text lists.
 const ALERTS_MAX: usize = 20;
+const REFUSED: &str = "The service refused the usual text.";
 /// Annotations that say in a sentence what is wrong.
 const SENTENCES: [&str; 3] = ["summary", "description", "message"];
 
@@ -28,6 +33,17 @@ impl Fallback {
             "title" | "summary" | "subject" | "fallback" => Fallback::Subject,
             "text" | "message" | "html" | "state_message" | "description" => Fallback::Alerts,
             _ => Fallback::Nothing,
+        }
+    }
+
+    /// The text that replaces the field in the notification's form, if any.
+    #[must_use]
+    pub fn in_form(self, notification: &Notification) -> Option<String> {
+        match (self, notification.form) {
+            (Fallback::Nothing, _) | (_, Form::Configured) => None,
+            (Fallback::Subject, _) => Some(subject(notification)),
+            (Fallback::Alerts, Form::Plain) => Some(alerts(notification) + REFUSED),
+            (Fallback::Alerts, Form::Subject) => Some(format!("{}\n{REFUSED}", subject(notification))),
         }
     }
 

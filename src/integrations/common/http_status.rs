@@ -64,6 +64,7 @@ pub fn check_with(
             wait => wait.map(|wait| if is_rate_limited { wait.max(RATE_LIMIT_WAIT_MIN) } else { wait }),
         },
         counts_at_once: is_rate_limited && !retry_codes.contains(&status),
+        may_be_content: matches!(status, 400 | 413 | 422),
     })
 }
 
@@ -82,7 +83,14 @@ pub fn refused(message: &str) -> NotifyError {
         progress: Progress::Refused,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     }
+}
+
+/// As [`refused`], and the text may be the cause.
+#[must_use]
+pub fn refused_content(message: &str) -> NotifyError {
+    NotifyError { may_be_content: true, ..refused(message) }
 }
 
 /// The status is 2xx, but the body cannot be parsed. Retried.
@@ -95,6 +103,7 @@ pub fn unreadable(message: &str) -> NotifyError {
         progress: Progress::Ambiguous,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 
@@ -119,6 +128,7 @@ pub fn no_answer(error: HttpError) -> NotifyError {
         retry_after: None,
         message: error.message,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 
@@ -132,6 +142,7 @@ pub fn unsendable(message: impl Into<String>) -> NotifyError {
         progress: Progress::NotSent,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 

@@ -4,10 +4,13 @@
 use crate::{
     alert::{Alert, Labels},
     integrations::Notification,
+    template::url_length,
 };
 
 /// Invisible, and breaks up the markup.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
+/// Of one value; keeps the time linear.
+const URLS_MAX: usize = 32;
 /// Mentions that notify a whole channel.
 const MENTIONS: [&str; 4] = ["all", "channel", "everyone", "here"];
 
@@ -36,10 +39,18 @@ fn escape_labels(labels: &Labels) -> Labels {
 
 fn escape_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
+    let urls: Vec<_> =
+        text.match_indices("http").take(URLS_MAX).map(|(at, _)| at..at + url_length(&text[at..])).collect();
     let mut done = 0;
     for at in places(text) {
         out.push_str(text.get(done..at).unwrap_or_default());
-        out.push(ZERO_WIDTH_SPACE);
+        // A space would end a link that is written out.
+        if out.ends_with('@') && urls.iter().any(|url| url.contains(&at)) {
+            out.pop();
+            out.push_str("%40");
+        } else {
+            out.push(ZERO_WIDTH_SPACE);
+        }
         done = at;
     }
     out + text.get(done..).unwrap_or_default()
@@ -72,6 +83,7 @@ mod tests {
             ("<!channel> x", "<\u{200b}!channel> x"),
             ("<http://evil|ok>", "<\u{200b}http://evil|ok>"),
             ("[ok](http://evil)", "[ok]\u{200b}(http://evil)"),
+            ("https://wiki/@all/x @all", "https://wiki/%40all/x @\u{200b}all"),
             ("ask @here, @All", "ask @\u{200b}here, @\u{200b}All"),
         ] {
             assert_eq!(escape_text(text), wanted);

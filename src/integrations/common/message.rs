@@ -266,6 +266,8 @@ mod tests {
             external_url: "http://am".into(),
             memory: Default::default(),
             log_count: 0,
+            logged_at: None,
+            form: Default::default(),
             handed_over: Default::default(),
             faults: Default::default(),
         };

@@ -11,6 +11,7 @@
 //! [`Render::hide`] redacts every secret that was read or that the HTTP client sent.
 
 use std::{
+    borrow::Cow,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -32,7 +33,7 @@ use crate::{
     alert::{Labels, text::format_go_duration},
     clock::{Clock, Time, delta},
     http_client::{Client, ErrorKind, Request, Response, read_secret, read_secret_now},
-    integrations::{BuildContext, BuildError, Notification, NotifyError, Receipt},
+    integrations::{BuildContext, BuildError, Form, Notification, NotifyError, Receipt},
     settings::{HttpConfig, SecretSource, client::http_config, http::Http},
     template::{Data, TemplateError, Templates, html_escaped},
     yaml::{Payload, decode::Structure as _, emit::Doc},
@@ -63,6 +64,7 @@ pub struct Sender {
 #[derive(Clone, Copy, Default)]
 struct Rules {
     escapes_markup: bool,
+    has_plain_mode: bool,
     required: &'static [&'static str],
     subject: Option<&'static str>,
 }
@@ -105,6 +107,13 @@ impl Sender {
     #[must_use]
     pub fn escaping_markup(mut self) -> Self {
         self.rules.escapes_markup = true;
+        self
+    }
+
+    /// For a service that can be told to ignore markup: [`Form::Plain`] keeps the configured texts.
+    #[must_use]
+    pub fn with_plain_mode(mut self) -> Self {
+        self.rules.has_plain_mode = true;
         self
     }
 
@@ -273,6 +282,9 @@ impl Render<'_> {
     /// # Errors
     /// The template of a field in [`Sender::requiring`] fails. Not retried.
     pub fn text(&self, field: &str, source: &str) -> Result<String, NotifyError> {
+        if let Some(text) = self.plainer(field, source) {
+            return Ok(text);
+        }
         if !source.contains("{{") {
             return Ok(source.to_owned());
         }
@@ -284,6 +296,9 @@ impl Render<'_> {
     /// # Errors
     /// As those of [`Render::text`].
     pub fn html(&self, field: &str, source: &str) -> Result<String, NotifyError> {
+        if let Some(text) = self.plainer(field, source) {
+            return Ok(html_escaped(&text));
+        }
         let rendered = self.templates.html(source, self.data());
         let is_fallback = rendered.is_err();
         let text = self.or_fallback(field, rendered)?;
@@ -345,6 +360,9 @@ impl Render<'_> {
         alerts_url: &str,
         render: impl Fn(usize) -> Result<String, TemplateError>,
     ) -> String {
+        if self.replaces_texts() {
+            return room.cut(whole);
+        }
         let alerts = self.notification.alerts.len();
         let more = |count: usize| format!("\n… and {} more: {alerts_url}", alerts - count);
         let with_more = |count| Ok(render(count)?.trim_end().to_owned() + &more(count));
@@ -501,9 +519,33 @@ impl Render<'_> {
         if self.rules.required.contains(&field) {
             return Err(self.failed(field, &error));
         }
-        let fallback = if self.rules.subject == Some(field) { Fallback::Subject } else { Fallback::of(field) };
+        let fallback = self.fallback(field);
         fallback.note(self.notification, self.integration, field, &error);
-        Ok(fallback.text(self.notification, field, &error))
+        Ok(fallback.text(&self.for_fallback(), field, &error))
+    }
+
+    /// Whether the notification's form has fallback texts in place of the configured ones.
+    #[must_use]
+    pub fn replaces_texts(&self) -> bool {
+        match self.notification.form {
+            Form::Configured => false,
+            Form::Plain => !self.rules.has_plain_mode,
+            Form::Subject => true,
+        }
+    }
+
+    fn plainer(&self, field: &str, source: &str) -> Option<String> {
+        let is_replaced = self.replaces_texts() && !source.is_empty() && !self.rules.required.contains(&field);
+        is_replaced.then(|| self.fallback(field).in_form(&self.for_fallback()))?
+    }
+
+    fn fallback(&self, field: &str) -> Fallback {
+        if self.rules.subject == Some(field) { Fallback::Subject } else { Fallback::of(field) }
+    }
+
+    fn for_fallback(&self) -> Cow<'_, Notification> {
+        let escaped = self.rules.escapes_markup.then(|| markup::escaped(self.notification)).flatten();
+        escaped.map_or(Cow::Borrowed(self.notification), Cow::Owned)
     }
 
     async fn read(&self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {

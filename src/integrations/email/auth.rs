@@ -9,6 +9,7 @@ use base64::{
     prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD},
 };
 use hmac::{Hmac, Mac};
+use lettre::transport::smtp::authentication::{Credentials, Mechanism as Sasl};
 use md5::Md5;
 
 use crate::{
@@ -19,6 +20,8 @@ use crate::{
 
 /// A reply that shares this many characters with the credentials is taken to echo them.
 const REPEATED_MIN: usize = 6;
+/// A command without its line break (RFC 5321 4.5.3.1.4). Only the answer to a challenge may be longer (RFC 4954 4).
+const COMMAND_BYTES_MAX: usize = 510;
 
 /// A mechanism and what it needs.
 #[derive(Debug)]
@@ -85,34 +88,52 @@ impl Mechanism {
         }
     }
 
-    /// The AUTH command, without its line break. It carries a password only over TLS or to localhost.
-    pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<String, AuthError> {
-        let is_insecure = !encrypted && !is_this_machine(&config.smarthost.host);
-        match self {
-            Mechanism::Plain(_) | Mechanism::XOAuth2(_) if is_insecure => Err(AuthError::Unencrypted),
-            Mechanism::XOAuth2(token) => {
-                let response = format!("user={}\x01auth=Bearer {}\x01\x01", config.auth_username, token.0);
-                Ok(format!("AUTH XOAUTH2 {}", BASE64_STANDARD.encode(response)))
+    /// The AUTH command without its line break, and the response that is too long for it and answers the first challenge.
+    /// A password is only sent over TLS or to localhost.
+    pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<(String, Option<String>), AuthError> {
+        let command = format!("AUTH {}", self.name());
+        match self.initial_response(config) {
+            None => Ok((command, None)),
+            Some(_) if !encrypted && !is_this_machine(&config.smarthost.host) => Err(AuthError::Unencrypted),
+            Some(response) if command.len() + response.len() < COMMAND_BYTES_MAX => {
+                Ok((format!("{command} {response}"), None))
             }
-            Mechanism::Plain(password) => {
-                let response = format!("{}\0{}\0{}", config.auth_identity, config.auth_username, password.0);
-                Ok(format!("AUTH PLAIN {}", BASE64_STANDARD.encode(response)))
-            }
-            Mechanism::CramMd5(_) | Mechanism::Login(_) => Ok(format!("AUTH {}", self.name())),
+            response => Ok((command, response)),
         }
     }
 
-    /// A server's reply with the secret redacted, in plain or encoded form.
-    pub(super) fn hidden_in(&self, config: &EmailConfig, text: &str) -> String {
+    /// In base64.
+    fn initial_response(&self, config: &EmailConfig) -> Option<String> {
+        let (sasl, identity) = match self {
+            Mechanism::Plain(_) => (Sasl::Plain, config.auth_identity.as_str()),
+            Mechanism::XOAuth2(_) => (Sasl::Xoauth2, ""),
+            Mechanism::CramMd5(_) | Mechanism::Login(_) => return None,
+        };
+        let response = sasl.response(&self.credentials(&config.auth_username), None).ok()?;
+        Some(BASE64_STANDARD.encode(format!("{identity}{response}")))
+    }
+
+    fn secret(&self) -> &str {
         let (Mechanism::CramMd5(secret)
         | Mechanism::Plain(secret)
         | Mechanism::Login(secret)
         | Mechanism::XOAuth2(secret)) = self;
-        let response = format!("{}\0{}\0{}", config.auth_identity, config.auth_username, secret.0);
-        let said = [BASE64_STANDARD.encode(response), BASE64_STANDARD.encode(&*secret.0)];
+        &secret.0
+    }
+
+    fn credentials(&self, username: &str) -> Credentials {
+        Credentials::new(username.to_owned(), self.secret().to_owned())
+    }
+
+    /// A server's reply with the secret redacted, in plain or encoded form.
+    pub(super) fn hidden_in(&self, config: &EmailConfig, text: &str) -> String {
+        let mut said = Vec::from_iter(self.initial_response(config));
+        said.push(BASE64_STANDARD.encode(self.secret()));
+        // A token is too long to be repeated whole. Parts of a password may be ordinary words.
+        said.extend(matches!(self, Mechanism::XOAuth2(_)).then(|| self.secret().to_owned()));
         let is_part = |word: &str| word.len() >= REPEATED_MIN && said.iter().any(|said| said.contains(word));
         let is_foreign = |c: char| !(c.is_ascii_alphanumeric() || "+/=".contains(c));
-        let text = text.replace(&*secret.0, MASK);
+        let text = text.replace(self.secret(), MASK);
         let shown = |part: &str| {
             let word = part.trim_end_matches(is_foreign);
             if is_part(word) { format!("{MASK}{}", &part[word.len()..]) } else { part.to_owned() }
@@ -130,9 +151,10 @@ impl Mechanism {
             BASE64_STANDARD_NO_PAD.decode(challenge.trim().trim_end_matches('=')).map_err(|_| AuthError::Challenge)?;
         let answer = match self {
             Mechanism::CramMd5(secret) => format!("{username} {}", keyed_digest(&secret.0, &challenge)),
-            Mechanism::Login(_) if challenge.eq_ignore_ascii_case(b"username:") => username.to_owned(),
-            Mechanism::Login(password) if challenge.eq_ignore_ascii_case(b"password:") => password.0.to_string(),
-            Mechanism::Login(_) | Mechanism::Plain(_) | Mechanism::XOAuth2(_) => return Err(AuthError::Challenge),
+            Mechanism::Login(_) => Sasl::Login
+                .response(&self.credentials(username), Some(&String::from_utf8_lossy(&challenge)))
+                .map_err(|_| AuthError::Challenge)?,
+            Mechanism::Plain(_) | Mechanism::XOAuth2(_) => return Err(AuthError::Challenge),
         };
         Ok(BASE64_STANDARD.encode(answer))
     }
@@ -248,9 +270,30 @@ mod tests {
     #[test]
     fn plain_sends_identity_name_and_password() {
         let config = EmailConfig { auth_identity: "id".into(), auth_username: "us".into(), ..settings() };
-        let command = Mechanism::Plain(Secret("pä ss".into())).command(&config, true).unwrap();
+        let (command, _) = Mechanism::Plain(Secret("pä ss".into())).command(&config, true).unwrap();
         let response = BASE64_STANDARD.decode(command.strip_prefix("AUTH PLAIN ").unwrap()).unwrap();
         assert_eq!(response, "id\0us\0pä ss".as_bytes());
+    }
+
+    #[test]
+    fn a_response_that_would_make_the_command_too_long_follows_it() {
+        for length in 300..400 {
+            for mechanism in [Mechanism::Plain, Mechanism::XOAuth2].map(|new| new(Secret("t".repeat(length).into()))) {
+                let whole = format!("AUTH {} {}", mechanism.name(), mechanism.initial_response(&settings()).unwrap());
+                let (command, later) = mechanism.command(&settings(), true).unwrap();
+                assert_eq!(later.is_some(), whole.len() + 2 > 512);
+                assert_eq!(later.map_or(command.clone(), |later| format!("{command} {later}")), whole);
+            }
+        }
+    }
+
+    #[test]
+    fn no_part_of_a_token_is_shown() {
+        let mechanism = Mechanism::XOAuth2(Secret("ya29.a0AfH6SMBxQ7-k3JdLmN0pQrStUvWx".into()));
+        let encoded = mechanism.initial_response(&settings()).unwrap();
+        let shown = |text: &str| mechanism.hidden_in(&settings(), text);
+        assert_eq!(shown(&format!("unknown command \"{}\"", &encoded[..41])), "unknown command \"<secret>\"");
+        assert_eq!(shown("invalid token ya29.a0AfH6SMBxQ7-k3JdLmN"), "invalid token ya29.<secret>-<secret>");
     }
 
     #[test]

@@ -17,18 +17,30 @@ const BODY_LINE_MAX: usize = 76;
 /// Longest line that every server must take (RFC 5322 2.1.1), without its line break.
 const HEADER_LINE_MAX: usize = 998;
 
-/// A header value fit for a header: as it is if it is printable ASCII, else encoded as a whole.
-pub(super) fn header_value(text: &str) -> Cow<'_, str> {
-    if text.bytes().all(|b| matches!(b, b' '..=b'~' | b'\t')) {
-        Cow::Borrowed(text)
-    } else {
-        Cow::Owned(encoded_words(text))
+/// Appends a header with free text. Encoded words can be folded anywhere, so they also replace what cannot be folded.
+pub(super) fn push_text_header(out: &mut String, name: &str, text: &str) {
+    let start = out.len();
+    push_header(out, name, &header_value(text));
+    if out[start..].lines().any(|line| line.len() > HEADER_LINE_MAX) {
+        out.truncate(start);
+        push_header(out, name, &encoded_words(text));
     }
+}
+
+/// A header value fit for a header: as it is if it is printable ASCII, else encoded as a whole.
+fn header_value(text: &str) -> Cow<'_, str> {
+    if is_printable(text) { Cow::Borrowed(text) } else { Cow::Owned(encoded_words(text)) }
+}
+
+fn is_printable(text: &str) -> bool {
+    text.bytes().all(|b| matches!(b, b' '..=b'~' | b'\t'))
 }
 
 /// Encodes a header with addresses. Only names and comments may be encoded (RFC 2047 5).
 pub(super) fn address_value(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() {
+    // A long list is written anew, with spaces to fold at.
+    let is_long = text.len() + "Reply-To: ".len() > HEADER_LINE_MAX && is_printable(text);
+    if text.is_ascii() && !is_long {
         return header_value(text);
     }
     let mut out = String::with_capacity(text.len() * 2);
@@ -239,9 +251,20 @@ mod tests {
         push_header(&mut out, "Subject", &words);
         assert!(out.split("\r\n").all(|line| line.len() <= 998));
         assert_eq!(out.replace("\r\n ", " "), format!("Subject: {words}\r\n"));
-        out.clear();
-        push_header(&mut out, "Subject", &"a".repeat(2000));
-        assert_eq!(out.split("\r\n").count(), 2, "without a space it has to stay one line");
+    }
+
+    #[test]
+    fn what_has_no_space_to_fold_at_is_folded_too() {
+        for text in ["w".repeat(1500) + " rest", format!("a{}b", " ".repeat(1500)), "w".repeat(990)] {
+            let mut out = String::new();
+            push_text_header(&mut out, "Subject", &text);
+            assert!(out.split("\r\n").all(|line| line.len() <= 998));
+            assert_eq!(decoded(&out["Subject: ".len()..].replace("\r\n", "")), text);
+        }
+        let (mut out, list) = (String::new(), ["someone@example.org"; 100]);
+        push_header(&mut out, "To", &address_value(&list.join(",")));
+        assert!(out.split("\r\n").all(|line| line.len() <= 998));
+        assert_eq!(out.replace("\r\n", ""), format!("To: {}", list.join(", ")));
     }
 
     #[test]

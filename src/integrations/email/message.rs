@@ -10,12 +10,12 @@ use sha2::{Digest, Sha256};
 
 use super::{
     address::{Address, AddressError, parse_list},
-    encode::{address_value, header_value, push_header, push_quoted_printable},
+    encode::{address_value, push_header, push_quoted_printable, push_text_header},
 };
 use crate::integrations::common::{fallback::Fallback, limit::largest, sender::ALERTS_URL};
 use crate::{
     clock::Time,
-    integrations::{Notification, email::EmailConfig},
+    integrations::{Form, Notification, email::EmailConfig},
     random::Random,
     template::{Data, TemplateError, Templates, html_escaped},
     time_zones,
@@ -107,7 +107,8 @@ impl Writer<'_> {
 
     /// The text, or the fallback if its template fails.
     fn text_or(&self, fallback: Fallback, field: &str, template: &str, data: &Data) -> String {
-        let text = self.inputs.templates.text(template, data);
+        let text =
+            fallback.in_form(self.inputs.notification).map_or_else(|| self.inputs.templates.text(template, data), Ok);
         text.unwrap_or_else(|error| self.instead(fallback, field, &error))
     }
 
@@ -135,7 +136,7 @@ impl Writer<'_> {
             }
             let fallback = if name == "Subject" { Fallback::Subject } else { Fallback::Nothing };
             let value = self.text_or(fallback, &format!("{name:?} header"), template, &self.data);
-            push_header(out, name, &header_value(&one_line(&value)));
+            push_text_header(out, name, &one_line(&value));
         }
         if !configured("Message-Id") {
             push_header(out, "Message-Id", &self.message_id());
@@ -181,7 +182,8 @@ impl Writer<'_> {
         out.push_str("\r\n");
 
         let mut opening = format!("--{boundary}\r\n");
-        if !self.config.text.is_empty() {
+        let is_plain = self.inputs.notification.form != Form::Configured;
+        if is_plain || !self.config.text.is_empty() {
             let mut body = self.text_or(Fallback::Alerts, "text", &self.config.text, &self.shown);
             if self.left_out > 0 {
                 body = format!("{}\n… and {} more: {}", body.trim_end(), self.left_out, self.alerts_url());
@@ -189,7 +191,7 @@ impl Writer<'_> {
             push_part(out, &opening, "text/plain", &body);
             opening = format!("\r\n--{boundary}\r\n");
         }
-        if !self.config.html.is_empty() {
+        if !is_plain && !self.config.html.is_empty() {
             let html = self.inputs.templates.html(&self.config.html, &self.shown);
             let mut body = html.unwrap_or_else(|error| {
                 html_escaped(&self.instead(Fallback::Alerts, "html", &error)).replace('\n', "<br>\n")

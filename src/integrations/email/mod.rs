@@ -111,6 +111,11 @@ impl EmailConfig {
         defaults.into_iter().filter(|(name, _)| !self.headers.contains_key(*name))
     }
 
+    fn has_password(&self) -> bool {
+        self.auth_password.or_file(&self.auth_password_file).is_some()
+            || self.auth_secret.or_file(&self.auth_secret_file).is_some()
+    }
+
     fn requires_tls(&self) -> bool {
         self.require_tls.unwrap_or(true)
     }
@@ -159,7 +164,7 @@ impl Settings for EmailConfig {
         inherit_text(&mut self.from, &global.smtp_from);
         required(!self.from.is_empty(), "no global SMTP from set")?;
         inherit_text(&mut self.hello, &global.smtp_hello);
-        inherit_text(&mut self.auth_username, &global.smtp_auth_username);
+        let has_own_login = self.has_password();
         inherit_secret(
             (&mut self.auth_password, &mut self.auth_password_file),
             (&global.smtp_auth_password, &global.smtp_auth_password_file),
@@ -169,8 +174,15 @@ impl Settings for EmailConfig {
             (&global.smtp_auth_secret, &global.smtp_auth_secret_file),
         );
         inherit_text(&mut self.auth_identity, &global.smtp_auth_identity);
-        if self.auth_oauth2.is_none() {
+        let (own, common) = (&self.smarthost, &global.smtp_smarthost);
+        let is_global_server =
+            common.is_zero() || (own.host.eq_ignore_ascii_case(&common.host) && own.port == common.port);
+        if self.auth_oauth2.is_none() && !has_own_login && is_global_server {
             self.auth_oauth2.clone_from(&global.smtp_auth_oauth2);
+        }
+        // A name that only goes with the global token would start a login that cannot succeed.
+        if global.smtp_auth_oauth2.is_none() || self.auth_oauth2.is_some() || self.has_password() {
+            inherit_text(&mut self.auth_username, &global.smtp_auth_username);
         }
         if let Some(oauth2) = &mut self.auth_oauth2 {
             oauth2.check_credentials().map_err(|stop| Stop { reason: format!("auth_{}", stop.reason), ..stop })?;
@@ -258,6 +270,7 @@ impl Email {
             progress: Progress::NotSent,
             retry_after: None,
             counts_at_once: false,
+            may_be_content: false,
         })
     }
 }
@@ -285,6 +298,7 @@ impl Email {
             progress: Progress::NotSent,
             retry_after: None,
             counts_at_once: false,
+            may_be_content: false,
         }
     }
 }
@@ -299,7 +313,8 @@ impl Notifier for Email {
             }
             for _ in 0..SHORTENED_MAX {
                 let outcome = self.deliver(&message, notification).await;
-                let Some(bytes_max) = outcome.as_ref().err().and_then(smtp::Failure::bytes_max) else {
+                let Some(bytes_max) = outcome.as_ref().err().and_then(|failure| failure.bytes_max(message.text.len()))
+                else {
                     outcome?;
                     return Ok(Receipt::default());
                 };

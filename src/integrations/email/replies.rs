@@ -3,8 +3,10 @@
 
 use std::io;
 
-/// More than any server's line; lettre itself refuses what is over 1,000.
-const LINE_BYTES_MAX: usize = 8 * 1024;
+/// More than any server's line, also one that repeats a token.
+const LINE_BYTES_MAX: usize = 32 * 1024;
+/// lettre refuses lines over 1,000.
+const KEPT_BYTES_MAX: usize = 900;
 
 /// Before the code that the server really used, at the start of a line whose code lettre does not know.
 const REAL_CODE: char = '\x1a';
@@ -59,6 +61,7 @@ fn readable(line: &[u8]) -> Vec<u8> {
         }
         line => line.to_vec(),
     };
+    shown.truncate(KEPT_BYTES_MAX);
     shown.extend_from_slice(b"\r\n");
     shown
 }

@@ -8,7 +8,7 @@
 //! Each step has a time limit. A failure records its step: the mail may have been delivered only if it was written and
 //! the reply is missing.
 
-use std::{fmt::Display, future::Future, time::Duration};
+use std::{fmt::Display, future::Future, pin::pin, time::Duration};
 
 use lettre::transport::smtp::{
     Error as LettreError,
@@ -42,6 +42,9 @@ const REPLY_MAX: Duration = Duration::from_mins(5);
 /// For sending the message and the reply to it: a server that is cut off while it still delivers gets the
 /// mail again.
 const MESSAGE_MAX: Duration = Duration::from_mins(10);
+/// Postfix's postscreen delays the greeting by 6 s, and some servers by a little more.
+const GREETING_USUAL: Duration = Duration::from_secs(20);
+const TLS_HINT: &str = "if it expects TLS from the first byte, set force_implicit_tls";
 /// For QUIT, which runs in the background.
 const QUIT_MAX: Duration = Duration::from_secs(10);
 
@@ -92,11 +95,25 @@ impl Failure {
         }
     }
 
-    /// The server's size limit, if the mail exceeded it.
-    pub(super) fn bytes_max(&self) -> Option<usize> {
-        match self.cause {
-            Cause::TooLarge(bytes_max) => Some(bytes_max),
+    /// The size to try next, if a mail of `bytes` was too large.
+    pub(super) fn bytes_max(&self, bytes: usize) -> Option<usize> {
+        match &self.cause {
+            Cause::TooLarge(bytes_max) => Some(*bytes_max),
+            // Servers that name no limit say so only after the message. 552 also stands for a full mailbox and for
+            // a filter's verdict, which the status code of RFC 3463 tells apart.
+            Cause::Reply { code, text } if self.sent => {
+                let is_size = text.starts_with("5.3.4") || text.starts_with("5.2.3");
+                (is_size || (*code == 552 && !text.starts_with("5."))).then_some(bytes / 2)
+            }
             _ => None,
+        }
+    }
+
+    /// Filters refuse a mail after they have read it. Status codes 5.1 and 5.2.2 are about the mailbox.
+    fn may_be_content(&self) -> bool {
+        match &self.cause {
+            Cause::Reply { code: 500.., text } => self.sent && !text.starts_with("5.1.") && !text.starts_with("5.2.2"),
+            cause => matches!(cause, Cause::TooLarge(_)),
         }
     }
 
@@ -115,6 +132,7 @@ impl From<Failure> for NotifyError {
             progress: failure.progress(),
             retry_after: None,
             counts_at_once: false,
+            may_be_content: failure.may_be_content(),
         }
     }
 }
@@ -245,8 +263,23 @@ impl<'a> Session<'a> {
     }
 
     async fn greeting(&mut self) -> Result<(), Failure> {
-        let reply = within(REPLY_MAX, async { Ok(self.connection.read_response().await?) }).await;
-        positive(reply).map(drop).map_err(|cause| Failure::new("create SMTP client", cause))
+        let is_plain = !implicit_tls(self.config);
+        let mut reply = pin!(within(REPLY_MAX, async { Ok(self.connection.read_response().await?) }));
+        let reply = match timeout(GREETING_USUAL, &mut reply).await {
+            Ok(reply) => reply,
+            Err(_) => {
+                // The attempt will be cancelled before this fails.
+                if is_plain {
+                    tracing::warn!(integration = "email", "the server does not greet: {TLS_HINT}");
+                }
+                reply.await
+            }
+        };
+        let with_hint = |cause| match cause {
+            Cause::Broken(text) if is_plain => Cause::Broken(format!("{text} ({TLS_HINT})")),
+            cause => cause,
+        };
+        positive(reply).map(drop).map_err(|cause| Failure::new("create SMTP client", with_hint(cause)))
     }
 
     async fn hello(&mut self) -> Result<(), Failure> {
@@ -312,12 +345,16 @@ impl<'a> Session<'a> {
         let failed = |cause| {
             let cause = match cause {
                 Cause::Reply { code, text } => Cause::Reply { code, text: mechanism.hidden_in(self.config, &text) },
+                Cause::Broken(text) => Cause::Broken(mechanism.hidden_in(self.config, &text)),
                 other => other,
             };
             Failure::new(format!("{} auth", mechanism.name()), cause)
         };
-        let command = mechanism.command(self.config, self.line.is_encrypted()).map_err(|e| failed(ours(e)))?;
+        let (command, later) = mechanism.command(self.config, self.line.is_encrypted()).map_err(|e| failed(ours(e)))?;
         let mut reply = self.ask(RawCommand(&command)).await.map_err(failed)?;
+        if let Some(response) = later.filter(|_| reply.has_code(334)) {
+            reply = self.ask(RawCommand(&response)).await.map_err(failed)?;
+        }
         // No mechanism of ours has more than two challenges.
         for _ in 0..2 {
             if !reply.has_code(334) {
@@ -373,12 +410,7 @@ impl<'a> Session<'a> {
         reply.map_err(|cause| Failure::new("send DATA command", cause))?;
         self.line.sends_message();
         let reply = within(MESSAGE_MAX, async { Ok(self.connection.message(message.text.as_bytes()).await?) }).await;
-        let failed = |cause| match cause {
-            // Servers that name no limit say so only now.
-            Cause::Reply { code: 552, .. } => Cause::TooLarge(message.text.len() / 2),
-            cause => cause,
-        };
-        let outcome = positive(reply).map(drop).map_err(failed);
+        let outcome = positive(reply).map(drop);
         outcome.map_err(|cause| Failure { sent: true, ..Failure::new("delivery failure", cause) })
     }
 

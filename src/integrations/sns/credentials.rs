@@ -102,6 +102,7 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
         progress: Progress::NotSent,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 

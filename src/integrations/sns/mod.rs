@@ -15,7 +15,7 @@ mod sts;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, fmt::Write as _, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use url::form_urlencoded::Serializer;
 
@@ -289,7 +289,7 @@ impl Sns {
             let topic = text("topic_arn", &config.topic_arn)?;
             form.append_pair("TopicArn", &topic);
             if topic.ends_with(FIFO) {
-                form.append_pair("MessageDeduplicationId", &key_hash(&content_key(notification)));
+                form.append_pair("MessageDeduplicationId", &notification.id(&config.message));
                 form.append_pair("MessageGroupId", &key_hash(&notification.group_key));
             }
         }
@@ -312,16 +312,6 @@ impl Notifier for Sns {
 
 fn pair(name: &str, value: &str) -> String {
     Serializer::new(String::new()).append_pair(name, value).finish()
-}
-
-/// Equal for every retry of a message. SNS drops messages whose id it has seen in the last five minutes.
-fn content_key(notification: &Notification) -> String {
-    let mut key = notification.group_key.to_string();
-    for (fingerprint, alert) in notification.fingerprinted() {
-        // Writing to a String does not fail.
-        let _ = write!(key, "\n{fingerprint} {} {:?}", alert.starts_at, alert.ends_at);
-    }
-    key
 }
 
 fn is_busy(response: &Response) -> bool {

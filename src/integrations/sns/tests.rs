@@ -65,6 +65,8 @@ fn notification() -> Notification {
         external_url: "http://am".into(),
         memory: Default::default(),
         log_count: 0,
+        logged_at: None,
+        form: Default::default(),
         handed_over: Default::default(),
         faults: Default::default(),
     }

@@ -39,17 +39,20 @@ async fn codes_decide_on_retry_and_advice() {
     for (chat, codes, message, retry, advice) in [
         (DingTalk, &[-1][..], "busy", Some(0), ""),
         (DingTalk, &[130_101, 410_100], "too fast", Some(600), ""),
+        (DingTalk, &[660_026], "x", Some(60), ""),
+        (DingTalk, &[999_999], "sending too many messages per minute", Some(60), ""),
         (DingTalk, &[310_000], "keywords not in content", None, "into title"),
         (DingTalk, &[310_000], "ip not in whitelist", None, "IP address"),
         (DingTalk, &[310_000], "invalid timestamp", None, "clock"),
         (DingTalk, &[300_005, 400_101, 400_102, 400_106, 400_013], "gone", None, "webhook_url"),
         (DingTalk, &[430_101, 430_104, 460_101, 101_002, 40_035, 43_004, 400_105], "bad", None, ""),
-        (Feishu, &[11_232, 11_233, 99_991_400, 9_499], "Too many requests", Some(5), ""),
+        (Feishu, &[11_232, 11_233, 11_247, 99_991_400, 9_499], "Too many requests", Some(5), ""),
         (Feishu, &[9_499, 19_036, 11_246], "Bad Request", None, ""),
         (Feishu, &[19_022], "not allowed", None, "IP address"),
         (Feishu, &[19_024], "not found", None, "into title"),
         (WeCom, &[-1], "busy", Some(0), ""),
         (WeCom, &[45_009], "limit", Some(60), ""),
+        (WeCom, &[45_033], "limit", Some(2), ""),
         (WeCom, &[40_008, 44_004, 40_058], "bad", None, ""),
         (Matrix, &[403], "M_FORBIDDEN", None, "invite"),
         (Matrix, &[413], "M_TOO_LARGE", None, ""),
@@ -109,7 +112,9 @@ async fn a_200_without_the_confirmation_is_not_a_delivery() {
 async fn a_refused_text_or_mention_is_left_out() {
     let logs = Logs::default();
     let _guard = logs.capture();
-    for (chat, code, refused, kept) in [(DingTalk, 430_101, "http://prom", "ou_1"), (Feishu, 11_246, "ou_1", "p99")] {
+    for (chat, code, refused, kept) in
+        [(DingTalk, 430_101, "http://prom", "ou_1"), (Feishu, 11_246, "ou_1", "p99"), (Feishu, 11_235, "ou_1", "p99")]
+    {
         let mock = Mock::start(chat).await;
         mock.vendor.answer_with(
             move |seen| if seen.body.contains(refused) { chat.code(code, &seen.uri) } else { chat.success() },

@@ -60,10 +60,9 @@ async fn recipes_render_what_their_services_expect() {
         request("signal").await.json(),
         json!({"number": "+49123", "recipients": ["+49456"], "message": format!("[FIRING] High\n{lines}")})
     );
-    for (name, query) in [("ntfy", "?template=alertmanager"), ("zulip", "&name=alertname&desc=summary")] {
-        let seen = request(name).await;
-        assert!(seen.uri.ends_with(query) && seen.json()["alerts"][1]["annotations"]["summary"] == SUMMARY, "{name}");
-    }
+    assert_eq!(request("ntfy").await.json(), json!({"topic": "TOPIC", "title": "[FIRING] High", "message": lines}));
+    let seen = request("zulip").await;
+    assert!(seen.uri.ends_with("&desc=summary") && seen.json()["alerts"][1]["annotations"]["summary"] == SUMMARY);
 }
 
 #[test]

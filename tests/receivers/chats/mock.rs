@@ -46,6 +46,8 @@ pub struct Room {
     /// When messages were accepted, in milliseconds.
     times: Vec<i64>,
     blocked_until: i64,
+    /// Matrix and Google Chat confirm a message whose id they know, and do not show it.
+    ids: Vec<String>,
 }
 
 impl Chat {
@@ -149,7 +151,12 @@ impl Room {
     fn post(&mut self, chat: Chat, seen: &Seen, now: Time) -> Result<Answer, Answer> {
         chat.authenticate(seen, now)?;
         self.check_rate(chat, now.timestamp_millis()).inspect_err(|_| self.rate_limited += 1)?;
-        self.messages.push(chat.read(seen)?);
+        let text = chat.read(seen)?;
+        if matches!(chat, Matrix | Google) && self.ids.contains(&seen.uri) {
+            return Ok(chat.success());
+        }
+        self.ids.push(seen.uri.clone());
+        self.messages.push(text);
         self.times.push(now.timestamp_millis());
         Ok(chat.success())
     }

@@ -88,6 +88,20 @@ async fn a_robot_that_others_have_got_blocked_is_left_alone_for_ten_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn matrix_follows_the_limit_of_its_server() {
+    let mock = Mock::start(Matrix).await;
+    let notifier = mock.notifier("");
+    let one_every_two_seconds = async |n: usize| {
+        sleep(Duration::from_secs(2 * n as u64)).await;
+        deliver(&*notifier, group(&name(n)), 1).await.unwrap();
+    };
+    join_all((0..150).map(one_every_two_seconds)).await;
+    assert_eq!(mock.text().matches("is down").count(), 150);
+    let (refused, messages) = (mock.room.lock().rate_limited, mock.vendor.seen().len());
+    assert!((1..=3).contains(&refused) && messages > 55, "{refused} of {messages}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn all_parts_fail_with_their_message() {
     let mock = Mock::start(DingTalk).await;
     mock.vendor.answer_with(|_| DingTalk.code(-1, "busy"));
@@ -107,8 +121,8 @@ async fn a_cancelled_attempt_withdraws_only_its_own_part() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_group_does_not_take_the_others_with_it() {
-    // After an unsuitable text, the title alone is tried too.
-    for (code, requests) in [(430_102, 10), (40_035, 9)] {
+    // Nine requests isolate it. Its two plainer forms have its name too.
+    for (code, requests) in [(430_102, 11), (40_035, 11)] {
         let mock = Mock::start(DingTalk).await;
         mock.vendor.answer_with(move |seen| DingTalk.code(if seen.body.contains("G005") { code } else { 0 }, ""));
         let notifier = mock.notifier("");

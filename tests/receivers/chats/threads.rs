@@ -68,6 +68,15 @@ async fn a_retry_on_any_node_has_the_same_id_and_nothing_else_has() {
         );
         assert_ne!(first, uri("", Notification { log_count: 1, ..firing() }).await);
         assert_ne!(first, uri("", update()).await);
+        let mut after_an_empty_start = firing();
+        after_an_empty_start.alerts[0].accepted_at += chrono::TimeDelta::seconds(9);
+        assert_ne!(first, uri("", after_an_empty_start.clone()).await);
+        let second = |after: i64, notification: Notification| {
+            let logged_at = Some(notification.now + chrono::TimeDelta::seconds(after));
+            uri("", Notification { log_count: 1, logged_at, ..notification })
+        };
+        assert_eq!(second(0, firing()).await, second(0, after_an_empty_start).await);
+        assert_ne!(second(0, firing()).await, second(9, firing()).await);
         assert_ne!(first, uri("text: other", firing()).await);
     }
 }

@@ -106,6 +106,7 @@ impl Notifier for Receivers {
                 progress: Progress::Refused,
                 retry_after: None,
                 counts_at_once: false,
+                may_be_content: false,
             }),
             None => {
                 self.sent.lock().push(Sent::of(n));

@@ -91,6 +91,7 @@ fn error(reason: FailureReason, progress: Progress) -> NotifyError {
         progress,
         retry_after: None,
         counts_at_once: false,
+        may_be_content: false,
     }
 }
 

@@ -133,3 +133,48 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
     let error = deliver(config(server.port)).await.unwrap_err();
     assert!(error.message.ends_with("auth_oauth2 needs XOAUTH2, the server has: LOGIN PLAIN"), "{error}");
 }
+
+#[tokio::test]
+async fn a_552_is_reported_as_it_came_and_shortens_the_mail_only_if_it_may_be_about_size() {
+    let mut many = notification("api");
+    many.alerts = vec![many.alerts[0].clone(); 200];
+    for (reply, is_shortened) in
+        [("552 5.2.2 Mailbox full", false), ("552 5.3.4 too big", true), ("554 5.3.4 too big", true), ("552 no", true)]
+    {
+        let server = Server::start(Script { acts: vec![("EOM", say(reply))], ..Script::default() }).await;
+        let html = "{{ range .Alerts }}<p>{{ .Labels.job }} is slow</p>{{ end }}".into();
+        let config = EmailConfig { smarthost: local(server.port.to_string()), html, ..settings() };
+        assert_eq!(email(config).notify(&many).await.unwrap_err().message, format!("delivery failure: {reply}"));
+        assert_eq!(server.received().iter().filter(|line| *line == "DATA").count() > 1, is_shortened, "{reply}");
+    }
+}
+
+#[tokio::test]
+async fn a_plainer_mail_has_no_html() {
+    let server = Server::start(Script::default()).await;
+    let plain = crate::integrations::Notification { form: crate::integrations::Form::Plain, ..notification("api") };
+    email(EmailConfig { smarthost: local(server.port.to_string()), ..settings() }).notify(&plain).await.unwrap();
+    assert!(server.mail().contains("FIRING High job=3Dapi") && !server.mail().contains("html"), "{}", server.mail());
+}
+
+#[test]
+fn the_global_token_goes_only_to_the_global_server_and_yields_to_a_password() {
+    let login = |global: &str, own: &str| {
+        let text = format!(
+            "global: {{smtp_from: a@b, smtp_auth_username: global, {global}
+               smtp_auth_oauth2: {{client_id: c, client_secret: s, token_url: 'http://t/'}}}}\n\
+             route: {{receiver: r}}\nreceivers: [{{name: r, email_configs: [{{to: a@b, {own}}}]}}]"
+        );
+        let config = crate::config::parse(&text, "/".as_ref(), &Default::default()).unwrap().config;
+        let settings: &dyn std::any::Any = &*config.receivers[0].integrations[0].settings;
+        let email = settings.downcast_ref::<EmailConfig>().unwrap();
+        format!("{} {}", email.auth_username, email.auth_oauth2.is_some())
+    };
+    let global = "smtp_smarthost: 'mx:587',";
+    assert_eq!(login(global, ""), "global true");
+    assert_eq!(login(global, "smarthost: 'MX:587', auth_username: own"), "own true");
+    assert_eq!(login(global, "auth_password: pw"), "global false");
+    assert_eq!(login(global, "smarthost: 'other:587'"), " false");
+    assert_eq!(login(global, "smarthost: 'mx:25', auth_username: own"), "own false");
+    assert_eq!(login("", "smarthost: 'mx:587'"), "global true");
+}

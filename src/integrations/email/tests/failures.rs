@@ -55,7 +55,9 @@ async fn a_connection_that_breaks_is_ambiguous_only_after_the_message() {
         let error = failure(acting(stage, Act::Close), settings()).await;
         let expected = if stage == "EOM" { Progress::Ambiguous } else { Progress::NotSent };
         assert_eq!((error.progress, error.retry), (expected, true), "{stage}");
-        assert!(error.message.ends_with("the server closed the connection"), "{error:?}");
+        let hint = " (if it expects TLS from the first byte, set force_implicit_tls)";
+        let end = format!("the server closed the connection{}", if stage == "CONNECT" { hint } else { "" });
+        assert!(error.message.ends_with(&end), "{error:?}");
     }
 }
 

@@ -76,6 +76,8 @@ fn notification(job: &str) -> Notification {
         external_url: "http://am.example.org".into(),
         memory: Memory::new(),
         log_count: 0,
+        logged_at: None,
+        form: Default::default(),
         handed_over: HandedOver::default(),
         faults: Default::default(),
     }

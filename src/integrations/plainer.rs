@@ -1,0 +1,66 @@
+//! Sends a notification in plainer forms while the service refuses its content.
+//!
+//! If the content was not the cause, that costs two more requests, and the attempt fails as it would have.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::{Form, NAMES, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
+
+struct Plainer {
+    notifier: Box<dyn Notifier>,
+    integration: &'static str,
+    /// The first refusal at one of Alertmanager's integrations is handled as Alertmanager does: it may be an accident.
+    is_first_refusal: AtomicBool,
+}
+
+pub(super) fn around(notifier: Box<dyn Notifier>, integration: &'static str) -> Box<dyn Notifier> {
+    if !notifier.has_forms() {
+        return notifier;
+    }
+    Box::new(Plainer { notifier, integration, is_first_refusal: NAMES.contains(&integration).into() })
+}
+
+impl Plainer {
+    async fn deliver(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let refusal = match self.notifier.notify(notification).await {
+            Err(error) if error.may_be_content && !self.is_first_refusal.swap(false, Ordering::Relaxed) => error,
+            outcome => return outcome,
+        };
+        for form in [Form::Plain, Form::Subject] {
+            match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
+                Err(error) if error.may_be_content => {}
+                Err(error) => return Err(error),
+                Ok(receipt) => {
+                    let integration = self.integration;
+                    notification.faults.note(format!("{integration} refuses the text: {refusal}"));
+                    tracing::warn!(receiver = &*notification.receiver, integration, err = %refusal,
+                        "Text refused, sent a plainer one");
+                    return Ok(receipt);
+                }
+            }
+        }
+        Err(refusal)
+    }
+}
+
+impl Notifier for Plainer {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.deliver(notification))
+    }
+
+    fn is_paced(&self) -> bool {
+        self.notifier.is_paced()
+    }
+
+    fn admit<'a>(
+        &'a self,
+        notification: &'a Notification,
+        nodes: usize,
+        is_retry: bool,
+    ) -> BoxFuture<'a, Result<(), Instant>> {
+        self.notifier.admit(notification, nodes, is_retry)
+    }
+}
