@@ -191,6 +191,8 @@ class SmtpMock:
     starttls: offer STARTTLS             auth: list of mechanisms to offer
     auth_after_tls: offer AUTH only once the channel is encrypted
     users: {name: password}; without it everybody may log in
+    strict: refuse long commands as Dovecot does, and long lines of a mail as Exim does
+    echo: refuse XOAUTH2 by repeating it, as servers do that do not understand it
     extensions: more EHLO lines          fail: [{stage, code, text, times}]
     """
 
@@ -272,6 +274,9 @@ class _Session:
         while True:
             verb, _, argument = self.read_text().partition(" ")
             verb = verb.upper()
+            if self.mock.options.get("strict") and len(verb + argument) > 997:
+                self.say("500 5.5.2 Line too long")
+                continue
             if verb in ("RSET", "NOOP"):
                 self.say("250 ok")
                 continue
@@ -322,6 +327,8 @@ class _Session:
         lines = []
         while (line := self.read()) not in (b".\r\n", b".\n"):
             lines.append(line[1:] if line.startswith(b".") else line)
+        if self.mock.options.get("strict") and any(len(line) > 1000 for line in lines):
+            return self.say("550 maximum allowed line length is 998 octets")
         self.record["data"] = b"".join(lines)
         self.say(self.mock.failure("EOM") or "250 queued")
 
@@ -336,6 +343,12 @@ class _Session:
         if mechanism == "PLAIN":
             identity, user, password = ((decoded(initial) if initial else ask(b"")).split("\0") + ["", "", ""])[:3]
             login = {"identity": identity, "user": user, "password": password}
+        elif mechanism == "XOAUTH2":
+            response = decoded(initial) if initial else ask(b"")
+            if self.mock.options.get("echo"):
+                return self.say("500 5.5.1 Command unrecognized: " + base64.b64encode(response.encode()).decode())
+            user, token = response.split("\x01")[:2]
+            login = {"user": user.removeprefix("user="), "password": token.removeprefix("auth=Bearer ")}
         elif mechanism == "LOGIN":
             login = {"user": decoded(initial) if initial else ask(b"Username:"), "password": ask(b"Password:")}
         elif mechanism == "CRAM-MD5":

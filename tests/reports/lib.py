@@ -112,8 +112,9 @@ class Hook(harness.HttpMock):
 class Mail(harness.SmtpMock):
     """A mail server. `mails`: maps of from, rcpt, auth, data (as sent), lines, mail (parsed)."""
 
-    def __init__(self, auth="", host="127.0.0.1"):
-        super().__init__({"auth": auth.split(), "extensions": ["8BITMIME", "SIZE 1000000"]}, host=host)
+    def __init__(self, auth="", host="127.0.0.1", tls=None, implicit=False, **options):
+        options = {"auth": auth.split(), "extensions": ["8BITMIME", "SIZE 1000000"], "strict": True, **options}
+        super().__init__(options, host=host, tls=tls, implicit=implicit)
 
     @property
     def mails(self):
