@@ -18,10 +18,21 @@ use tracing_subscriber::{
 };
 
 use self::writer::LogWriter;
-use crate::{
-    clock::Clock,
-    server_flags::{LogFormat, LogLevel},
-};
+use crate::clock::Clock;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogLevel {
+    Debug,
+    Info,
+    Warn,
+    Error,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogFormat {
+    Logfmt,
+    Json,
+}
 
 /// How long the process waits at exit for the last lines, so that a stalled reader does not delay it further.
 const LAST_LINES_TIME: Duration = Duration::from_secs(1);

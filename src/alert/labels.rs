@@ -431,6 +431,22 @@ pub fn fingerprint_of<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Fi
     Fingerprint(hash)
 }
 
+/// The label-set text of group keys: `{a="b", c="d"}`, names raw, values quoted.
+#[must_use]
+pub fn label_set(labels: &Labels) -> String {
+    let mut out = String::from("{");
+    for (i, (name, value)) in labels.iter().enumerate() {
+        if i > 0 {
+            out.push_str(", ");
+        }
+        out.push_str(name);
+        out.push('=');
+        super::text::push_quoted(&mut out, value);
+    }
+    out.push('}');
+    out
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -504,5 +520,12 @@ mod tests {
                 let _ = value_in(&text, labels, index);
             }
         }
+    }
+
+    #[test]
+    fn a_label_set_separates_with_comma_and_blank() {
+        let labels = Labels::from_pairs([("team", "t&m/1"), ("alertname", "A \"q\" <x>")]);
+        assert_eq!(label_set(&labels), r#"{alertname="A \"q\" <x>", team="t&m/1"}"#);
+        assert_eq!(label_set(&Labels::default()), "{}");
     }
 }

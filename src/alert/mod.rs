@@ -21,7 +21,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 pub use bounds::Bounds;
 pub use intern::Interner;
-pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, sort_pairs, value_in};
+pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
 pub use merge::{
     Change, END_REPEATED_FOR, absorb, accept, change_between, effective_time, is_one_post, merge, merge_across_periods,
 };

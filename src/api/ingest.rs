@@ -1,4 +1,4 @@
-//! `POST /alerts`, and how posted alerts reach the other modules.
+//! `POST /alerts`.
 
 use std::{
     sync::{
@@ -18,42 +18,22 @@ use super::{
     body_text,
 };
 use crate::{
-    alert::{Change, Posted, matcher::ParseMode, text::quote},
-    alert_store::{Alerts, Usage},
+    alert::{Posted, matcher::ParseMode},
+    alert_store::Alerts,
     clock::{Clock, Time},
-    event_recorder::{Event, Events},
-    intake::{Intake, Origin},
+    intake::{Intake, is_new_minute},
     metrics::Metrics,
 };
-
-/// At level `debug`, in Alertmanager's form: `alert=Hello[d2c6efc][active]`.
-fn log_received(batch: &[Posted<'_>], now: Time) {
-    if !tracing::enabled!(tracing::Level::DEBUG) {
-        return;
-    }
-    for posted in batch {
-        let state = if posted.ends_at > now { "active" } else { "resolved" };
-        let alert = format!("{}[{:.7}][{state}]", posted.name(), posted.fingerprint.to_string());
-        tracing::debug!(component = "dispatcher", alert, "Received alert");
-    }
-}
 
 /// Counters for each request, looked up once.
 struct Counters {
     firing: IntCounter,
     resolved: IntCounter,
     invalid: IntCounter,
-    to_inhibitor: IntCounter,
     /// When alerts were last posted, in milliseconds since 1970; 0: never.
     last_received_ms: AtomicI64,
     /// The minute (since 1970) in which a warning was last logged.
     last_warning_minute: AtomicI64,
-    last_refusal_minute: AtomicI64,
-}
-
-fn is_new_minute(last: &AtomicI64, now: Time) -> bool {
-    let minute = now.timestamp() / 60;
-    last.swap(minute, Ordering::Relaxed) != minute
 }
 
 fn log_invalid(why: &str) {
@@ -70,14 +50,14 @@ impl Counters {
 
     fn new(metrics: &Metrics) -> Self {
         let received = |status| metrics.alerts_received_total.with_label_values(&[status, "v2"]);
+        // Exists from the start.
+        metrics.alerts_subscriber_channel_writes_total.with_label_values(&["inhibitor"]);
         Counters {
             firing: received("firing"),
             resolved: received("resolved"),
             invalid: metrics.alerts_invalid_total.with_label_values(&["v2"]),
-            to_inhibitor: metrics.alerts_subscriber_channel_writes_total.with_label_values(&["inhibitor"]),
             last_received_ms: AtomicI64::new(0),
             last_warning_minute: AtomicI64::new(0),
-            last_refusal_minute: AtomicI64::new(0),
         }
     }
 }
@@ -88,14 +68,13 @@ const ERRORS_MAX: usize = 1000;
 const NOT_STORED: HeaderValue =
     HeaderValue::from_static("199 - \"alerts are held in memory only: the disk cannot be written\"");
 
-/// Validates posted alerts and passes them to the store and the intake.
+/// Validates posted alerts and passes them to the intake.
 pub(super) struct Ingest {
     clock: Clock,
     mode: ParseMode,
     metrics: Arc<Metrics>,
     alerts: Arc<Alerts>,
     intake: Intake,
-    events: Events,
     counters: Counters,
 }
 
@@ -107,7 +86,6 @@ impl Ingest {
             metrics: Arc::clone(&handles.metrics),
             alerts: Arc::clone(&handles.alerts),
             intake: handles.intake.clone(),
-            events: handles.events.clone(),
             counters: Counters::new(&handles.metrics),
         }
     }
@@ -120,11 +98,11 @@ impl Ingest {
             warning = warning.take().or_else(|| drafts.iter().find_map(|draft| draft.warning(now)));
             self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
             self.alerts.note_post();
-            no_room += self.accept(&self.validate(drafts, now, resolve_timeout, &mut errors), now);
+            no_room += self.intake.accept(&self.validate(drafts, now, resolve_timeout, &mut errors), now);
         });
         let bad_link = read.inspect_err(|fault| log_invalid(&fault.message))?;
         if no_room > 0 {
-            return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.refusal(no_room)));
+            return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.intake.refusal(no_room)));
         }
         if let Some(fault) = bad_link {
             // The alerts were accepted without the invalid links.
@@ -181,53 +159,5 @@ impl Ingest {
         self.counters.resolved.inc_by(resolved);
         self.counters.invalid.inc_by(firing + resolved - batch.len() as u64);
         batch
-    }
-
-    /// Accepts posted alerts, and returns for how many there was no room. Refreshes change only the times in the shared
-    /// entry; other changes pass the intake.
-    pub fn accept(&self, batch: &[Posted<'_>], now: Time) -> usize {
-        log_received(batch, now);
-        let outcome = self.alerts.put(batch, now);
-        self.report_limited(&outcome.limited);
-        for (entry, _) in outcome.changes.iter().filter(|(_, change)| *change == Change::New) {
-            self.events.record(|| Event::AlertCreated(entry.alert()));
-        }
-        if self.events.takes_reposts() {
-            for entry in batch.iter().filter_map(|posted| self.alerts.get(posted.fingerprint)) {
-                self.intake.dispatcher.report_repost(&entry);
-            }
-        }
-        if !outcome.changes.is_empty() {
-            self.intake.changed(&outcome.changes, Origin::Sender, now);
-            self.counters.to_inhibitor.inc_by(outcome.changes.len() as u64);
-        }
-        if outcome.refused > 0 {
-            self.metrics.alerts_refused_total.inc_by(outcome.refused as u64);
-            if is_new_minute(&self.counters.last_refusal_minute, now) {
-                tracing::error!(component = "provider", "{}", self.refusal(outcome.refused));
-            }
-        }
-        outcome.refused
-    }
-
-    fn refusal(&self, count: usize) -> String {
-        let Usage { limit, largest, .. } = self.alerts.usage();
-        let shown = |name: String| quote(&name.chars().take(200).collect::<String>());
-        let cause =
-            largest.map(|name| format!(", and alertname {} takes the most of it", shown(name))).unwrap_or_default();
-        let mebibytes = limit >> 20;
-        format!(
-            "new alerts were refused ({count}), all others accepted: the memory for alerts is full (--alerts.max-memory={mebibytes}MB){cause}"
-        )
-    }
-
-    fn report_limited(&self, names: &[Box<str>]) {
-        for name in names {
-            let labels: &[&str] = if self.metrics.options().alert_name { &[name] } else { &[] };
-            self.metrics.alerts_limited_total.with_label_values(labels).inc();
-        }
-        if let Some(name) = names.first() {
-            tracing::warn!(component = "provider", alertname = %name, dropped = names.len(), "Alerts dropped: limit per alertname reached");
-        }
     }
 }

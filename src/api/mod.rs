@@ -59,7 +59,7 @@ use self::{
     status::StatusText,
 };
 use crate::{
-    alert::{Posted, matcher::ParseMode},
+    alert::matcher::ParseMode,
     alert_store::Alerts,
     clock::{Clock, Time},
     config::Loaded,
@@ -236,12 +236,6 @@ impl Api {
             Some(ask) => ask().await,
             None => Vec::new(),
         }
-    }
-
-    /// Accepts alerts that are already parsed and valid, as `POST /alerts` does.
-    pub fn ingest(&self, batch: &[Posted<'_>], now: Time) {
-        // What is refused is counted and logged.
-        self.ingest.accept(batch, now);
     }
 
     /// When alerts were last posted to this node since its start.

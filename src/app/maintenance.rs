@@ -51,8 +51,14 @@ struct Janitor {
 impl Maintenance {
     pub fn new(opened: &Opened, api: &Arc<Api>, peer: Peer) -> Self {
         let state = &opened.state;
-        let sweeper =
-            Sweeper::new(SweeperParts { api: Arc::clone(api), peer, retention: opened.env.options.retention });
+        let sweeper = Sweeper::new(SweeperParts {
+            clock: api.clock.clone(),
+            started_at: api.started_at,
+            config: Arc::clone(&api.config),
+            intake: api.intake.clone(),
+            peer,
+            retention: opened.env.options.retention,
+        });
         let janitor = Arc::new(Janitor {
             clock: api.clock.clone(),
             alerts: Arc::clone(&state.alerts),

@@ -190,6 +190,8 @@ fn build_api(
             silences: Arc::clone(&opened.state.silences),
             dispatcher: dispatcher.clone(),
             metrics: Arc::clone(metrics),
+            events: telemetry.events.clone(),
+            last_refusal_minute: Arc::default(),
         },
         dispatcher,
         body_bytes_max: opened.env.memory.body,

@@ -6,7 +6,7 @@ use super::{Env, Machine, StartError, State, cluster_setup, hostname};
 use crate::{
     cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts},
     coordination::{Coordinator, CoordinatorParts, recall_correction},
-    decision_log::{Decisions, Reader},
+    decision_log::{Decisions, DecisionsConfig, Reader},
     intake::Intake,
     outbox::Outbox,
     server_flags::Options,
@@ -70,7 +70,8 @@ impl Opened {
         let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
         let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
         let state = State::open(&env, &name, &outbox, &store)?;
-        let decisions = Decisions::open(options.decisions, &name, store.disk(), clock, metrics, machine.writer);
+        let limits = DecisionsConfig { bytes_max: options.decisions_bytes_max, age_max: options.decisions_age_max };
+        let decisions = Decisions::open(limits, &name, store.disk(), clock, metrics, machine.writer);
         let coordinator = options.cluster.as_ref().map(|cluster| {
             Coordinator::new(CoordinatorParts {
                 clock: clock.clone(),

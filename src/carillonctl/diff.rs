@@ -20,10 +20,7 @@ use super::{
     terminal::Progress,
 };
 use crate::{
-    alert::{
-        Labels,
-        text::{format_prometheus_duration, label_set},
-    },
+    alert::{Labels, label_set, text::format_prometheus_duration},
     config::{self, LoadOptions, Route},
 };
 

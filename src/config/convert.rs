@@ -5,13 +5,14 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 use super::{
     model::{
         Config, EventBatch, EventFileOutput, EventKafkaOutput, EventRecorderConfig, EventWebhookOutput, Global,
-        InhibitRule, Receiver, Route, TracingClient, TracingConfig,
+        InhibitRule, Receiver, Route,
     },
     schema::{
         observe, route as file_route,
         top::{self, File},
     },
 };
+use crate::otlp::{TracingClient, TracingConfig};
 use crate::{
     alert::{
         Labels,

@@ -129,7 +129,7 @@ pub fn read(path: &Path) -> Result<String, ConfigError> {
 /// # Errors
 /// The text is refused.
 pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
-    let context = Context { dir, mode: options.mode };
+    let context = Context { dir, option: &options.mode };
     let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
     with_deep_stack(|| parse_here(text, context)).unwrap_or_else(no_thread)
 }
@@ -155,7 +155,7 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
     let text = read(path)?;
     let tree = Tree::parse(&text)?;
     let dir = path.parent().unwrap_or(Path::new(""));
-    let mut decoder = Decoder::new(&tree, Context { dir, mode: ParseMode::default() });
+    let mut decoder = Decoder::new(&tree, Context { dir, ..Context::default() });
     let mut block = Http::initial();
     if let Some(root) = tree.root()
         && let Err(stop) = block.decode(&mut decoder, root)

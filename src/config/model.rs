@@ -6,7 +6,8 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 use crate::{
     alert::{Labels, matcher::Matchers},
     integrations::IntegrationConfig,
-    settings::{HeaderValueSource, HttpConfig, Secret, TlsConfig},
+    otlp::TracingConfig,
+    settings::{HttpConfig, Secret, TlsConfig},
     timeinterval::TimeInterval,
 };
 
@@ -82,29 +83,6 @@ pub struct Receiver {
     pub labels: Labels,
     /// In dump order of the lists, then list order.
     pub integrations: Vec<IntegrationConfig>,
-}
-
-/// `tracing`: where spans go.
-#[derive(Clone, Debug, PartialEq)]
-pub struct TracingConfig {
-    pub client: TracingClient,
-    /// `host:port`.
-    pub endpoint: String,
-    /// Share of root spans that are recorded, 0 to 1.
-    pub sampling_fraction: f64,
-    pub insecure: bool,
-    /// Files are relative to the working directory. Ignored when `insecure`.
-    pub tls: TlsConfig,
-    pub headers: Vec<(String, Vec<HeaderValueSource>)>,
-    pub gzip: bool,
-    /// `None`: the exporter's own.
-    pub timeout: Option<Duration>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TracingClient {
-    Grpc,
-    Http,
 }
 
 /// `event_recorder`: where events are written.

@@ -19,7 +19,7 @@ use super::{
     tree::{self, RouteIndex},
 };
 use crate::{
-    alert::{Alert, Change, Entry, text},
+    alert::{Alert, Change, Entry, label_set},
     clock::{Clock, Time},
     nflog::{AlertHash, History, LastStatus, LogEntry, Nflog, Note},
     notify::{
@@ -240,7 +240,7 @@ impl Placer {
         trigger: Trigger,
     ) -> bool {
         let labels = tree::group_labels(&route.route, entry.labels());
-        let key: Arc<str> = format!("{}:{}", route.route.key, text::label_set(&labels)).into();
+        let key: Arc<str> = format!("{}:{}", route.route.key, label_set(&labels)).into();
         let (alert, now) = (entry.alert(), self.clock.now());
         let mut state = GroupState::new(route.clone(), now, self.clock.monotonic());
         state.reset_at = matches!(trigger, Trigger::Reload(_)).then_some(now);

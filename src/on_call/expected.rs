@@ -9,7 +9,7 @@ use chrono::TimeDelta;
 
 use super::routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT};
 use crate::{
-    alert::{Alert, Entry, Labels, Posted, Zones, text::label_set},
+    alert::{Alert, Entry, Labels, Posted, Zones, label_set},
     alert_store::{Alerts, GRACE_MAX},
     clock::Time,
     config::Config,

@@ -10,6 +10,7 @@ mod routes;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
@@ -24,8 +25,9 @@ pub use self::{
 use crate::{
     alert::{Change, Entry, FingerprintMap, Labels},
     alert_store::GRACE_MAX,
-    api::Api,
-    clock::{Time, delta},
+    clock::{Clock, Time, delta},
+    config::Loaded,
+    intake::Intake,
     notify::Peer,
 };
 
@@ -35,7 +37,10 @@ const NEVER_RECEIVED_AFTER: Duration = Duration::from_secs(15 * 60);
 
 /// What a [`Sweeper`] is made from.
 pub struct SweeperParts {
-    pub api: Arc<Api>,
+    pub clock: Clock,
+    pub started_at: Time,
+    pub config: Arc<ArcSwap<Loaded>>,
+    pub intake: Intake,
     pub peer: Peer,
     /// `--data.retention`: the longest time for which `ExpectedAlertMissing` fires.
     pub retention: Duration,
@@ -64,20 +69,20 @@ struct State {
 impl Sweeper {
     #[must_use]
     pub fn new(parts: SweeperParts) -> Arc<Self> {
-        Arc::new(Sweeper { started: parts.api.clock.monotonic(), parts, state: Mutex::default() })
+        Arc::new(Sweeper { started: parts.clock.monotonic(), parts, state: Mutex::default() })
     }
 
     /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
     pub async fn run(self: Arc<Self>) {
-        let SweeperParts { api, peer, .. } = &self.parts;
+        let SweeperParts { clock, intake, peer, .. } = &self.parts;
         loop {
             peer.settle().await;
             // Begins the grace periods after a pause.
-            let _ = api.alerts.doubts();
-            let now = api.clock.now();
+            let _ = intake.alerts.doubts();
+            let now = clock.now();
             self.watch_expected(now);
-            api.silences.renew(now, || self.firing(now));
-            tokio::time::sleep_until(api.clock.coarse(api.clock.monotonic() + INTERVAL)).await;
+            intake.silences.renew(now, || self.firing(now));
+            tokio::time::sleep_until(clock.coarse(clock.monotonic() + INTERVAL)).await;
         }
     }
 
@@ -93,23 +98,23 @@ impl Sweeper {
     /// The state, brought up to date with the configuration.
     fn state(&self) -> MutexGuard<'_, State> {
         let mut state = crate::blocking::lock(&self.state);
-        let loaded = self.parts.api.config.load();
+        let loaded = self.parts.config.load();
         if state.config_hash.replace(loaded.hash) != Some(loaded.hash) {
-            state.expect(Expectations::of(&loaded.config.route), self.parts.api.clock.monotonic());
+            state.expect(Expectations::of(&loaded.config.route), self.parts.clock.monotonic());
         }
         state
     }
 
     fn firing(&self, now: Time) -> Vec<Labels> {
-        let entries = self.parts.api.alerts.snapshot();
+        let entries = self.parts.intake.alerts.snapshot();
         entries.iter().filter(|entry| entry.may_fire(now)).map(|entry| entry.labels().clone()).collect()
     }
 
     fn watch_expected(&self, now: Time) {
-        let SweeperParts { api, retention, .. } = &self.parts;
+        let SweeperParts { clock, intake, retention, .. } = &self.parts;
         let mut state = self.state();
-        let heartbeats = Heartbeat::all(&state.expectations, &api.alerts, now);
-        state.warn_of_unknown(&heartbeats, api.clock.monotonic());
+        let heartbeats = Heartbeat::all(&state.expectations, &intake.alerts, now);
+        state.warn_of_unknown(&heartbeats, clock.monotonic());
         let unsaved = state.take_unsaved(&heartbeats, now);
         state.released.clear();
         let mut posts = Vec::new();
@@ -122,18 +127,19 @@ impl Sweeper {
         }
         drop(state);
         if !unsaved.is_empty() {
-            api.intake.keeper.persist_changes(&unsaved);
+            intake.keeper.persist_changes(&unsaved);
         }
         if !posts.is_empty() {
-            api.ingest(&posts, now);
+            // What is refused is counted and logged.
+            intake.accept(&posts, now);
         }
     }
 
     /// A sender that is known only from before this node's start gets time to post again.
     fn is_too_early_for(&self, heartbeat: &Heartbeat) -> bool {
-        let api = &self.parts.api;
-        delta(api.clock.monotonic() - self.started) < GRACE_MAX
-            && heartbeat.sources.iter().all(|source| source.alert.updated_at < api.started_at)
+        let SweeperParts { clock, started_at, .. } = &self.parts;
+        delta(clock.monotonic() - self.started) < GRACE_MAX
+            && heartbeat.sources.iter().all(|source| source.alert.updated_at < *started_at)
     }
 }
 

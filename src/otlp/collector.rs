@@ -16,8 +16,8 @@ use hyper::body::Incoming;
 use percent_encoding::percent_decode_str;
 
 use crate::{
-    config::model::{TracingClient, TracingConfig},
     http_client::{Channel, Client, ClientOptions, ErrorKind, HttpConfigError, HttpError, Request},
+    otlp::{TracingClient, TracingConfig},
     settings::{HeaderValueSource, HttpConfig, ProxyConfig, TlsConfig},
     trace::wire::{self, PartialSuccess},
 };

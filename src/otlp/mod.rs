@@ -2,6 +2,7 @@
 //! tracer's queue and sends batches of them to the collector. Nothing waits for it.
 
 mod collector;
+mod config;
 mod exporter;
 
 #[cfg(test)]
@@ -17,13 +18,13 @@ use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
 use tokio::task::JoinHandle;
 
 pub use self::collector::{SetupError, check};
+pub use self::config::{TracingClient, TracingConfig};
 use self::{
     collector::Collector,
     exporter::{Exporter, LossWarnings, Running},
 };
 use crate::{
     clock::Clock,
-    config::model::TracingConfig,
     http_client::ClientOptions,
     random::Random,
     settings::TlsConfig,

@@ -14,8 +14,8 @@ use flags::{FLAGS, Flag, Kind};
 
 use crate::{
     alert::{matcher::ParseMode, re2::Anchored, text::parse_flag_duration},
-    decision_log::DecisionsConfig,
     host_port::HostPort,
+    logging::{LogFormat, LogLevel},
 };
 
 /// What the arguments ask for.
@@ -53,7 +53,8 @@ pub struct Options {
     pub alerts_memory_max: Option<u64>,
     pub dispatch_maintenance_interval: Duration,
     pub dispatch_start_delay: Duration,
-    pub decisions: DecisionsConfig,
+    pub decisions_bytes_max: u64,
+    pub decisions_age_max: Duration,
     pub web: WebOptions,
     /// `None` if `--cluster.listen-address` is empty. All other cluster flags have no effect then.
     pub cluster: Option<ClusterOptions>,
@@ -157,20 +158,6 @@ impl Features {
         }
         Ok(features)
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogLevel {
-    Debug,
-    Info,
-    Warn,
-    Error,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogFormat {
-    Logfmt,
-    Json,
 }
 
 /// Reads the arguments (without the program's name). `version` is printed for `--version`.
@@ -429,10 +416,8 @@ impl Options {
             alerts_memory_max: values.optional_bytes("alerts.max-memory")?,
             dispatch_maintenance_interval: values.positive("dispatch.maintenance-interval")?,
             dispatch_start_delay: values.duration("dispatch.start-delay")?,
-            decisions: DecisionsConfig {
-                bytes_max: values.bytes("decisions.max-size")?,
-                age_max: values.duration("decisions.max-age")?,
-            },
+            decisions_bytes_max: values.bytes("decisions.max-size")?,
+            decisions_age_max: values.duration("decisions.max-age")?,
             web: WebOptions {
                 listen_addresses: values.list("web.listen-address"),
                 systemd_socket: values.bool("web.systemd-socket"),

@@ -455,7 +455,7 @@ impl Decode for MatcherList {
         }
         self.0.clear();
         for (index, line) in lines.iter().enumerate() {
-            let parsed = match matcher::parse_with_notice(decoder.context.mode, line) {
+            let parsed = match matcher::parse_with_notice(decoder.context.option(), line) {
                 Ok(parsed) => parsed,
                 Err(error) => {
                     decoder.fail(decoder.at(Stop::because(error.to_string()), id).at_key(format!("[{index}]")));

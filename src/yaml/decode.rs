@@ -4,7 +4,7 @@
 //! document as [`Fault`]s, each with its path.
 //! No message repeats more of a value than a short scalar given for a number or a boolean.
 
-use std::path::Path;
+use std::{any::Any, path::Path};
 
 use base64::Engine as _;
 
@@ -14,7 +14,6 @@ use super::{
     scalar::{self, Scalar},
     tree::{Kind, NodeId, Tag, Tree},
 };
-use crate::alert::matcher::ParseMode;
 
 /// Nodes seen through aliases may be most of a small document, but little of a large one.
 const ALIAS_RATIO_SMALL: f64 = 0.99;
@@ -64,16 +63,25 @@ impl Stop {
 }
 
 /// What checks need to know beside the document.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Context<'a> {
     /// Where relative paths start.
     pub dir: &'a Path,
-    pub mode: ParseMode,
+    /// What the document's own checks need. See [`Context::option`].
+    pub option: &'a (dyn Any + Sync),
+}
+
+impl Context<'_> {
+    /// The option if it has this type, or else the default.
+    #[must_use]
+    pub fn option<T: Any + Copy + Default>(&self) -> T {
+        (self.option as &dyn Any).downcast_ref().copied().unwrap_or_default()
+    }
 }
 
 impl Default for Context<'_> {
     fn default() -> Self {
-        Context { dir: Path::new(""), mode: ParseMode::Fallback }
+        Context { dir: Path::new(""), option: &() }
     }
 }
 

@@ -5,9 +5,8 @@ use carillon::{
     alert::{
         Labels,
         text::{
-            format_api_time, format_go_duration, format_prometheus_duration, is_go_zero, label_set,
-            parse_flag_duration, parse_go_duration, parse_prometheus_duration, parse_time, push_rfc3339_nano, quote,
-            unquote,
+            format_api_time, format_go_duration, format_prometheus_duration, is_go_zero, parse_flag_duration,
+            parse_go_duration, parse_prometheus_duration, parse_time, push_rfc3339_nano, quote, unquote,
         },
     },
     clock::Time,
@@ -221,7 +220,7 @@ impl Target for Texts {
             }),
             "label value" => {
                 assert_eq!(unquote(&quote(text)).as_deref(), Ok(text), "what is quoted can be read");
-                !label_set(&Labels::from_pairs([("a", text), (text, "b")])).is_empty()
+                !carillon::alert::label_set(&Labels::from_pairs([("a", text), (text, "b")])).is_empty()
             }
             "host and port" => text.parse::<HostPort>().is_ok_and(|read| {
                 let _ = read.ip();

@@ -410,7 +410,7 @@ impl Run {
         let posts: Vec<Posted<'static>> = posted.iter().map(|posted| to_post(posted, &self.truth.facts())).collect();
         if let Some(program) = self.nodes[node].program() {
             life.inside(|| program.api.alerts.note_post());
-            life.inside(|| program.api.ingest(&posts, program.api.clock.now()));
+            life.inside(|| program.api.intake.accept(&posts, program.api.clock.now()));
         } else if let Some(alertmanager) = self.nodes[node].alertmanager() {
             for (posted, post) in posted.iter().zip(&posts) {
                 let labels = post.labels.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
@@ -450,7 +450,7 @@ impl Run {
         let post = [to_post(&PostedAlert { alert: WATCHDOG, period: 0, starts_at, ends_at, is_end: false }, &facts)];
         for node in &self.nodes {
             if let Some((life, program)) = node.life.as_ref().zip(node.program()) {
-                life.inside(|| program.api.ingest(&post, program.api.clock.now()));
+                life.inside(|| program.api.intake.accept(&post, program.api.clock.now()));
                 facts.on_call.posts.push((self.now, (node.index, node.lives)));
             }
         }

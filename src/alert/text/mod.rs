@@ -1,4 +1,4 @@
-//! Text forms that must agree with Alertmanager byte for byte: Go quoting, label sets, times, durations.
+//! Text forms that must agree with Alertmanager byte for byte: Go quoting, times, durations.
 //!
 //! Pure functions, used for group keys, log keys, the API and the configuration dump.
 
@@ -10,7 +10,7 @@ pub use duration::{
     DurationError, format_go_duration, format_prometheus_duration, parse_flag_duration, parse_go_duration,
     parse_prometheus_duration,
 };
-pub use quote::{UnquoteError, is_printable, label_set, push_quoted, quote, unquote};
+pub use quote::{UnquoteError, is_printable, push_quoted, quote, unquote};
 pub use time::{
     TimeError, format_api_time, is_go_zero, parse_time, parse_zoned_time, push_rfc3339_nano, push_rfc3339_nano_at,
 };

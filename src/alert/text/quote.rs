@@ -4,8 +4,6 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::alert::Labels;
-
 /// `text` as a Go string literal in double quotes (`strconv.Quote`).
 #[must_use]
 pub fn quote(text: &str) -> String {
@@ -48,22 +46,6 @@ pub fn is_printable(c: char) -> bool {
         return matches!(c, ' '..='~');
     }
     PRINTABLE.is_match(c.encode_utf8(&mut [0; 4]))
-}
-
-/// The label-set text of group keys: `{a="b", c="d"}`, names raw, values quoted.
-#[must_use]
-pub fn label_set(labels: &Labels) -> String {
-    let mut out = String::from("{");
-    for (i, (name, value)) in labels.iter().enumerate() {
-        if i > 0 {
-            out.push_str(", ");
-        }
-        out.push_str(name);
-        out.push('=');
-        push_quoted(&mut out, value);
-    }
-    out.push('}');
-    out
 }
 
 /// Why a Go string literal is invalid.
@@ -152,13 +134,6 @@ mod tests {
             assert_eq!(quote(text), literal);
             assert_eq!(unquote(literal).as_deref(), Ok(text));
         }
-    }
-
-    #[test]
-    fn a_label_set_separates_with_comma_and_blank() {
-        let labels = Labels::from_pairs([("team", "t&m/1"), ("alertname", "A \"q\" <x>")]);
-        assert_eq!(label_set(&labels), r#"{alertname="A \"q\" <x>", team="t&m/1"}"#);
-        assert_eq!(label_set(&Labels::default()), "{}");
     }
 
     #[test]

@@ -41,7 +41,7 @@ structure! {
 
 impl Route {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
-        let mode = decoder.context.mode;
+        let mode = decoder.context.option();
         decoder.check_key("match", check_classic_names(self.match_equal.keys()));
         decoder.check_key("group_by", self.check_group_by(mode));
         let zero = |interval: &Option<PromDuration>| interval.is_some_and(|interval| interval.is_zero());
@@ -144,7 +144,7 @@ impl InhibitRule {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         decoder.check_key("source_match", check_classic_names(self.source_match.keys()));
         decoder.check_key("target_match", check_classic_names(self.target_match.keys()));
-        match self.equal.iter().find(|name| !valid_label_name(decoder.context.mode, name)) {
+        match self.equal.iter().find(|name| !valid_label_name(decoder.context.option(), name)) {
             Some(name) => {
                 Err(Stop::because(format!("invalid label name {} in equal list", quote(name))).at_key("equal"))
             }

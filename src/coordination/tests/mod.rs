@@ -250,7 +250,7 @@ impl World {
         for index in indexes {
             let Some(node) = &self.nodes[*index] else { continue };
             node.alerts.note_post();
-            node.whole.api.ingest(std::slice::from_ref(&posted), node.clock.now());
+            node.whole.api.intake.accept(std::slice::from_ref(&posted), node.clock.now());
         }
     }
 

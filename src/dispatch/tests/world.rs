@@ -432,7 +432,7 @@ impl World {
 
     pub fn put(&self, posts: &[Posted<'_>]) {
         self.alerts.note_post();
-        self.node.api.ingest(posts, self.clock.now());
+        self.node.api.intake.accept(posts, self.clock.now());
     }
 
     pub fn metric(&self, line_start: &str) -> u64 {

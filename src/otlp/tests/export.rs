@@ -7,9 +7,9 @@ use prometheus::Registry;
 use super::collector::{Mock, Reply};
 use crate::{
     clock::Clock,
-    config::model::{TracingClient, TracingConfig},
     http_client::tests::support::{Authority, options, server_config},
     otlp::{Service, TraceExport},
+    otlp::{TracingClient, TracingConfig},
     random::Random,
     settings::{HeaderValueSource, Secret, TlsConfig},
     trace::{QUEUE_MAX, Tracer},

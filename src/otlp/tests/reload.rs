@@ -8,8 +8,8 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    config::model::{TracingClient, TracingConfig},
     http_client::tests::support::options,
+    otlp::{TracingClient, TracingConfig},
     settings::{HeaderValueSource, TextSource, TlsConfig},
 };
 
