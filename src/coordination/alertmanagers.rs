@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     cluster::{Program, ReadReason, View},
-    nflog::{LogKey, Writer},
+    nflog::{LogKey, Nflog, Writer},
     notify::{
         due,
         peer::claims::{KeyId, Name, Roster},
@@ -31,14 +31,14 @@ const THEIR_GROUPS_MAX: usize = 200_000;
 
 pub(super) struct Alertmanagers {
     membership: Arc<Membership>,
-    records: Arc<Records>,
+    nflog: Arc<Nflog>,
     /// The keys that an Alertmanager has notified since their group opened.
     their_groups: Mutex<BTreeSet<KeyId>>,
 }
 
 impl Alertmanagers {
-    pub fn new(membership: Arc<Membership>, records: Arc<Records>) -> Self {
-        Alertmanagers { membership, records, their_groups: Mutex::default() }
+    pub fn new(membership: Arc<Membership>, nflog: Arc<Nflog>) -> Self {
+        Alertmanagers { membership, nflog, their_groups: Mutex::default() }
     }
 
     /// What to add to this node's delay among the Carillon nodes.
@@ -76,15 +76,15 @@ impl Alertmanagers {
 
     /// Merges what the Alertmanagers know about these questions. The first Carillon node reads for all, so that the
     /// load on the Alertmanagers does not grow with their number. If it cannot, this node reads.
-    pub async fn read(&self, reason: ReadReason, asks: Asks, roster: &Roster) {
+    pub async fn read(&self, reason: ReadReason, asks: Asks, roster: &Roster, records: &Records) {
         let read = async {
             if let Some(reader) = roster.ready.first().filter(|reader| **reader != roster.me) {
                 let request = Request::ReadAlertmanagers(reason, asks);
                 if let Some(Response::Read { silences, log }) =
                     self.membership.ask(reader, &request, READER_LIMIT).await
                 {
-                    silences.iter().for_each(|silence| _ = self.records.apply(Kind::Silence, &silence.0));
-                    log.iter().for_each(|entry| _ = self.records.apply(Kind::Log, &entry.0));
+                    silences.iter().for_each(|silence| _ = records.apply(Kind::Silence, &silence.0));
+                    log.iter().for_each(|entry| _ = records.apply(Kind::Log, &entry.0));
                     return;
                 }
             }
@@ -119,7 +119,7 @@ impl Alertmanagers {
     /// Whether the Alertmanagers go first for this key, whatever their names. The flush times of such a group count from
     /// their log entry, which is the very moment at which they send: a node that went first there would race them.
     fn is_their_group(&self, key: &LogKey) -> bool {
-        let open = self.records.log_entry(key).filter(|entry| due::says_firing(entry));
+        let open = self.nflog.peek(key).filter(|entry| due::says_firing(entry));
         let (id, mut groups) = (KeyId::of(key), self.their_groups.lock());
         let Some(entry) = open else {
             groups.remove(&id);

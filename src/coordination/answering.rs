@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::{
     alertmanagers::Alertmanagers,
-    claims::SharedClaims,
+    claims::ClaimDriver,
     decision_queries, expiring,
     membership::Membership,
     message::{self, Answer, Answers, Ask, Asks, Request, Response},
@@ -30,7 +30,7 @@ pub(super) struct Answerer {
     pub clock: Clock,
     pub decisions: Reader,
     pub membership: Arc<Membership>,
-    pub claims: Arc<SharedClaims>,
+    pub claims: Arc<ClaimDriver>,
     pub records: Arc<Records>,
     pub alertmanagers: Arc<Alertmanagers>,
 }
@@ -76,7 +76,7 @@ impl Handler for Answerer {
 
     fn notice(&self, from: &str, payload: Bytes) {
         let Some(updates) = message::decode(&payload) else { return };
-        for key in self.claims.receive(from, updates, self.clock.monotonic()) {
+        for key in self.claims.on_updates(from, updates) {
             self.records.wake_group(&key);
         }
     }
@@ -85,11 +85,11 @@ impl Handler for Answerer {
 impl Answerer {
     /// The nodes whose conflicting claims this node has approved, each with the indexes of the questions concerned.
     fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
-        let (now, roster) = (self.clock.monotonic(), self.membership.roster());
+        let roster = self.membership.roster();
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
         for (index, ask) in asks.asks.iter().enumerate() {
             let log_count = self.records.log_entry(&key_of(ask)).map_or(0, |entry| entry.log_count);
-            for rival in self.claims.lock().rivals(from, &ask.claim, log_count, &roster, now) {
+            for rival in self.claims.rivals(from, &ask.claim, log_count, &roster) {
                 rivals.entry(rival).or_default().push(index);
             }
         }
@@ -110,7 +110,7 @@ impl Answerer {
         if let Some(Response::Answers(answers)) = self.membership.ask(&rival, &request, FORWARD_LIMIT).await {
             for (key, answer) in keys.iter().zip(answers.answers) {
                 self.records.apply_answer(&answer);
-                self.claims.lock().consulted(&rival, *key, answer.own.as_ref(), self.clock.monotonic());
+                self.claims.on_forwarded_answer(&rival, *key, &answer);
             }
         }
     }
@@ -149,7 +149,7 @@ impl Answerer {
         let key = key_of(ask);
         let entry = self.records.log_entry(&key);
         let log_count = entry.as_ref().map_or(0, |entry| entry.log_count);
-        let reply = self.claims.lock().answer(from, &ask.claim, log_count, roster, self.clock.monotonic());
+        let reply = self.claims.answer(from, &ask.claim, log_count, roster);
         let entry = entry.filter(|entry| entry.content_hash() != ask.log);
         Answer {
             yes: reply.yes,

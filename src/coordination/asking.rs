@@ -12,7 +12,7 @@ use tokio::{
 
 use super::{
     alertmanagers::Alertmanagers,
-    claims::SharedClaims,
+    claims::ClaimDriver,
     membership::Membership,
     message::{self, Alerts, Answer, Ask, Asks, Request, Response},
     records::Records,
@@ -35,14 +35,20 @@ const WINDOW: Duration = Duration::from_millis(2);
 /// Questions in one message.
 const BATCH_MAX: usize = 512;
 
-pub(super) struct Asker {
-    clock: Clock,
-    membership: Arc<Membership>,
-    claims: Arc<SharedClaims>,
-    records: Arc<Records>,
-    alertmanagers: Arc<Alertmanagers>,
+/// The questions that wait for the [`Asker`].
+#[derive(Default)]
+pub(super) struct Questions {
     waiting: Mutex<Vec<Waiting>>,
     queued: Notify,
+}
+
+pub(super) struct Asker {
+    pub clock: Clock,
+    pub membership: Arc<Membership>,
+    pub claims: Arc<ClaimDriver>,
+    pub records: Arc<Records>,
+    pub alertmanagers: Arc<Alertmanagers>,
+    pub questions: Arc<Questions>,
 }
 
 #[derive(Debug)]
@@ -58,35 +64,27 @@ struct Asked {
     answers: oneshot::Sender<Answers>,
 }
 
-impl Asker {
-    pub fn new(
-        clock: Clock,
-        membership: Arc<Membership>,
-        claims: Arc<SharedClaims>,
-        records: Arc<Records>,
-        alertmanagers: Arc<Alertmanagers>,
-    ) -> Self {
-        Asker { clock, membership, claims, records, alertmanagers, waiting: Mutex::default(), queued: Notify::new() }
-    }
-
-    pub async fn run(self: Arc<Self>) {
-        loop {
-            self.queued.notified().await;
-            tokio::time::sleep(WINDOW).await;
-            let mut waiting = std::mem::take(&mut *self.waiting.lock());
-            while !waiting.is_empty() {
-                let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
-                tokio::spawn(self.clone().ask_batch(std::mem::replace(&mut waiting, rest)));
-            }
-        }
-    }
-
+impl Questions {
     pub fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
         let (answers, answered) = oneshot::channel();
         self.waiting.lock().push(Waiting { question, answers });
         self.queued.notify_one();
         // Fails only at shutdown.
         Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD }) })
+    }
+}
+
+impl Asker {
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            self.questions.queued.notified().await;
+            tokio::time::sleep(WINDOW).await;
+            let mut waiting = std::mem::take(&mut *self.questions.waiting.lock());
+            while !waiting.is_empty() {
+                let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
+                tokio::spawn(self.clone().ask_batch(std::mem::replace(&mut waiting, rest)));
+            }
+        }
     }
 
     /// Sends one message and merges the answers.
@@ -96,7 +94,9 @@ impl Asker {
         let reason = self.alertmanagers.read_reason(batch.iter().map(|one| &one.question.key), &roster);
         let (asked, asks, peers) = self.prepare(batch, &roster, began);
         let Some(cluster) = self.membership.cluster() else { return };
-        let read = OptionFuture::from(reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster)));
+        let read = OptionFuture::from(
+            reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster, &self.records)),
+        );
         let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), ASK_LIMIT);
         let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
         let now = self.clock.monotonic();
@@ -111,12 +111,11 @@ impl Asker {
         let mut peers = BTreeSet::from_iter(self.membership.live_peers());
         peers.extend(self.membership.recently_lost(now));
         let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
-        let mut claims = self.claims.lock();
         for Waiting { question, answers } in batch {
             let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
             let log_count = seen.map_or(0, |entry| entry.log_count);
-            peers.extend(claims.unreachable_holders(key, log_count, roster, now).iter().map(|name| name.to_string()));
-            let claim = claims.ask(key, log_count, question.limit, now);
+            let (claim, holders) = self.claims.ask(key, log_count, question.limit, roster, now);
+            peers.extend(holders.iter().map(ToString::to_string));
             tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), ?claim, ?peers, "asking");
             asks.push(Ask {
                 claim,
@@ -131,7 +130,6 @@ impl Asker {
             });
             asked.push(Asked { key, log_count, answers });
         }
-        drop(claims);
         (asked, Asks { silences: self.records.silences_sum(), asks }, peers)
     }
 
@@ -159,23 +157,14 @@ impl Asker {
 
     fn apply_answer(&self, from: &Name, answer: Answer, one: &Asked, roster: &Roster) {
         self.records.apply_answer(&answer);
-        let now = self.clock.monotonic();
         tracing::trace!(
             component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?one.key, %from, yes = answer.yes,
             own = ?answer.own, others = ?answer.others, "got answer"
         );
-        let mut claims = self.claims.lock();
-        if let Some(claim) = answer.own.filter(|claim| claim.key == one.key) {
-            claims.receive(from, &claim, Duration::ZERO, now);
-        }
-        for (holder, claim, age) in answer.others.into_iter().filter(|(_, claim, _)| claim.key == one.key) {
-            let age = Duration::from_millis(age.min(86_400_000));
-            claims.receive_relayed(&holder.as_str().into(), &roster.me, &claim, age, now);
-        }
         if !answer.yes {
             tracing::debug!(component = "cluster", %from, log_count = one.log_count, "another node goes first");
-            claims.refused(one.key, now);
         }
+        self.claims.on_answer(from, one.key, answer, roster);
     }
 }
 

@@ -83,6 +83,7 @@ impl Membership {
             peer_timeout: self.peer_timeout,
             others: count(others),
             clock_lead: self.view().map(|view| view.clock_lead()).unwrap_or_default(),
+            ..Position::default()
         }
     }
 

@@ -6,7 +6,7 @@
 //! | `membership` | the cluster handle, the order of the nodes, missing peers |
 //! | `gate` | whether this node may notify yet |
 //! | `publish` | sends local changes |
-//! | `claims` | sends and receives claims |
+//! | `claims` | drives the claim protocol |
 //! | `foreign` | peers with another configuration |
 //! | `records` | merges peers' records and finds those that peers lack; the cluster's `State` |
 //! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
@@ -15,6 +15,8 @@
 //! | `answering` | answers all requests; the cluster's `Handler` |
 //! | `monitor` | follows the view and the clock |
 //! | `peer` | the pipeline's interface to all this |
+//!
+//! What the pipeline calls is built first. What calls the pipeline is built at [`Coordinator::join`], when that exists.
 
 mod alertmanagers;
 mod answering;
@@ -42,8 +44,17 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use self::{
-    alertmanagers::Alertmanagers, answering::Answerer, asking::Asker, claims::SharedClaims, foreign::Foreign,
-    gate::Gate, membership::Membership, monitor::Monitor, peer::ClusterPeer, publish::Publisher, records::Records,
+    alertmanagers::Alertmanagers,
+    answering::Answerer,
+    asking::{Asker, Questions},
+    claims::ClaimDriver,
+    foreign::Foreign,
+    gate::Gate,
+    membership::Membership,
+    monitor::Monitor,
+    peer::ClusterPeer,
+    publish::Publisher,
+    records::Records,
     restart_state::SavedPeers,
 };
 pub use self::{
@@ -56,7 +67,7 @@ use crate::{
     decision_log::{AskPeers, Reader},
     intake::Intake,
     metrics::Metrics,
-    notify::{Peer, peer::Neighbours},
+    notify::Peer,
     outbox::Outbox,
     replication::Replica,
     storage::SmallFiles,
@@ -84,12 +95,13 @@ pub struct Coordinator {
     membership: Arc<Membership>,
     gate: Arc<Gate>,
     publisher: Arc<Publisher>,
-    claims: Arc<SharedClaims>,
-    records: Arc<Records>,
+    claims: Arc<ClaimDriver>,
     alertmanagers: Arc<Alertmanagers>,
-    asker: Arc<Asker>,
-    answerer: Arc<Answerer>,
-    monitor: Arc<Monitor>,
+    questions: Arc<Questions>,
+    replica: Arc<Replica>,
+    foreign: Arc<Foreign>,
+    correction: Correction,
+    decisions: Reader,
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
 }
 
@@ -100,7 +112,8 @@ impl Coordinator {
         let clock = parts.clock;
         let membership = Arc::new(Membership::new(parts.peer_timeout));
         let gate = Arc::new(Gate::new(clock.clone(), membership.clone(), parts.replica.alerts.pauses().clone()));
-        let (replica, foreign) = (Arc::new(parts.replica), Foreign::new(clock.clone(), parts.metrics.clone()));
+        let (replica, foreign) =
+            (Arc::new(parts.replica), Arc::new(Foreign::new(clock.clone(), parts.metrics.clone())));
         let publisher = Arc::new(Publisher::new(
             clock.clone(),
             parts.metrics.clone(),
@@ -108,46 +121,19 @@ impl Coordinator {
             replica.clone(),
             membership.clone(),
         ));
-        // From the clock, so that sequence numbers keep rising across restarts.
-        let first_seq = clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
-        let claims = Arc::new(SharedClaims::new(membership.clone(), first_seq, &parts.metrics));
-        let records = Arc::new(Records::new(clock.clone(), replica, foreign, claims.clone(), publisher.clone()));
-        let alertmanagers = Arc::new(Alertmanagers::new(membership.clone(), records.clone()));
-        let asker = Arc::new(Asker::new(
-            clock.clone(),
-            membership.clone(),
-            claims.clone(),
-            records.clone(),
-            alertmanagers.clone(),
-        ));
-        let answerer = Arc::new(Answerer {
-            clock: clock.clone(),
-            decisions: parts.decisions,
-            membership: membership.clone(),
-            claims: claims.clone(),
-            records: records.clone(),
-            alertmanagers: alertmanagers.clone(),
-        });
-        let monitor = Arc::new(Monitor {
-            clock: clock.clone(),
-            correction: parts.correction,
-            membership: membership.clone(),
-            claims: claims.clone(),
-            records: records.clone(),
-            gate: gate.clone(),
-        });
         Coordinator {
+            claims: Arc::new(ClaimDriver::new(clock.clone(), membership.clone(), &replica, &parts.metrics)),
+            alertmanagers: Arc::new(Alertmanagers::new(membership.clone(), replica.nflog.clone())),
+            questions: Arc::default(),
+            correction: parts.correction,
+            decisions: parts.decisions,
+            tasks: Arc::default(),
             clock,
             membership,
             gate,
             publisher,
-            claims,
-            records,
-            alertmanagers,
-            asker,
-            answerer,
-            monitor,
-            tasks: Arc::default(),
+            replica,
+            foreign,
         }
     }
 
@@ -159,14 +145,8 @@ impl Coordinator {
     /// The handle for the notification pipeline.
     #[must_use]
     pub fn peer(&self) -> Peer {
-        Peer::among(self.neighbours())
-    }
-
-    /// The implementation behind [`Coordinator::peer`]. The simulation wraps it to disable single rules.
-    #[must_use]
-    pub fn neighbours(&self) -> Arc<dyn Neighbours> {
-        let Coordinator { clock, membership, claims, records, gate, alertmanagers, asker, .. } = self.clone();
-        Arc::new(ClusterPeer { clock, membership, claims, records, gate, alertmanagers, asker })
+        let Coordinator { clock, membership, claims, gate, alertmanagers, questions, .. } = self.clone();
+        Peer::among(Arc::new(ClusterPeer { clock, membership, claims, gate, alertmanagers, questions }))
     }
 
     /// Joins the cluster. Peers' alerts reach the dispatcher from now on; it may be started afterwards.
@@ -174,18 +154,26 @@ impl Coordinator {
     /// # Errors
     /// Those of [`Cluster::start`].
     pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
-        self.records.set_intake(intake.clone());
+        let Coordinator { clock, publisher, claims, replica, foreign, .. } = self.clone();
+        let records = Arc::new(Records { clock, replica, foreign, claims, publisher, intake: intake.clone() });
+        let Coordinator { clock, decisions, membership, claims, alertmanagers, .. } = self.clone();
+        let answerer = Answerer { clock, decisions, membership, claims, alertmanagers, records: records.clone() };
+        let Coordinator { clock, membership, claims, alertmanagers, questions, .. } = self.clone();
+        let asker = Arc::new(Asker { clock, membership, claims, alertmanagers, questions, records: records.clone() });
+        let Coordinator { clock, correction, membership, claims, gate, .. } = self.clone();
+        let monitor = Arc::new(Monitor { clock, correction, membership, claims, gate, records: records.clone() });
+
         self.gate.on_join(&config);
-        let cluster = Cluster::start(config, parts, self.records.clone(), self.answerer.clone()).await?;
+        let cluster = Cluster::start(config, parts, records.clone(), Arc::new(answerer)).await?;
         self.membership.set_cluster(Some(cluster));
-        self.monitor.apply_view();
+        monitor.apply_view();
         *self.tasks.lock() = vec![
-            tokio::spawn(self.monitor.clone().watch_members()),
-            tokio::spawn(self.monitor.clone().run_ticks()),
+            tokio::spawn(monitor.clone().watch_members()),
+            tokio::spawn(monitor.run_ticks()),
             tokio::spawn(self.claims.clone().run()),
-            tokio::spawn(self.asker.clone().run()),
+            tokio::spawn(asker.run()),
             tokio::spawn(self.publisher.clone().run()),
-            tokio::spawn(expiring::run(self.clock.clone(), self.membership.clone(), self.records.clone())),
+            tokio::spawn(expiring::run(self.clock.clone(), self.membership.clone(), records)),
         ];
         Ok(())
     }
@@ -211,7 +199,7 @@ impl Coordinator {
     /// The peers whose alerts this node does not take, because they have another configuration.
     #[must_use]
     pub fn foreign_peers(&self) -> Vec<String> {
-        self.records.foreign.peers()
+        self.foreign.peers()
     }
 
     /// Whether this node may notify.

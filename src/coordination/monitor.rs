@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 
-use super::{claims::SharedClaims, gate::Gate, membership::Membership, records::Records};
+use super::{claims::ClaimDriver, gate::Gate, membership::Membership, records::Records};
 use crate::{
     clock::{self, Clock, Correction},
     cluster::View,
@@ -17,7 +17,7 @@ pub(super) struct Monitor {
     pub clock: Clock,
     pub correction: Correction,
     pub membership: Arc<Membership>,
-    pub claims: Arc<SharedClaims>,
+    pub claims: Arc<ClaimDriver>,
     pub records: Arc<Records>,
     pub gate: Arc<Gate>,
 }
@@ -49,11 +49,10 @@ impl Monitor {
         let Some(cluster) = self.membership.cluster() else { return };
         let (view, now) = (cluster.view(), self.clock.monotonic());
         for name in self.membership.take_lost(&view, now) {
-            self.claims.lock().peer_lost(&name, now);
+            self.claims.on_peer_lost(&name, now);
         }
         if self.membership.update_order(cluster.name(), &view) {
-            let waiting = self.claims.lock().waiting();
-            waiting.iter().for_each(|key| self.records.wake_group(key));
+            self.claims.on_new_order().iter().for_each(|key| self.records.wake_group(key));
         }
         self.correct_clock(&view);
         self.membership.save_peers(&view);

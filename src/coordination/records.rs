@@ -1,14 +1,11 @@
 //! The replicated state as peers see it: digests, the records that they lack, and the effects of merging theirs.
 
-use std::{
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 
 use super::{
-    claims::SharedClaims,
+    claims::ClaimDriver,
     foreign::Foreign,
     message::{self, Answer, Ask, kind, kind_number},
     publish::Publisher,
@@ -16,12 +13,11 @@ use super::{
 use crate::{
     alert::{Entry, Fingerprint},
     alert_store::Alerts,
-    clock::{self, Clock, Time, delta},
+    clock::{Clock, Time, delta},
     cluster::{self, Digest, Merge, Missing, codec::Blob},
-    dispatch::Dispatcher,
     intake::{Intake, Origin},
-    nflog::{LogEntry, LogKey, Nflog, Writer},
-    notify::peer::{Life, Mark, claims::KeyId},
+    nflog::{LogEntry, LogKey, Nflog},
+    notify::peer::{Life, Mark},
     outbox::Kind,
     replication::{Merged, Replica},
     silence::Silences,
@@ -48,13 +44,12 @@ impl Room {
 }
 
 pub(super) struct Records {
-    clock: Clock,
-    replica: Arc<Replica>,
-    pub foreign: Foreign,
-    claims: Arc<SharedClaims>,
-    publisher: Arc<Publisher>,
-    /// Set late, because the dispatcher is built from the coordinator's `Peer`.
-    intake: OnceLock<Intake>,
+    pub clock: Clock,
+    pub replica: Arc<Replica>,
+    pub foreign: Arc<Foreign>,
+    pub claims: Arc<ClaimDriver>,
+    pub publisher: Arc<Publisher>,
+    pub intake: Intake,
 }
 
 impl cluster::State for Records {
@@ -105,29 +100,9 @@ impl cluster::State for Records {
 }
 
 impl Records {
-    pub fn new(
-        clock: Clock,
-        replica: Arc<Replica>,
-        foreign: Foreign,
-        claims: Arc<SharedClaims>,
-        publisher: Arc<Publisher>,
-    ) -> Self {
-        Records { clock, replica, foreign, claims, publisher, intake: OnceLock::new() }
-    }
-
-    pub fn set_intake(&self, intake: Intake) {
-        let _ = self.intake.set(intake);
-    }
-
-    fn dispatcher(&self) -> Option<&Dispatcher> {
-        self.intake.get().map(|intake| &intake.dispatcher)
-    }
-
     /// Makes the group of this key decide again.
     pub fn wake_group(&self, key: &LogKey) {
-        if let Some(dispatcher) = self.dispatcher() {
-            dispatcher.reconsider(key);
-        }
+        self.intake.dispatcher.reconsider(key);
     }
 
     pub fn alerts(&self) -> &Alerts {
@@ -166,39 +141,18 @@ impl Records {
             Merged::Log(key) => self.on_log_entry(key),
             Merged::Alert(entry, change) => {
                 self.publisher.on_received(entry);
-                if let Some(intake) = self.intake.get() {
-                    intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());
-                }
+                self.intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());
             }
         }
         Some(merged)
     }
 
     fn on_log_entry(&self, key: &LogKey) {
+        self.claims.on_log_entry(key);
         if let Some(entry) = self.replica.nflog.peek(key) {
-            self.release_claims(key, &entry);
-            if let Some(dispatcher) = self.dispatcher() {
-                dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
-            }
+            self.intake.dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
         }
         self.wake_group(key);
-    }
-
-    /// Releases the claims whose notification the log already records.
-    pub fn release_notified_claims(&self, key: &LogKey) {
-        if let Some(entry) = self.log_entry(key) {
-            self.release_claims(key, &entry);
-        }
-    }
-
-    fn release_claims(&self, key: &LogKey, entry: &LogEntry) {
-        let (now, monotonic) = (self.clock.now(), self.clock.monotonic());
-        self.claims.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
-            let began = self.replica.alerts.pauses().earliest_sent(began);
-            // Both clocks may be off, and the claim took time to get here.
-            let began = now - delta(monotonic.saturating_duration_since(began)) - clock::TOLERANCE * 4;
-            entry.has_notification_by(Writer::named(holder), began)
-        });
     }
 
     fn digest_of(&self, kind: Kind) -> Digest {
@@ -233,7 +187,7 @@ impl Records {
     fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let group = Fingerprint(ask.group);
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);
-        let members = self.dispatcher().and_then(|dispatcher| dispatcher.members_of(route, group, key));
+        let members = self.intake.dispatcher.members_of(route, group, key);
         let mut entries = members.unwrap_or_default();
         if let message::Alerts::Listed(list) = &ask.alerts {
             let known = entries.len();

@@ -17,11 +17,11 @@ use super::{
 use crate::{
     alert_store::{Alerts, HOLD},
     clock::{Clock, Time, delta},
-    nflog::Nflog,
+    nflog::{LogKey, Nflog},
     notify::{
         Peer, Reason,
         decide::{Decision, Situation, decide},
-        peer::{End, Question, claims::OVERDUE},
+        peer::{End, Outlook, Question, Step, claims::OVERDUE},
         retry::ATTEMPT_LIMIT,
     },
     silence::Silences,
@@ -95,10 +95,16 @@ impl Arbiter {
         }
     }
 
+    fn outlook(&self, key: &LogKey) -> Outlook {
+        if self.peer.is_alone() {
+            return Outlook::default();
+        }
+        self.peer.outlook(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count))
+    }
+
     /// Tells the floor of the few things that come before it.
     fn raise_floor(&self, attempt: &mut Attempt) {
-        let key = &attempt.target.key;
-        if let Some(until) = self.peer.in_flight_until(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count)) {
+        if let Some(until) = self.outlook(&attempt.target.key).in_flight_until {
             attempt.floor.in_flight(until);
         }
         if let Some(at) = self.alerts.pauses().woke_at() {
@@ -115,21 +121,21 @@ impl Arbiter {
         if let Err(wait) = self.admit(attempt, &content).await {
             return Verdict::Wait(wait);
         }
-        self.peer.force(&attempt.target.key, content.log_count(), self.believed(attempt, &content));
+        let (log_count, limit) = (content.log_count(), self.believed(attempt, &content));
+        self.peer.step(&attempt.target.key, Step::Force { log_count, limit });
         attempt.is_forced = true;
         Verdict::Go(content, self.permit(attempt))
     }
 
     /// Asks the peers, merges what they know, and claims the key if a notification is still due.
     async fn agree(&self, attempt: &mut Attempt) -> Verdict {
-        let prepared = attempt.prepared.take();
-        if let (Some(content), false) = (&prepared, self.peer.is_settled()) {
-            self.deliveries.postpone(&attempt.target.key, content);
+        let (prepared, settling) = (attempt.prepared.take(), self.peer.settling());
+        let has_waited = settling.is_some();
+        if let Some(settling) = settling {
+            prepared.iter().for_each(|content| self.deliveries.postpone(&attempt.target.key, content));
+            // A starved node never settles for long, and can still ask.
+            attempt.is_forced |= timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), settling).await.is_err();
         }
-        // A starved node never settles for long, and can still ask.
-        let settled = timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), self.peer.settle()).await;
-        attempt.is_forced |= settled.is_err();
-        let has_waited = settled.unwrap_or(true);
         let Attempt { since, retry_at, .. } = *attempt;
         let prepared = prepared.filter(|_| !has_waited);
         let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Duration::ZERO)) else {
@@ -151,7 +157,7 @@ impl Arbiter {
                 Decision::Wait(until) if others.claim_until == Some(until) => break wait(until, WaitReason::Claimed),
                 Decision::Wait(until) if retry_at == Some(until) => break wait(until, WaitReason::BackOff),
                 Decision::Wait(until) => break wait(until, WaitReason::Position),
-                Decision::Send if self.peer.begin(key, content.log_count()) => {
+                Decision::Send if self.peer.step(key, Step::Begin { log_count: content.log_count() }) => {
                     return Verdict::Go(content, self.permit(attempt));
                 }
                 // A peer got there first. The next pass finds its claim, or asks again.
@@ -170,7 +176,7 @@ impl Arbiter {
                     if self.peer.is_alone() {
                         continue;
                     }
-                    let answers = report::asking_span().enter(self.peer.ask(|| self.question(attempt, &content))).await;
+                    let answers = report::asking_span().enter(self.peer.ask(self.question(attempt, &content))).await;
                     match self.content_now(attempt, answers.hold) {
                         Some(merged) => content = merged,
                         None => return Verdict::NotDue(NotDue::default()),
@@ -189,7 +195,8 @@ impl Arbiter {
             return Ok(());
         }
         // Unreachable peers keep their share of the rate: they may be sending behind a partition.
-        let nodes = self.peer.order(key, content.log_count()).len().max(1) + self.peer.unreachable_peers().len();
+        let nodes =
+            self.peer.order(key, content.log_count()).nodes.len().max(1) + self.peer.members().unreachable.len();
         let Err(until) = integration.notifier.admit(&content.notification, nodes, attempt.failures > 0).await else {
             return Ok(());
         };
@@ -202,11 +209,11 @@ impl Arbiter {
     /// The instant from which positions count. A node that has just started lacks some alerts, so it may start a group
     /// over that the Alertmanagers continue. Their positions count from their next flush.
     fn first_base(&self, target: &Target, content: &Content, since: Instant) -> Instant {
-        let Some(entry) = content.seen.as_ref().filter(|_| self.peer.follows_alertmanagers(&target.key)) else {
+        let Some(entry) = content.seen.as_ref().filter(|_| self.outlook(&target.key).follows_alertmanagers) else {
             // The Alertmanagers got these alerts first, so their turns have begun already.
             let is_late = content.reason == Some(Reason::FirstNotification)
                 && content.notification.alerts.iter().any(|alert| alert.starts_at < self.started_at);
-            return if is_late { since + self.peer.delay_to_go_last() } else { since };
+            return if is_late { since + self.peer.position().delay_to_go_last } else { since };
         };
         let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
         let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);
@@ -219,7 +226,7 @@ impl Arbiter {
             attempt.floor.in_flight(until);
             return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
         }
-        let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.unreachable_peers() });
+        let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.members().unreachable });
         Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
     }
 
@@ -239,7 +246,7 @@ impl Arbiter {
     /// slow; one that is known to be faster gets no longer than Alertmanager would give it.
     fn permit(&self, attempt: &Attempt) -> Permit {
         let Target { integration, route, key, .. } = &attempt.target;
-        let doubled = attempt.limit.max(self.peer.limit(key).unwrap_or_default());
+        let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
         let plausible = integration.pace.lock().plausible();
         let limit =
             plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
@@ -280,7 +287,7 @@ impl Arbiter {
         }
         let seen = self.nflog.peek(key);
         self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.log_count));
-        let wait = self.peer.ends_wait_until(key);
+        let wait = self.outlook(key).ends_wait_until;
         let left_out = if wait.is_some() { batch.leave_out_ends(seen.as_deref()) } else { Vec::new() };
         let wait = wait.filter(|_| !left_out.is_empty());
         self.deliveries.set_holds_ends(key, wait.is_some());
@@ -301,6 +308,6 @@ impl Permit {
     /// The receiver has the whole message: raises the limit, so that the peers wait longer too.
     pub fn extend(&mut self, target: &Target, limit: Duration) {
         self.limit = self.limit.max(limit);
-        self.peer.extend(&target.key, limit);
+        self.peer.step(&target.key, Step::Extend(limit));
     }
 }

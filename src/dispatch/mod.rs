@@ -290,7 +290,7 @@ impl Dispatcher {
     #[must_use]
     pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
         let mut held = self.0.reporter.held_ends().filter(|held| held.until > now)?;
-        let unreachable = self.0.peer.unreachable_peers();
+        let unreachable = self.0.peer.members().unreachable;
         held.peers.retain(|peer| unreachable.contains(peer));
         (!held.peers.is_empty()).then_some(held)
     }

@@ -228,7 +228,7 @@ impl Inspector {
     ) -> IntegrationStatus {
         let key = integration.log_key(&snapshot.key);
         let entry = self.nflog.peek(&key);
-        let log_count = entry.as_deref().map_or(0, |entry| entry.log_count);
+        let order = self.peer.order(&key, entry.as_deref().map_or(0, |entry| entry.log_count));
         let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.history(alert));
         IntegrationStatus {
             kind: integration.lane.kind,
@@ -239,8 +239,8 @@ impl Inspector {
                 .map(|entry| (entry.notified_at, last_writer(entry))),
             is_open: entry.as_deref().is_some_and(LogEntry::is_open),
             delivery: self.deliveries.status(&key),
-            order: self.peer.order(&key, log_count),
-            holder: self.peer.holder(&key, log_count),
+            order: order.nodes,
+            holder: order.holder,
             fired: record.and_then(|record| record.fired).map(|sent| sent.done),
             resolved: record.and_then(|record| record.resolved).map(|sent| sent.done),
         }

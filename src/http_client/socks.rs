@@ -171,4 +171,10 @@ mod tests {
         let (outcome, ()) = tokio::join!(connect(&mut near, None, "127.0.0.1", 80), proxy);
         assert_eq!(outcome.unwrap_err(), "socks connect: connection refused");
     }
+
+    /// tokio-socks refuses this, which is why it is not used.
+    #[test]
+    fn a_password_may_be_empty() {
+        assert_eq!(login_request("u", "").unwrap(), [1, 1, b'u', 0]);
+    }
 }

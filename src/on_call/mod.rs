@@ -76,7 +76,9 @@ impl Sweeper {
     pub async fn run(self: Arc<Self>) {
         let SweeperParts { clock, intake, peer, .. } = &self.parts;
         loop {
-            peer.settle().await;
+            if let Some(settling) = peer.settling() {
+                settling.await;
+            }
             // Begins the grace periods after a pause.
             let _ = intake.alerts.doubts();
             let now = clock.now();

@@ -1,13 +1,13 @@
 //! Nodes with one rule of docs/notifying.md removed, to show that the rule is needed and that the checks notice.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, time::Duration};
 
 use carillon::{
     coordination::Coordinator,
-    nflog::{LogKey, Writer},
-    notify::peer::{
-        Answers, End, Neighbours, Others, Position, Question,
-        claims::{Name, Phase},
+    nflog::LogKey,
+    notify::{
+        Peer,
+        peer::{Answers, End, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
     },
 };
 use futures_util::future::BoxFuture;
@@ -51,14 +51,14 @@ impl Without {
 /// A `Peer` that lacks one rule.
 pub struct Lacking {
     coordinator: Coordinator,
-    whole: Arc<dyn Neighbours>,
+    whole: Peer,
     without: Without,
     peer_timeout: Duration,
 }
 
 impl Lacking {
     pub fn new(coordinator: &Coordinator, without: Without, peer_timeout: Duration) -> Self {
-        Lacking { coordinator: coordinator.clone(), whole: coordinator.neighbours(), without, peer_timeout }
+        Lacking { coordinator: coordinator.clone(), whole: coordinator.peer(), without, peer_timeout }
     }
 
     /// Place in the order of names.
@@ -74,12 +74,8 @@ impl fmt::Debug for Lacking {
 }
 
 impl Neighbours for Lacking {
-    fn settle(&self) -> BoxFuture<'_, bool> {
-        self.whole.settle()
-    }
-
-    fn is_settled(&self) -> bool {
-        self.whole.is_settled()
+    fn settling(&self) -> Option<BoxFuture<'_, ()>> {
+        self.whole.settling()
     }
 
     fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
@@ -102,67 +98,30 @@ impl Neighbours for Lacking {
         })
     }
 
-    fn begin(&self, key: &LogKey, log_count: u64) -> bool {
-        !self.without.asks() || self.whole.begin(key, log_count) || self.without == Without::Claims
+    fn step(&self, key: &LogKey, step: Step) -> bool {
+        let is_silent = matches!(self.without, Without::Questions | Without::Failures);
+        match step {
+            Step::Begin { .. } => !self.without.asks() || self.whole.step(key, step) || self.without == Without::Claims,
+            Step::End(End::Failed(_)) if is_silent => self.whole.step(key, Step::End(End::SteppedBack)),
+            step => self.whole.step(key, step),
+        }
     }
 
-    fn limit(&self, key: &LogKey) -> Option<Duration> {
-        self.whole.limit(key)
-    }
-
-    fn force(&self, key: &LogKey, log_count: u64, limit: Duration) {
-        self.whole.force(key, log_count, limit);
-    }
-
-    fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant> {
-        self.whole.in_flight_until(key, log_count)
+    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
+        let outlook = self.whole.outlook(key, log_count);
+        Outlook { ends_wait_until: outlook.ends_wait_until.filter(|_| self.without != Without::Questions), ..outlook }
     }
 
     fn position(&self) -> Position {
         self.whole.position()
     }
 
-    fn extend(&self, key: &LogKey, limit: Duration) {
-        self.whole.extend(key, limit);
-    }
-
-    fn delay_to_go_last(&self) -> Duration {
-        self.whole.delay_to_go_last()
-    }
-
-    fn follows_alertmanagers(&self, key: &LogKey) -> bool {
-        self.whole.follows_alertmanagers(key)
-    }
-
-    fn ends_wait_until(&self, key: &LogKey) -> Option<Instant> {
-        self.whole.ends_wait_until(key).filter(|_| self.without != Without::Questions)
-    }
-
-    fn end(&self, key: &LogKey, end: End) {
-        let is_silent = matches!(self.without, Without::Questions | Without::Failures);
-        match end {
-            End::Failed(_) if is_silent => self.whole.end(key, End::SteppedBack),
-            end => self.whole.end(key, end),
-        }
-    }
-
-    fn holder(&self, key: &LogKey, log_count: u64) -> Option<(Name, Phase)> {
-        self.whole.holder(key, log_count)
-    }
-
-    fn order(&self, key: &LogKey, log_count: u64) -> Vec<Name> {
+    fn order(&self, key: &LogKey, log_count: u64) -> Order {
         self.whole.order(key, log_count)
     }
 
-    fn failures(&self, key: &LogKey, log_count: u64) -> u32 {
-        self.whole.failures(key, log_count)
-    }
-
-    fn unreachable_peers(&self) -> Vec<Name> {
-        if self.without == Without::Doubt { Vec::new() } else { self.whole.unreachable_peers() }
-    }
-
-    fn name_of(&self, writer: Writer) -> Option<Name> {
-        self.whole.name_of(writer)
+    fn members(&self) -> Members {
+        let members = self.whole.members();
+        if self.without == Without::Doubt { Members { unreachable: Vec::new(), ..members } } else { members }
     }
 }

@@ -21,7 +21,7 @@ async fn mixed_cluster() -> (World, Arc<Alertmanager>) {
 async fn ask(node: &Node) -> usize {
     let key = LogKey { group_key: "{}:{}".into(), receiver: "team".into(), integration: "webhook".into(), index: 0 };
     let question = Question { key, route: 0, group: Fingerprint(0), seen: None, alerts: vec![], limit: secs(10.0) };
-    node.coordinator.peer().ask(|| question).await;
+    node.coordinator.peer().ask(question).await;
     node.silences.all().len()
 }
 

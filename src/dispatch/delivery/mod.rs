@@ -428,7 +428,7 @@ impl Deliveries {
             let retry_at = now + interval / 2;
             return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });
         }
-        let (elsewhere, longest) = (self.peer.failures(key, log_count), retry::longest_wait(interval));
+        let (elsewhere, longest) = (self.peer.outlook(key, log_count).failures, retry::longest_wait(interval));
         failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
         let given_up = failure.cut_off == Some(CutOff::ForNewAlerts);
         if given_up {

@@ -149,7 +149,7 @@ impl DecisionWriter {
                         (Outcome::Deferred, Why::Claimed)
                     }
                     WaitReason::Position => {
-                        order = self.peer.order(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count));
+                        order = self.peer.order(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count)).nodes;
                         (Outcome::Deferred, Why::EarlierPosition)
                     }
                 }
@@ -215,7 +215,7 @@ impl DecisionWriter {
     /// The peer that holds a valid claim.
     fn holder(&self, key: &LogKey) -> Option<Claim> {
         let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
-        let (holder, phase) = self.peer.holder(key, log_count)?;
+        let (holder, phase) = self.peer.order(key, log_count).holder?;
         let phase = match phase {
             claims::Phase::Sending => Phase::Sending,
             claims::Phase::Failing => Phase::Failing,
@@ -229,7 +229,8 @@ impl DecisionWriter {
         let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_NOISE)?;
         let writer = last_writer(entry);
         let own = self.decisions.node().map(Writer::named);
-        (own != Some(writer)).then(|| self.peer.name_of(writer).unwrap_or_else(|| "another node".into()))
+        let name = || self.peer.members().known.into_iter().find(|name| Writer::named(name) == writer);
+        (own != Some(writer)).then(|| name().unwrap_or_else(|| "another node".into()))
     }
 }
 

@@ -7,10 +7,10 @@ use tokio::time::Instant;
 
 use crate::{
     clock::Clock,
-    nflog::{LogKey, Writer},
+    nflog::LogKey,
     notify::{
         Peer,
-        peer::{Answers, End, Neighbours, Others, Position, Question, claims},
+        peer::{Answers, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
     },
 };
 
@@ -39,12 +39,8 @@ impl Scripted {
 }
 
 impl Neighbours for Scripted {
-    fn settle(&self) -> BoxFuture<'_, bool> {
-        if self.never_settles { pending().boxed() } else { ready(false).boxed() }
-    }
-
-    fn is_settled(&self) -> bool {
-        !self.never_settles
+    fn settling(&self) -> Option<BoxFuture<'_, ()>> {
+        self.never_settles.then(|| pending().boxed())
     }
 
     fn others(&self, _: &LogKey, _: u64, base: Instant) -> Others {
@@ -55,14 +51,17 @@ impl Neighbours for Scripted {
         if self.never_answers { pending().boxed() } else { ready(Answers { hold: Duration::ZERO }).boxed() }
     }
 
-    fn begin(&self, _: &LogKey, _: u64) -> bool {
-        !self.never_consents
+    fn step(&self, _: &LogKey, step: Step) -> bool {
+        !(self.never_consents && matches!(step, Step::Begin { .. }))
     }
 
-    fn force(&self, _: &LogKey, _: u64, _: Duration) {}
-
-    fn in_flight_until(&self, _: &LogKey, _: u64) -> Option<Instant> {
-        self.in_flight_until.filter(|until| now() < *until)
+    fn outlook(&self, _: &LogKey, _: u64) -> Outlook {
+        let ahead = |until: Option<Instant>| until.filter(|until| now() < *until);
+        Outlook {
+            in_flight_until: ahead(self.in_flight_until),
+            ends_wait_until: ahead(self.orphan_until),
+            ..Outlook::default()
+        }
     }
 
     fn position(&self) -> Position {
@@ -74,43 +73,11 @@ impl Neighbours for Scripted {
         }
     }
 
-    fn limit(&self, _: &LogKey) -> Option<Duration> {
-        None
+    fn order(&self, _: &LogKey, _: u64) -> Order {
+        Order::default()
     }
 
-    fn extend(&self, _: &LogKey, _: Duration) {}
-
-    fn failures(&self, _: &LogKey, _: u64) -> u32 {
-        0
-    }
-
-    fn unreachable_peers(&self) -> Vec<claims::Name> {
-        Vec::new()
-    }
-
-    fn delay_to_go_last(&self) -> Duration {
-        Duration::ZERO
-    }
-
-    fn follows_alertmanagers(&self, _: &LogKey) -> bool {
-        false
-    }
-
-    fn end(&self, _: &LogKey, _: End) {}
-
-    fn holder(&self, _: &LogKey, _: u64) -> Option<(claims::Name, claims::Phase)> {
-        None
-    }
-
-    fn order(&self, _: &LogKey, _: u64) -> Vec<claims::Name> {
-        Vec::new()
-    }
-
-    fn name_of(&self, _: Writer) -> Option<claims::Name> {
-        None
-    }
-
-    fn ends_wait_until(&self, _: &LogKey) -> Option<Instant> {
-        self.orphan_until.filter(|until| now() < *until)
+    fn members(&self) -> Members {
+        Members::default()
     }
 }

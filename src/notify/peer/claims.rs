@@ -1,4 +1,5 @@
-//! The claims of this node and its peers, and the rules that follow from them (docs/notifying.md). Pure.
+//! The claim protocol (docs/notifying.md), without I/O: the time, the members and the peers' messages go in, and the claims
+//! to send and the keys to wake come out.
 //!
 //! Keys are identified by their hash. A peer's claim is stored with the *local* time at which it was received, so no
 //! rule depends on another node's clock.
@@ -10,7 +11,7 @@ use tokio::time::Instant;
 pub use super::claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster};
 pub use super::key_state::OVERDUE;
 use super::{
-    Failing, Others,
+    End, Failing, Others, Outlook, Step,
     claim::{SAME_ATTEMPT, millis, span},
     key_state::{
         ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, FAILURE_KEPT, Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of,
@@ -79,11 +80,47 @@ impl Claims {
         self.next_claim(key, &own, now)
     }
 
+    /// Returns whether the step is allowed, and the claim to broadcast.
+    pub fn step(&mut self, key: KeyId, step: Step, roster: &Roster, now: Instant) -> (bool, Option<Claim>) {
+        let claim = match step {
+            Step::Begin { log_count } => return (self.begin(key, log_count, roster, now), None),
+            Step::Force { log_count, limit } => {
+                self.force(key, log_count, limit, now);
+                None
+            }
+            Step::Extend(limit) => {
+                self.extend(key, limit);
+                None
+            }
+            Step::End(End::Notified) => self.release(key, false, now),
+            Step::End(End::NotDue) => self.release(key, true, now),
+            Step::End(End::SteppedBack) => self.step_back(key, now),
+            Step::End(End::Failed(failing)) => Some(self.fail(key, failing, roster, now)),
+        };
+        if let Some(claim) = &claim {
+            // Peers relay the orphan to this node too. The attempt that ends here needs no waking.
+            self.note_withdrawal(&roster.me, claim, Duration::ZERO, now);
+        }
+        (true, claim)
+    }
+
+    /// Claims know nothing of Alertmanagers.
+    #[must_use]
+    pub fn outlook(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Outlook {
+        Outlook {
+            in_flight_until: self.in_flight_until(key, log_count, now),
+            ends_wait_until: self.orphaned_until(key, now),
+            limit: self.limit(key),
+            failures: self.failures(key, log_count, roster),
+            follows_alertmanagers: false,
+        }
+    }
+
     /// After the answers: returns whether this node may send, and if so turns its claim into a sending one.
     ///
     /// It may not if the log has advanced since it asked. Peers with the newer entry consider the question closed, and
     /// may have agreed to another node since.
-    pub fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
+    pub(super) fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
         let Some(state) = self.keys.get_mut(&key) else { return false };
         let is_claimed = state.valid_until(log_count, roster, now).is_some();
         let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Asking) else { return false };
@@ -96,7 +133,7 @@ impl Claims {
     }
 
     /// This node sends, whatever the peers have said. They learn it with the next renewal.
-    pub fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
+    pub(super) fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
         let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
         let own = OwnClaim { phase: Phase::Sending, started: now, log_count, limit, yielded: false, failing };
         self.keys.entry(key).or_default().own = Some(own);
@@ -105,13 +142,13 @@ impl Claims {
 
     /// Until when the valid claims of peers that are sending hold.
     #[must_use]
-    pub fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
+    pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
         let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == Phase::Sending);
         sending.filter_map(|remote| remote.valid_until(log_count, now)).max()
     }
 
     /// A lower bound of how often reachable peers have failed with this key.
-    pub fn failures(&self, key: KeyId, log_count: u64, roster: &Roster) -> u32 {
+    pub(super) fn failures(&self, key: KeyId, log_count: u64, roster: &Roster) -> u32 {
         self.keys.get(&key).map_or(0, |state| state.hand_overs(log_count, roster))
     }
 
@@ -122,7 +159,7 @@ impl Claims {
     }
 
     /// The longest time limit that a failing peer has announced.
-    pub fn limit(&self, key: KeyId) -> Option<Duration> {
+    pub(super) fn limit(&self, key: KeyId) -> Option<Duration> {
         self.keys
             .get(&key)?
             .others
@@ -133,14 +170,14 @@ impl Claims {
     }
 
     /// Raises the total time limit of the running attempt. Peers learn it with the next renewal.
-    pub fn extend(&mut self, key: KeyId, limit: Duration) {
+    pub(super) fn extend(&mut self, key: KeyId, limit: Duration) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.limit = own.limit.max(limit);
         }
     }
 
     /// Drops the own claim because the key is notified or no longer due. Returns the claim to broadcast, if any.
-    pub fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
+    pub(super) fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
         if let Some(state) = self.keys.get_mut(&key) {
             state.waiting = None;
         }
@@ -152,7 +189,7 @@ impl Claims {
     }
 
     /// Withdraws the own claim for now. Keeps the record of failures, and the waiting delivery.
-    pub fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
+    pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
         let was = own.phase;
         own.phase = if own.failing.is_some() { Phase::Failing } else { Phase::None };
@@ -166,7 +203,7 @@ impl Claims {
     ///
     /// A refused node retries by itself at first. Then each peer tries once, since only this node's path may be broken.
     /// When all have failed they take turns, with one shared back-off.
-    pub fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
+    pub(super) fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
         let own = self.take_own(key);
         let started = own.as_ref().filter(|_| failing.given_up).map_or(now, |own| own.started);
         let before = own.and_then(|own| own.failing);
@@ -312,7 +349,13 @@ impl Claims {
 
     /// Drops the orphan of a question that `holder`, which may be this node, ends with `claim` after a pause. Returns the
     /// key of a waiting delivery that this unblocks.
-    pub fn note_withdrawal(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
+    pub(super) fn note_withdrawal(
+        &mut self,
+        holder: &Name,
+        claim: &Claim,
+        age: Duration,
+        now: Instant,
+    ) -> Option<LogKey> {
         if !Orphans::is_withdrawal(claim) || self.is_full_for(claim.key) {
             return None;
         }
@@ -428,7 +471,7 @@ impl Claims {
 
     /// Until when a request that nobody waits for may still reach the receiver: an orphaned one, or one that is overdue.
     #[must_use]
-    pub fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
+    pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         let state = self.keys.get(&key)?;
         let overdue = state
             .others

@@ -1,10 +1,8 @@
 //! The pipeline's interface to the cluster.
 //!
-//! The pipeline asks whether this node has settled, whether a peer has claimed a key, when this node's position allows
-//! it to send, and, right before sending, what the peers know (docs/notifying.md). It reports how each attempt ended.
-//! Without a cluster every call permits sending at once.
-//!
-//! The rules are in [`claims`]; the implementation of [`Neighbours`] carries the messages.
+//! Before a notification the pipeline waits until this node has settled and its turn has come, asks the peers, and reports
+//! each step of its attempt (docs/notifying.md). The protocol behind that is [`claims::Claims`], which does no I/O;
+//! `coordination::claims` drives it.
 
 mod claim;
 pub mod claims;
@@ -22,34 +20,78 @@ use tokio::time::Instant;
 use crate::{
     alert::Fingerprint,
     clock::Time,
-    nflog::{LogEntry, LogKey, Writer},
+    nflog::{LogEntry, LogKey},
 };
 
 /// The handle to the other nodes, if there are any.
 #[derive(Clone, Debug)]
 pub struct Peer(Option<Arc<dyn Neighbours>>);
 
-/// The other nodes, as the pipeline needs them. The methods are documented on [`Peer`].
+/// The other nodes, as the pipeline needs them. `log_count` is the log entry's count of notifications.
 pub trait Neighbours: fmt::Debug + Send + Sync {
-    fn settle(&self) -> BoxFuture<'_, bool>;
-    fn is_settled(&self) -> bool;
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others;
-    fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
-    fn begin(&self, key: &LogKey, log_count: u64) -> bool;
-    fn force(&self, key: &LogKey, log_count: u64, limit: Duration);
-    fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant>;
+    /// `None` if this node may notify; else a future that is ready when it may.
+    fn settling(&self) -> Option<BoxFuture<'_, ()>>;
+
     fn position(&self) -> Position;
-    fn limit(&self, key: &LogKey) -> Option<Duration>;
-    fn extend(&self, key: &LogKey, limit: Duration);
-    fn failures(&self, key: &LogKey, log_count: u64) -> u32;
-    fn end(&self, key: &LogKey, end: End);
-    fn holder(&self, key: &LogKey, log_count: u64) -> Option<(claims::Name, claims::Phase)>;
-    fn order(&self, key: &LogKey, log_count: u64) -> Vec<claims::Name>;
-    fn name_of(&self, writer: Writer) -> Option<claims::Name>;
-    fn unreachable_peers(&self) -> Vec<claims::Name>;
-    fn delay_to_go_last(&self) -> Duration;
-    fn follows_alertmanagers(&self, key: &LogKey) -> bool;
-    fn ends_wait_until(&self, key: &LogKey) -> Option<Instant>;
+
+    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;
+
+    /// What delays a notification that has been due since `base`. If something does, the group is woken when that ends.
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others;
+
+    /// Asks all peers before sending. Returns when all have answered or timed out.
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
+
+    /// Returns `false` if the step is [`Step::Begin`] and a peer goes first.
+    fn step(&self, key: &LogKey, step: Step) -> bool;
+
+    /// The nodes by position, and the peer with a valid claim.
+    fn order(&self, key: &LogKey, log_count: u64) -> Order;
+
+    fn members(&self) -> Members;
+}
+
+/// What the peers have said about one key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Outlook {
+    /// Until when another process's word holds that its request is in flight.
+    pub in_flight_until: Option<Instant>,
+    /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request
+    /// after them, it would be left with "firing".
+    pub ends_wait_until: Option<Instant>,
+    /// The time limit of an attempt, if a peer has announced one after a failure.
+    pub limit: Option<Duration>,
+    /// A lower bound of how often peers have failed to deliver this notification.
+    pub failures: u32,
+    /// Live Alertmanagers have been notifying this open group, and so go first (docs/mixed-cluster.md).
+    pub follows_alertmanagers: bool,
+}
+
+/// A step of this node's attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// After the answers: turns the asking claim into a sending one.
+    Begin { log_count: u64 },
+    /// Claims the key for a request that is sent without the peers' consent.
+    Force { log_count: u64, limit: Duration },
+    /// Raises the total time limit of the request in flight, so that the peers keep waiting.
+    Extend(Duration),
+    /// After [`End::Notified`] the log entry, which has to be there already, is what releases the claim.
+    End(End),
+}
+
+/// Empty without a cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Order {
+    pub nodes: Vec<claims::Name>,
+    pub holder: Option<(claims::Name, claims::Phase)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Members {
+    pub known: Vec<claims::Name>,
+    /// Peers that cannot be asked. They may still receive alerts that have expired here.
+    pub unreachable: Vec<claims::Name>,
 }
 
 /// What the peers' claims and this node's position allow for one key.
@@ -71,6 +113,8 @@ pub struct Position {
     pub others: u32,
     /// How far this node's clock is ahead of a live peer's, if one of the two is plainly wrong.
     pub clock_lead: Duration,
+    /// What to add to this node's wait so that every live Alertmanager goes first.
+    pub delay_to_go_last: Duration,
 }
 
 /// Asks a peer for permission to notify, and for any state of the group that this node lacks.
@@ -166,127 +210,54 @@ impl Peer {
         self.0.is_none()
     }
 
-    #[must_use]
-    pub fn is_settled(&self) -> bool {
-        self.0.as_ref().is_none_or(|neighbours| neighbours.is_settled())
-    }
-
-    /// Returns when this node has settled, and whether it had to wait for that.
-    pub async fn settle(&self) -> bool {
-        match &self.0 {
-            Some(neighbours) if !neighbours.is_settled() => neighbours.settle().await,
-            Some(_) | None => false,
-        }
-    }
-
-    /// What delays a notification that has been due since `base`, given the log entry's count of notifications.
-    #[must_use]
-    pub fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
-        match &self.0 {
-            Some(neighbours) => neighbours.others(key, log_count, base),
-            None => Others { claim_until: None, turn: base },
-        }
-    }
-
-    /// Whether live Alertmanagers have been notifying this open group, and so go first (docs/mixed-cluster.md).
-    #[must_use]
-    pub fn follows_alertmanagers(&self, key: &LogKey) -> bool {
-        self.0.as_ref().is_some_and(|neighbours| neighbours.follows_alertmanagers(key))
-    }
-
-    /// What to add to this node's wait so that every live Alertmanager goes first.
-    #[must_use]
-    pub fn delay_to_go_last(&self) -> Duration {
-        self.0.as_ref().map_or(Duration::ZERO, |neighbours| neighbours.delay_to_go_last())
-    }
-
-    /// Asks all peers before sending. Returns when all have answered or timed out.
-    pub async fn ask(&self, question: impl FnOnce() -> Question) -> Answers {
-        match &self.0 {
-            Some(neighbours) => neighbours.ask(question()).await,
-            None => Answers { hold: Duration::ZERO },
-        }
-    }
-
-    /// Turns the asking claim into a sending one. Returns `false` if a peer goes first.
-    #[must_use]
-    pub fn begin(&self, key: &LogKey, log_count: u64) -> bool {
-        self.0.as_ref().is_none_or(|neighbours| neighbours.begin(key, log_count))
-    }
-
-    /// Claims the key for a request that is sent without the peers' consent.
-    pub fn force(&self, key: &LogKey, log_count: u64, limit: Duration) {
-        if let Some(neighbours) = &self.0 {
-            neighbours.force(key, log_count, limit);
-        }
-    }
-
-    /// Until when another process's word holds that its request is in flight.
-    #[must_use]
-    pub fn in_flight_until(&self, key: &LogKey, log_count: u64) -> Option<Instant> {
-        self.0.as_ref().and_then(|neighbours| neighbours.in_flight_until(key, log_count))
-    }
-
-    #[must_use]
-    pub fn position(&self) -> Position {
-        self.0.as_ref().map(|neighbours| neighbours.position()).unwrap_or_default()
-    }
-
-    /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request
-    /// after them, it would be left with "firing".
-    #[must_use]
-    pub fn ends_wait_until(&self, key: &LogKey) -> Option<Instant> {
-        self.0.as_ref().and_then(|neighbours| neighbours.ends_wait_until(key))
-    }
-
-    /// The time limit of an attempt, if a peer has announced one after a failure.
-    #[must_use]
-    pub fn limit(&self, key: &LogKey) -> Option<Duration> {
-        self.0.as_ref().and_then(|neighbours| neighbours.limit(key))
-    }
-
-    /// Raises the total time limit of the request in flight, so that the peers keep waiting.
-    pub fn extend(&self, key: &LogKey, limit: Duration) {
-        if let Some(neighbours) = &self.0 {
-            neighbours.extend(key, limit);
-        }
-    }
-
-    /// A lower bound of how often peers have failed to deliver this notification.
-    #[must_use]
-    pub fn failures(&self, key: &LogKey, log_count: u64) -> u32 {
-        self.0.as_ref().map_or(0, |neighbours| neighbours.failures(key, log_count))
-    }
-
-    /// For display: the peer with a valid claim, and its phase.
-    #[must_use]
-    pub fn holder(&self, key: &LogKey, log_count: u64) -> Option<(claims::Name, claims::Phase)> {
-        self.0.as_ref().and_then(|neighbours| neighbours.holder(key, log_count))
-    }
-
-    /// For display: the nodes by position; empty without a cluster.
-    #[must_use]
-    pub fn order(&self, key: &LogKey, log_count: u64) -> Vec<claims::Name> {
-        self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.order(key, log_count))
-    }
-
-    /// Known peers that cannot be asked. They may still receive alerts that have expired here.
-    #[must_use]
-    pub fn unreachable_peers(&self) -> Vec<claims::Name> {
-        self.0.as_ref().map_or_else(Vec::new, |neighbours| neighbours.unreachable_peers())
-    }
-
-    /// For display: the name of the node that wrote to the log.
-    #[must_use]
-    pub fn name_of(&self, writer: Writer) -> Option<claims::Name> {
-        self.0.as_ref().and_then(|neighbours| neighbours.name_of(writer))
-    }
-
-    /// The attempt is over. After [`End::Notified`] the log entry, which has to be there already, is what releases
-    /// the claim.
+    /// Short for [`Step::End`].
     pub fn end(&self, key: &LogKey, end: End) {
-        if let Some(neighbours) = &self.0 {
-            neighbours.end(key, end);
-        }
+        self.step(key, Step::End(end));
+    }
+}
+
+impl std::ops::Deref for Peer {
+    type Target = dyn Neighbours;
+
+    fn deref(&self) -> &Self::Target {
+        self.0.as_deref().unwrap_or(&Alone)
+    }
+}
+
+/// Permits everything at once.
+#[derive(Debug)]
+struct Alone;
+
+impl Neighbours for Alone {
+    fn settling(&self) -> Option<BoxFuture<'_, ()>> {
+        None
+    }
+
+    fn position(&self) -> Position {
+        Position::default()
+    }
+
+    fn outlook(&self, _: &LogKey, _: u64) -> Outlook {
+        Outlook::default()
+    }
+
+    fn others(&self, _: &LogKey, _: u64, base: Instant) -> Others {
+        Others { claim_until: None, turn: base }
+    }
+
+    fn ask(&self, _: Question) -> BoxFuture<'_, Answers> {
+        Box::pin(async { Answers { hold: Duration::ZERO } })
+    }
+
+    fn step(&self, _: &LogKey, _: Step) -> bool {
+        true
+    }
+
+    fn order(&self, _: &LogKey, _: u64) -> Order {
+        Order::default()
+    }
+
+    fn members(&self) -> Members {
+        Members::default()
     }
 }
