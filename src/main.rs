@@ -6,9 +6,11 @@ use std::{process::ExitCode, sync::atomic::Ordering, time::Duration};
 
 use carillon::{
     app::{self, demo},
-    clock::{self, Clock},
-    logging,
-    server_flags::{self, Command, Options},
+    base::{
+        clock::{self, Clock},
+        logging,
+    },
+    config::server_flags::{self, Command, Options},
 };
 
 #[global_allocator]

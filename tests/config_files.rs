@@ -4,8 +4,10 @@ use std::path::Path;
 
 use carillon::{
     alert::matcher::ParseMode,
-    config::{LoadOptions, load},
-    server_flags::{self, Command},
+    config::{
+        LoadOptions, load,
+        server_flags::{self, Command},
+    },
 };
 
 #[test]

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use carillon::{carillonctl::read_command_line, server_flags};
+use carillon::{carillonctl::read_command_line, config::server_flags};
 use support::{Server, cluster::free_ports, dir_with, http, wait_for};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");

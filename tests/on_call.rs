@@ -5,7 +5,7 @@ mod support;
 
 use std::{path::Path, process::Command, time::Duration};
 
-use carillon::clock::Clock;
+use carillon::base::clock::Clock;
 use chrono::TimeDelta;
 use serde_json::{Value, json};
 use support::{

@@ -1,5 +1,5 @@
 //! `/-/healthy` answers within 100 ms while the log or a name look-up is stuck, and while templates, regular
-//! expressions or a large configuration keep a processor busy. A stuck disk is tested in `src/web/tests.rs`.
+//! expressions or a large configuration keep a processor busy. A stuck disk is tested in `src/web/server/tests.rs`.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 

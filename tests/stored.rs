@@ -8,11 +8,13 @@ use std::{fs, path::Path, sync::Arc};
 use carillon::{
     alert::{Labels, Zone, Zones},
     app::{self, Machine},
-    clock::{Clock, Time},
-    coordination::recall_addresses,
-    nflog::{AlertHash, History, LastStatus, Nflog},
-    server_flags::Options,
-    silence::Silences,
+    base::clock::{Clock, Time},
+    config::server_flags::Options,
+    pipeline::coordination::recall_addresses,
+    state::{
+        nflog::{AlertHash, History, LastStatus, Nflog},
+        silence::Silences,
+    },
 };
 use tempfile::TempDir;
 
@@ -64,7 +66,7 @@ async fn what_earlier_releases_stored_opens_whole() {
         assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
         let peer = (recorded == "format-3").then_some("peer localhost 127.0.0.1:29094");
         assert_eq!(opened.peers, Vec::from_iter(peer), "{recorded}");
-        let silences = opened.silences.query(&carillon::silence::Query::default());
+        let silences = opened.silences.query(&carillon::state::silence::Query::default());
         let (silence, _) = silences.first().unwrap_or_else(|| panic!("{recorded}: the silence is lost"));
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
         assert_eq!(opened.alerts, ["Firing", "Over", "Refused"], "{recorded}");

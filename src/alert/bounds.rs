@@ -7,7 +7,7 @@
 use chrono::TimeDelta;
 
 use super::{Alert, Posted};
-use crate::clock::Time;
+use crate::base::clock::Time;
 
 /// Extra times needed to merge records of one period. Each is stored only if it differs from its default, so most
 /// alerts have none.

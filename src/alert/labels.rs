@@ -441,7 +441,7 @@ pub fn label_set(labels: &Labels) -> String {
         }
         out.push_str(name);
         out.push('=');
-        super::text::push_quoted(&mut out, value);
+        crate::go::text::push_quoted(&mut out, value);
     }
     out.push('}');
     out

@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 use chrono::TimeDelta;
 
 use super::{Alert, Entry, Interner, Labels, Posted, Zones, bounds::Reach};
-use crate::clock::{self, Time};
+use crate::base::clock::{self, Time};
 
 /// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
 /// end is held for longer.

@@ -6,8 +6,7 @@ mod labels;
 pub mod matcher;
 mod merge;
 mod prefetch;
-pub mod re2;
-pub mod text;
+pub mod timeinterval;
 
 use std::{
     borrow::Cow,
@@ -27,7 +26,7 @@ pub use merge::{
 };
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
 
-use crate::clock::Time;
+use crate::base::clock::Time;
 
 /// One alert as it stands at one moment. Cheap to clone: all text is shared.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,7 +80,7 @@ impl Alert {
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {
         // To a clock that was far ahead, every post looked like an end. A true one has cut a firing short.
-        let is_true = |end: Time| self.updated_at - now <= crate::clock::WRONG || self.fires_until() > Some(end);
+        let is_true = |end: Time| self.updated_at - now <= crate::base::clock::WRONG || self.fires_until() > Some(end);
         self.ends_at.is_some_and(|end| end <= now || (self.explicit && is_true(end)))
     }
 

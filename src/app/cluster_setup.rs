@@ -4,14 +4,14 @@ use std::{io, path::PathBuf, sync::Arc};
 
 use super::Machine;
 use crate::{
-    api::{
+    base::storage::SmallFiles,
+    cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, View, tls::TlsFileError},
+    config::server_flags::ClusterOptions,
+    pipeline::coordination::{Coordinator, recall_addresses},
+    web::api::{
         ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus, ReachabilityReport, ReachabilitySource,
         SeenPeer,
     },
-    cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, View, tls::TlsFileError},
-    coordination::{Coordinator, recall_addresses},
-    server_flags::ClusterOptions,
-    storage::SmallFiles,
 };
 
 /// Where the data directory keeps the node's name and generation.
@@ -206,7 +206,7 @@ pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySour
     Arc::new(move || {
         let coordinator = coordinator.clone();
         Box::pin(async move {
-            let seen = |seen: crate::coordination::SeenMember| SeenPeer {
+            let seen = |seen: crate::pipeline::coordination::SeenMember| SeenPeer {
                 name: seen.name,
                 state: state_name(seen.state),
                 udp: seen.udp,

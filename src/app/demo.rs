@@ -23,7 +23,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 
 /// First argument of a node, before the process id of the demonstration and its flags.
 pub const NODE: &str = "demo-node";

@@ -6,10 +6,12 @@ use tokio::time::Instant;
 
 use super::{BUILD, Machine, memory::Memory};
 use crate::{
-    clock::{Clock, Correction, Time},
+    base::{
+        clock::{Clock, Correction, Time},
+        metrics::{Metrics, MetricsOptions},
+    },
+    config::server_flags::Options,
     integrations::{self, Pacers},
-    metrics::{Metrics, MetricsOptions},
-    server_flags::Options,
 };
 
 pub(super) struct Env {

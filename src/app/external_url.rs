@@ -1,7 +1,7 @@
 //! `--web.external-url` and the route prefix that follows from it.
 
 use super::hostname;
-use crate::go_url;
+use crate::go;
 
 /// The URL under which people reach this server.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +34,7 @@ pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl
     }
     let (base, _) = given.split_once(['?', '#']).unwrap_or((given, ""));
     // The text goes into links, so special characters are encoded and an unexpanded variable is an error.
-    let written = go_url::Url::parse_http(base)
+    let written = go::url::Url::parse_http(base)
         .map_err(|error| ExternalUrlError::Invalid { url: given.to_owned(), reason: error.to_string() })?;
     Ok(ExternalUrl { text: written.to_string().trim_end_matches('/').to_owned(), path: prefix(parsed.path()) })
 }

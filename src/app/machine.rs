@@ -3,15 +3,16 @@
 use std::{path::Path, sync::Arc};
 
 use crate::{
-    clock::Clock,
+    base::{
+        clock::Clock,
+        random::Random,
+        storage::{Disk, MemoryDisk, WriterMode},
+    },
     cluster::{Network, network},
     config::{self, ConfigError, LoadOptions, Loaded},
-    coordination::Coordinator,
     integrations::{self, BuildContext, BuildError, IntegrationConfig, Notifier},
-    notify::Peer,
-    random::Random,
-    storage::{Disk, MemoryDisk, WriterMode},
-    trace::Tracer,
+    net::trace::Tracer,
+    pipeline::{coordination::Coordinator, notify::Peer},
 };
 
 /// Reads `--config.file`, at the start and at each reload.

@@ -10,16 +10,19 @@ use super::{
 };
 use crate::{
     alert::Entry,
-    alert_store::{Alerts, copies_fire_until},
-    api::Api,
-    clock::Clock,
-    intake::Intake,
-    nflog::{AlertHash, Nflog},
-    notify::Peer,
-    on_call::{Sweeper, SweeperParts},
-    replication::STORED_END_AGE_MAX,
-    silence::Silences,
-    storage::WriterMode,
+    base::{clock::Clock, storage::WriterMode},
+    pipeline::{
+        intake::Intake,
+        notify::Peer,
+        on_call::{Sweeper, SweeperParts},
+    },
+    state::{
+        alert_store::{Alerts, copies_fire_until},
+        nflog::{AlertHash, Nflog},
+        replication::STORED_END_AGE_MAX,
+        silence::Silences,
+    },
+    web::api::Api,
 };
 
 /// Time between collections of resolved alerts while room is short.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::server_flags::Options;
+use crate::config::server_flags::Options;
 
 /// The alerts' share of the memory. A message about all of them takes as much again, and so may requests and the traffic
 /// between nodes.

@@ -28,15 +28,17 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
 use crate::{
+    base::{
+        metrics::BuildInfo,
+        storage::{OpenError, Untouched, WriterMode},
+    },
     cluster::ClusterError,
-    config::ConfigError,
-    metrics::BuildInfo,
-    nflog,
-    server_flags::Options,
-    silence,
-    storage::{OpenError, Untouched, WriterMode},
-    ui::{Ui, UiParts},
-    web::{self, ReloadFailed, ReloadRequest, Web},
+    config::{ConfigError, server_flags::Options},
+    state::{nflog, silence},
+    web::{
+        server::{self, ReloadFailed, ReloadRequest, Web},
+        ui::{Ui, UiParts},
+    },
 };
 use env::Env;
 use external_url::{ExternalUrlError, external_url};
@@ -87,7 +89,7 @@ pub enum StartError {
     #[error(transparent)]
     ExternalUrl(#[from] ExternalUrlError),
     #[error(transparent)]
-    Web(#[from] web::WebError),
+    Web(#[from] server::WebError),
     #[error("no thread for small files: {0}")]
     Thread(std::io::Error),
     #[error("signals cannot be received: {0}")]
@@ -232,11 +234,11 @@ fn web_options(
     options: &Options,
     open_files_max: Option<u64>,
     is_rehearsal: bool,
-) -> Result<web::WebOptions, ExternalUrlError> {
+) -> Result<server::WebOptions, ExternalUrlError> {
     let given = &options.web;
     // The prefix does not depend on the port, which is known only when the sockets are open.
     let route_prefix = external_url(given.external_url.as_deref(), 0)?.route_prefix(given.route_prefix.as_deref());
-    Ok(web::WebOptions {
+    Ok(server::WebOptions {
         listen_addresses: given.listen_addresses.clone(),
         systemd_socket: given.systemd_socket,
         config_file: given.config_file.clone(),
@@ -251,5 +253,5 @@ fn web_options(
 
 /// The machine's name; `localhost` where the system does not tell.
 fn hostname() -> String {
-    crate::host_port::hostname().unwrap_or_else(|| "localhost".to_owned())
+    crate::base::host_port::hostname().unwrap_or_else(|| "localhost".to_owned())
 }

@@ -9,17 +9,17 @@ use super::{
     reload::{Planner, ReloadError, Reloader},
 };
 use crate::{
-    api::{Api, Handles, ReceiverTests},
-    clock::Clock,
+    base::{clock::Clock, logging, metrics::Metrics},
     cluster::ClusterError,
-    coordination::Coordinator,
-    decision_log::Reader,
-    dispatch::{Dispatcher, DispatcherParts},
-    intake::Intake,
-    logging,
-    metrics::Metrics,
-    notify::Peer,
-    server_flags::Options,
+    config::server_flags::Options,
+    history::decision_log::Reader,
+    pipeline::{
+        coordination::Coordinator,
+        dispatch::{Dispatcher, DispatcherParts},
+        intake::Intake,
+        notify::Peer,
+    },
+    web::api::{Api, Handles, ReceiverTests},
 };
 
 /// How long a single node waits for notifications in flight at shutdown. Short, because no node accepts alerts

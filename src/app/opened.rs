@@ -4,13 +4,15 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use super::{Env, Machine, StartError, State, cluster_setup, hostname};
 use crate::{
+    base::storage::{Background, Disk, SmallFiles, Store, WriterMode},
     cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts},
-    coordination::{Coordinator, CoordinatorParts, recall_correction},
-    decision_log::{Decisions, DecisionsConfig, Reader},
-    intake::Intake,
-    outbox::Outbox,
-    server_flags::Options,
-    storage::{Background, Disk, SmallFiles, Store, WriterMode},
+    config::server_flags::Options,
+    history::decision_log::{Decisions, DecisionsConfig, Reader},
+    pipeline::{
+        coordination::{Coordinator, CoordinatorParts, recall_correction},
+        intake::Intake,
+    },
+    state::outbox::Outbox,
 };
 
 /// Changes queued for the peers. Any beyond this reach them with the next state exchange.

@@ -10,16 +10,15 @@ use tokio::time::{Instant, sleep, timeout};
 use super::BUILD;
 use crate::{
     alert::Labels,
-    api::{TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest},
-    clock::Clock,
+    base::{clock::Clock, random::Random},
     config::Loaded,
-    http_client::DryRun,
     integrations::{
         IntegrationConfig, Notification, Notifier, Pacers,
         trial::{self, Trial},
     },
-    random::Random,
+    net::http_client::DryRun,
     template::Templates,
+    web::api::{TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest},
 };
 
 const ALERTNAME: &str = "CarillonReceiverTest";
@@ -160,7 +159,7 @@ mod tests {
     use super::*;
     use crate::{
         config::{self, LoadOptions},
-        http_client::tests::support::{Answer, Server},
+        net::http_client::tests::support::{Answer, Server},
     };
 
     fn tester(receiver: &str) -> Tester {

@@ -15,19 +15,25 @@ use tokio::sync::Mutex;
 
 use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch};
 use crate::{
-    alert::text::format_go_duration,
-    alert_store::Alerts,
-    clock::{Clock, delta},
+    base::{
+        clock::{Clock, delta},
+        metrics::Metrics,
+    },
     config::{self, Config, ConfigError, LoadOptions, Loaded, Receiver, Route},
-    dispatch::{Dispatcher, Plan},
-    event_recorder::Events,
-    http_client::ClientOptions,
-    inhibit::Inhibitor,
+    go::text::format_go_duration,
+    history::event_recorder::Events,
     integrations::{self, BuildContext, BuildError, Pacers},
-    metrics::Metrics,
-    notify::Integration,
-    on_call::RouteFault,
-    otlp::{self, TraceExport},
+    net::{
+        http_client::ClientOptions,
+        otlp::{self, TraceExport},
+    },
+    pipeline::{
+        dispatch::{Dispatcher, Plan},
+        inhibit::Inhibitor,
+        notify::Integration,
+        on_call::RouteFault,
+    },
+    state::alert_store::Alerts,
     template::{TemplateError, Templates},
 };
 

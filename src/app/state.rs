@@ -4,12 +4,14 @@ use std::sync::{Arc, atomic::AtomicU64};
 
 use super::{Env, StartError};
 use crate::{
-    alert_store::{Alerts, AlertsConfig},
-    nflog::{Nflog, NflogConfig, Writer},
-    outbox::Outbox,
-    replication::{AlertKeeper, Replica},
-    silence::{Dependencies, Silences, SilencesConfig},
-    storage::Store,
+    base::storage::Store,
+    state::{
+        alert_store::{Alerts, AlertsConfig},
+        nflog::{Nflog, NflogConfig, Writer},
+        outbox::Outbox,
+        replication::{AlertKeeper, Replica},
+        silence::{Dependencies, Silences, SilencesConfig},
+    },
 };
 
 pub struct State {

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use super::{BUILD, Opened, hostname};
 use crate::{
-    event_recorder::{Event, EventMetrics, Events},
-    otlp::{self, TraceExport},
-    silence::SilenceChange,
+    history::event_recorder::{Event, EventMetrics, Events},
+    net::otlp::{self, TraceExport},
+    state::silence::SilenceChange,
 };
 
 /// How long shutdown waits for the event recorder's outputs.

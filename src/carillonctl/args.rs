@@ -7,7 +7,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-use crate::alert::text::parse_flag_duration;
+use crate::go::text::parse_flag_duration;
 
 /// View, check and change what an Alertmanager or a Carillon does.
 ///

@@ -17,12 +17,12 @@ use super::{
 };
 use crate::{
     alert::matcher::ParseMode,
-    clock::Clock,
+    base::clock::Clock,
     config::{
         self, Config, LoadOptions, Loaded,
         places::{Place, places},
     },
-    otlp,
+    net::otlp,
     template::{TemplateError, Templates},
 };
 

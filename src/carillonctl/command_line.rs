@@ -35,7 +35,7 @@ pub fn read(
     load: impl FnOnce() -> Result<BTreeMap<String, String>, settings::SettingsError>,
 ) -> Result<Action, LineError> {
     let tree = tree();
-    let args = crate::server_flags::expand_files(args).map_err(|error| LineError::Wrong(error.0))?;
+    let args = crate::config::server_flags::expand_files(args).map_err(|error| LineError::Wrong(error.0))?;
     if let Some(text) = text_to_print(&tree, &args) {
         return Ok(Action::Print(text));
     }
@@ -377,7 +377,7 @@ fn amtool_error(error: &clap::Error) -> LineError {
             let source = std::error::Error::source(error).map(ToString::to_string);
             source.unwrap_or_else(|| error.kind().to_string())
         }
-        _ => crate::server_flags::alertmanager_error(error).0,
+        _ => crate::config::server_flags::alertmanager_error(error).0,
     })
 }
 

@@ -20,8 +20,9 @@ use super::{
     terminal::Progress,
 };
 use crate::{
-    alert::{Labels, label_set, text::format_prometheus_duration},
+    alert::{Labels, label_set},
     config::{self, LoadOptions, Route},
+    go::text::format_prometheus_duration,
 };
 
 type LabelMap = BTreeMap<String, String>;

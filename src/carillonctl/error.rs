@@ -4,9 +4,9 @@ use std::{io, path::PathBuf};
 
 use super::settings::SettingsError;
 use crate::{
-    alert::{matcher::MatcherError, text::DurationError},
-    config::ConfigError,
-    server_flags::CliError,
+    alert::matcher::MatcherError,
+    config::{ConfigError, server_flags::CliError},
+    go::text::DurationError,
     template::TemplateError,
 };
 

@@ -5,7 +5,7 @@ use crate::{
         ConfigError,
         places::{Place, line_of},
     },
-    yaml::Fault,
+    go::yaml::Fault,
 };
 
 /// An error or warning about a file.

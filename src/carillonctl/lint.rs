@@ -7,12 +7,10 @@ use std::{
 
 use super::explain::Note;
 use crate::{
-    alert::{
-        matcher::{Literals, MatchOp, Matcher},
-        text::format_prometheus_duration,
-    },
+    alert::matcher::{Literals, MatchOp, Matcher},
     config::{Config, Route, places::Place},
-    on_call::RouteFault,
+    go::text::format_prometheus_duration,
+    pipeline::on_call::RouteFault,
 };
 
 /// The cluster for which the file is meant.

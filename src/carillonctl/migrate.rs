@@ -12,11 +12,15 @@ use std::{
 use super::{Context, args::MigrateArgs, error::CtlError, terminal::Paint};
 use crate::{
     app::{self, Rehearsal, StartError, State},
-    clock::Clock,
-    config::{self, Config, Loaded},
-    decision_log,
-    server_flags::{self, ClusterOptions, Options, ShownFlag},
-    storage::{DATABASE, JOURNAL},
+    base::{
+        clock::Clock,
+        storage::{DATABASE, JOURNAL},
+    },
+    config::{
+        self, Config, Loaded,
+        server_flags::{self, ClusterOptions, Options, ShownFlag},
+    },
+    history::decision_log,
 };
 
 const WAY_BACK: &str = "way back";

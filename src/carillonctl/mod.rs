@@ -46,7 +46,7 @@ pub use command_line::read as read_command_line;
 pub use error::CtlError;
 use server::Server;
 
-use crate::{alert::matcher::ParseMode, clock::Clock, server_flags::Features};
+use crate::{alert::matcher::ParseMode, base::clock::Clock, config::server_flags::Features};
 
 /// What every command works with.
 pub struct Context {

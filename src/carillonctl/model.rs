@@ -8,10 +8,8 @@ use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
 use crate::{
-    alert::{
-        matcher::{MatchOp, Matcher},
-        text::quote,
-    },
+    alert::matcher::{MatchOp, Matcher},
+    go::text::quote,
     template::gotime::Moment,
 };
 

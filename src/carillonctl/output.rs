@@ -5,7 +5,7 @@ use std::io::Write;
 use serde_json::value::RawValue;
 
 use super::{error::CtlError, model::Item};
-use crate::go_json::escape_html;
+use crate::go::json::escape_html;
 
 /// # Errors
 /// The output cannot be written.

@@ -6,10 +6,8 @@ use chrono::{DateTime, FixedOffset};
 
 use super::{error::CtlError, terminal};
 use crate::{
-    alert::{
-        matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
-        text::quote,
-    },
+    alert::matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
+    go::text::quote,
     template::layout,
 };
 

@@ -20,10 +20,9 @@ use super::{
 };
 use crate::{
     app::BUILD,
-    clock::Clock,
+    base::{clock::Clock, random::Random},
     config,
-    http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request, Response},
-    random::Random,
+    net::http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request, Response},
 };
 
 /// Limit of an answer in bytes, larger than any useful list of alerts or silences.

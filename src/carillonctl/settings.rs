@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::yaml::{
+use crate::go::yaml::{
     Tree,
     decode::{Context, Decode as _, Decoder},
 };

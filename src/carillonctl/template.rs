@@ -13,7 +13,7 @@ use super::{
     error::CtlError,
 };
 use crate::{
-    clock::Clock,
+    base::clock::Clock,
     template::{Data, Templates},
 };
 

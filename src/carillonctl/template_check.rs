@@ -6,14 +6,13 @@ use std::{sync::Arc, time::Duration};
 use super::explain::Note;
 use crate::{
     alert::Labels,
-    clock::Clock,
+    base::{clock::Clock, random::Random},
     config::{Config, places::Place},
-    http_client::DryRun,
     integrations::{
         IntegrationConfig, Pacers,
         trial::{self, Trial},
     },
-    random::Random,
+    net::http_client::DryRun,
     template::Templates,
 };
 

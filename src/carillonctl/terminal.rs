@@ -10,7 +10,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 
 /// Time between updates of a progress line.
 const PROGRESS_STEP: Duration = Duration::from_millis(100);

@@ -11,7 +11,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
-use crate::shrink::shrink;
+use crate::base::shrink::shrink;
 
 const BUCKETS_MAX: usize = 4096;
 /// Outdated entries tolerated in the recheck queue, beyond one per record.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, io, net::SocketAddr};
 
 use super::{ClusterError, Found, LookedUp};
-use crate::host_port::{HostPort, is_no_such_host};
+use crate::base::host_port::{HostPort, is_no_such_host};
 
 /// The most addresses used per name.
 const ADDRESSES_MAX: usize = 256;

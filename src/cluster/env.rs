@@ -20,7 +20,7 @@ use super::{
     swim::Verdict,
     wire::{ClusterId, Hello, Message, Phase, Wall, WireMember, cluster_id},
 };
-use crate::{clock::Clock, random::Random};
+use crate::base::{clock::Clock, random::Random};
 
 const EVENTS_MAX: usize = 1024;
 const HANDLERS_MAX: usize = 256;

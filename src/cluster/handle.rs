@@ -30,7 +30,7 @@ use super::{
     network::Datagrams,
     node::{Change, Command, Node, Question},
 };
-use crate::sockets;
+use crate::base::sockets;
 
 /// How often a port is asked for that is free for both TCP and UDP, as in Alertmanager.
 const PORT_TRIES_MAX: usize = 10;

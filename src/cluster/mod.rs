@@ -57,7 +57,7 @@ pub use self::{
     seal::{KeyError, SecretKey},
     tls::ClusterTls,
 };
-use crate::{clock::Clock, host_port::HostPort, random::Random};
+use crate::base::{clock::Clock, host_port::HostPort, random::Random};
 
 /// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;
@@ -216,7 +216,7 @@ pub enum ClusterError {
     #[error("cannot listen on the cluster address {address}: {source}")]
     Listen { address: String, source: std::io::Error },
     #[error("--cluster.peer {peer:?}: {source}")]
-    Peer { peer: String, source: crate::host_port::HostPortError },
+    Peer { peer: String, source: crate::base::host_port::HostPortError },
     #[error("no private address was found to advertise to peers; set --cluster.advertise-address")]
     NoAddress,
     #[error("the name {0:?} cannot be used: --cluster.peer-name must have 1 to {NAME_LENGTH_MAX} bytes")]
@@ -383,9 +383,13 @@ impl View {
     /// How far the corrected clock is ahead of the slowest live peer's, if one of the two is plainly wrong.
     #[must_use]
     pub fn clock_lead(&self) -> Duration {
-        let slowest =
-            self.live().filter_map(|member| member.clock_offset).min().filter(|offset| -*offset > crate::clock::WRONG);
-        let lead = slowest.map(|offset| self.clock_correction() - offset).filter(|lead| *lead > crate::clock::WRONG);
+        let slowest = self
+            .live()
+            .filter_map(|member| member.clock_offset)
+            .min()
+            .filter(|offset| -*offset > crate::base::clock::WRONG);
+        let lead =
+            slowest.map(|offset| self.clock_correction() - offset).filter(|lead| *lead > crate::base::clock::WRONG);
         lead.and_then(|lead| lead.to_std().ok()).unwrap_or_default()
     }
 
@@ -398,8 +402,8 @@ impl View {
         offsets.sort_unstable();
         let middle = offsets.len().saturating_sub(1) / 2;
         let median = offsets.get(middle).copied().unwrap_or_default();
-        let agreeing = offsets.iter().filter(|offset| (**offset - median).abs() <= crate::clock::WRONG).count();
-        if median.abs() <= crate::clock::WRONG || 2 * agreeing > self.members.len() {
+        let agreeing = offsets.iter().filter(|offset| (**offset - median).abs() <= crate::base::clock::WRONG).count();
+        if median.abs() <= crate::base::clock::WRONG || 2 * agreeing > self.members.len() {
             median
         } else {
             TimeDelta::zero()

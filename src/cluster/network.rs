@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use super::interfaces;
-use crate::sockets::{self, Wildcard};
+use crate::base::sockets::{self, Wildcard};
 
 /// What a node needs of a network.
 pub trait Network: Send + Sync + 'static {

@@ -12,7 +12,7 @@ use chacha20poly1305::{
 };
 use sha2::{Digest as _, Sha256};
 
-use crate::random::Random;
+use crate::base::random::Random;
 
 const NONCE_BYTES: usize = 24;
 

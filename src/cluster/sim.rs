@@ -21,7 +21,7 @@ use tokio::{
 };
 
 use super::network::{Datagrams, Listener, Network, Stream};
-use crate::random::Random;
+use crate::base::random::Random;
 
 const STREAM_BUFFER_BYTES: usize = 64 << 10;
 const DATAGRAMS_QUEUED_MAX: usize = 4096;

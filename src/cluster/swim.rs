@@ -32,7 +32,7 @@ const MEMBERS_MAX: usize = 2048;
 const TIMERS_MAX: usize = 4 * MEMBERS_MAX;
 /// Beyond this backlog deltas go in batches: every node sends a gossiped delta ten times, but a batch is sent once.
 pub(super) const GOSSIP_BACKLOG_MAX: usize = 6;
-/// Probes with at least this period may be late by [`crate::clock::Clock::COARSE`].
+/// Probes with at least this period may be late by [`crate::base::clock::Clock::COARSE`].
 const COARSE_PERIOD_MIN: Duration = Duration::from_millis(500);
 
 /// An action or event for the node's task.
@@ -371,7 +371,7 @@ impl Swim {
         self.foca.updates_backlog() > 0 || self.foca.custom_broadcast_backlog() > 0
     }
 
-    /// The next exact timer, and the next that may be late by [`crate::clock::Clock::COARSE`].
+    /// The next exact timer, and the next that may be late by [`crate::base::clock::Clock::COARSE`].
     pub fn next_timers(&self) -> (Option<Instant>, Option<Instant>) {
         let is_coarse = |timer: &Timer<Identity>| match timer {
             Timer::ProbeRandomMember(_) => self.config.probe_period >= COARSE_PERIOD_MIN,

@@ -13,9 +13,9 @@ use std::{
 use serde::Deserialize;
 
 use super::network::Stream;
-use crate::{
+use crate::net::{
     tls::{self, Identity, Refusals, Roots, ServerName, Trust, Versions, alpn},
-    web_config::{ServerSection, ServerTls},
+    web_file::{ServerSection, ServerTls},
 };
 
 /// A node's TLS configuration.

@@ -12,20 +12,22 @@ use super::{
         top::{self, File},
     },
 };
-use crate::otlp::{TracingClient, TracingConfig};
 use crate::{
     alert::{
         Labels,
         matcher::{MatchOp, Matcher, Matchers},
+        timeinterval::TimeInterval,
     },
-    settings::{
-        Secret,
-        client::{headers, http_config, tls_config},
-        http::Http,
-        values::{MatcherList, Pattern},
+    go::yaml::decode::{Dump as _, Stop, Structure as _},
+    net::{
+        otlp::{TracingClient, TracingConfig},
+        settings::{
+            Secret,
+            client::{headers, http_config, tls_config},
+            http::Http,
+            values::{MatcherList, Pattern},
+        },
     },
-    timeinterval::TimeInterval,
-    yaml::decode::{Dump as _, Stop, Structure as _},
 };
 
 /// # Errors

@@ -3,13 +3,16 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use super::{LoadOptions, parse};
-use crate::yaml::{
-    Tree,
-    decode::{Context, Decode, Decoder},
-    emit::Doc,
-    structure::structure,
+use crate::{
+    alert::matcher::ParseMode,
+    go::yaml::{
+        Tree,
+        decode::{Context, Decode, Decoder},
+        emit::Doc,
+        structure::structure,
+    },
+    template::Templates,
 };
-use crate::{alert::matcher::ParseMode, template::Templates};
 
 structure! {
     Case "a case" {

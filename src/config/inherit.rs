@@ -8,10 +8,12 @@ use super::{
     schema::top::{File, Global},
 };
 use crate::{
-    alert::text::quote,
+    go::{
+        text::quote,
+        yaml::{Fault, decode::Structure as _},
+    },
     integrations::Shared,
-    settings::{http::Http, paths::join},
-    yaml::{Fault, decode::Structure as _},
+    net::settings::{http::Http, paths::join},
 };
 
 /// Returns what is missing or contradictory, but nothing about blocks that have one of the `known` faults.

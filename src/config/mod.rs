@@ -19,6 +19,7 @@ pub mod model;
 pub mod places;
 mod references;
 mod schema;
+pub mod server_flags;
 #[cfg(test)]
 mod tests;
 mod way_back;
@@ -31,11 +32,11 @@ use md5::{Digest as _, Md5};
 
 use crate::{
     alert::matcher::ParseMode,
-    settings::{HttpConfig, client::http_config, encoding, http::Http},
-    yaml::{
+    go::yaml::{
         self, FAULTS_MAX, Fault, SyntaxError, Tree,
         decode::{Context, Decode as _, Decoder, Dump as _, Stop, Structure as _},
     },
+    net::settings::{HttpConfig, client::http_config, encoding, http::Http},
 };
 use schema::top::File;
 

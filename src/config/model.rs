@@ -4,11 +4,12 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use crate::{
-    alert::{Labels, matcher::Matchers},
+    alert::{Labels, matcher::Matchers, timeinterval::TimeInterval},
     integrations::IntegrationConfig,
-    otlp::TracingConfig,
-    settings::{HttpConfig, Secret, TlsConfig},
-    timeinterval::TimeInterval,
+    net::{
+        otlp::TracingConfig,
+        settings::{HttpConfig, Secret, TlsConfig},
+    },
 };
 
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! The path, line and value of each key and list element of a YAML file.
 
-use crate::yaml::{Kind, NodeId, Tree};
+use crate::go::yaml::{Kind, NodeId, Tree};
 
 /// Aliases can make a small file large.
 const PLACES_MAX: usize = 200_000;

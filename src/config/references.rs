@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use super::schema::{route::Route, top::File};
-use crate::{
-    alert::text::quote,
+use crate::go::{
+    text::quote,
     yaml::{FAULTS_MAX, Fault},
 };
 

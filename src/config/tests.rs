@@ -6,9 +6,9 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
+    go::yaml::{Payload, value},
     integrations::{common::payload, slack::SlackConfig, webhook::WebhookConfig},
-    settings::{Secret, SecretSource, TextSource},
-    yaml::{Payload, value},
+    net::settings::{Secret, SecretSource, TextSource},
 };
 
 fn loaded(text: &str) -> Loaded {

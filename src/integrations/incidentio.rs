@@ -13,15 +13,17 @@ use super::{
     },
 };
 use crate::{
-    http_client::{Request, Response},
-    settings::{
-        SecretSource, at_most_one, exactly_one,
-        http::Http,
-        values::{GoDuration, HttpUrl, SecretText, SecretUrl},
-    },
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            SecretSource, at_most_one, exactly_one,
+            http::Http,
+            values::{GoDuration, HttpUrl, SecretText, SecretUrl},
+        },
     },
 };
 

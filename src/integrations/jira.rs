@@ -34,18 +34,22 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    alert::text::quote,
-    http_client::{Request, Response},
-    settings::{
-        http::Http,
-        required,
-        values::{HttpUrl, PromDuration},
+    go::{
+        text::quote,
+        yaml::{
+            NodeId,
+            decode::{Decode, Decoder, Dump, Stop, View},
+            emit::Doc,
+            structure::structure,
+        },
     },
-    yaml::{
-        NodeId,
-        decode::{Decode, Decoder, Dump, Stop, View},
-        emit::Doc,
-        structure::structure,
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            http::Http,
+            required,
+            values::{HttpUrl, PromDuration},
+        },
     },
 };
 

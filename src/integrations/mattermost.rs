@@ -12,11 +12,13 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::Request,
-    settings::{SecretSource, at_most_one, http::Http, required, values::SecretUrl},
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::Request,
+        settings::{SecretSource, at_most_one, http::Http, required, values::SecretUrl},
     },
 };
 

@@ -42,10 +42,8 @@ pub use notification::{
 pub use registry::{GlobalKeys, IntegrationConfig, Settings};
 
 use crate::{
-    clock::Clock,
-    http_client::{ClientOptions, DialMetrics, HttpConfigError, ProxyEnvironment},
-    metrics::Metrics,
-    random::Random,
+    base::{clock::Clock, metrics::Metrics, random::Random},
+    net::http_client::{ClientOptions, DialMetrics, HttpConfigError, ProxyEnvironment},
     template::Templates,
 };
 
@@ -81,7 +79,7 @@ registry::integrations! {
 #[derive(Clone)]
 pub struct BuildContext {
     pub templates: Arc<Templates>,
-    /// For [`crate::http_client::Client::new`].
+    /// For [`crate::net::http_client::Client::new`].
     pub http: ClientOptions,
     pub clock: Clock,
     pub random: Random,

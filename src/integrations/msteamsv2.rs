@@ -10,11 +10,13 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::Request,
-    settings::{SecretSource, exactly_one, http::Http, values::SecretUrl},
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::Request,
+        settings::{SecretSource, exactly_one, http::Http, values::SecretUrl},
     },
 };
 

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::common::text::key_hash;
 use crate::{
     alert::{Alert, Fingerprint, Labels},
-    clock::Time,
+    base::clock::Time,
     template::{Data, DataSource},
 };
 

@@ -19,15 +19,17 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::Request,
-    settings::{
-        http::Http,
-        inline_or_file, required,
-        values::{HttpUrl, SecretText},
-    },
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::Request,
+        settings::{
+            http::Http,
+            inline_or_file, required,
+            values::{HttpUrl, SecretText},
+        },
     },
 };
 

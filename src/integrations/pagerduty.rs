@@ -19,18 +19,20 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::{Request, Response},
-    settings::{
-        SecretSource, at_most_one,
-        http::Http,
-        required,
-        values::{GoDuration, HttpUrl, SecretText},
-    },
-    yaml::{
+    go::yaml::{
         Payload,
         decode::{Decoder, Stop},
         emit::Doc,
         structure::structure,
+    },
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            SecretSource, at_most_one,
+            http::Http,
+            required,
+            values::{GoDuration, HttpUrl, SecretText},
+        },
     },
 };
 

@@ -15,15 +15,17 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::Request,
-    settings::{
-        at_most_one, exactly_one,
-        http::Http,
-        values::{PushoverDuration, SecretText},
-    },
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::Request,
+        settings::{
+            at_most_one, exactly_one,
+            http::Http,
+            values::{PushoverDuration, SecretText},
+        },
     },
 };
 

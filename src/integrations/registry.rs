@@ -3,7 +3,7 @@
 use std::{any::Any, fmt::Debug, sync::Arc};
 
 use super::{BuildContext, BuildError, Notifier, Shared};
-use crate::yaml::{
+use crate::go::yaml::{
     NodeId,
     decode::{Decoder, Dump, Stop, Structure},
     emit::Doc,
@@ -124,11 +124,7 @@ macro_rules! integrations {
 
         // A scope for the imports.
         const _: () = {
-            use $crate::yaml::{
-                NodeId,
-                decode::{Decode as _, Decoder, Dump, Stop, Structure},
-                emit::Doc,
-            };
+            use $crate::go::yaml::{NodeId, decode::{Decode as _, Decoder, Dump, Stop, Structure}, emit::Doc};
 
             type GlobalOf<T> = <T as Settings>::Global;
 

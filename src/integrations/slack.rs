@@ -21,17 +21,21 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    alert::text::quote,
-    http_client::{Request, Response},
-    settings::{
-        SecretSource, at_most_one,
-        http::{Authorization, Http},
-        inline_or_file, paths, required,
-        values::{GoDuration, HttpUrl, SecretText, SecretUrl},
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Stop, Structure as _},
+            structure::structure,
+        },
     },
-    yaml::{
-        decode::{Decoder, Stop, Structure as _},
-        structure::structure,
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            SecretSource, at_most_one,
+            http::{Authorization, Http},
+            inline_or_file, paths, required,
+            values::{GoDuration, HttpUrl, SecretText, SecretUrl},
+        },
     },
 };
 

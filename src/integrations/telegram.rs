@@ -21,16 +21,18 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::{Request, Response, read_secret},
-    settings::{
-        SecretSource, at_most_one,
-        http::Http,
-        inline_or_file, required,
-        values::{GoDuration, HttpUrl, SecretText},
-    },
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::{Request, Response, read_secret},
+        settings::{
+            SecretSource, at_most_one,
+            http::Http,
+            inline_or_file, required,
+            values::{GoDuration, HttpUrl, SecretText},
+        },
     },
 };
 

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use super::{BuildContext, Notification, Notifier, Pacers, Reason};
 use crate::{
     alert::{Alert, Labels},
-    clock::{Clock, Time},
-    http_client::{ClientOptions, DialMetrics, DryRun, ProxyEnvironment},
+    base::{
+        clock::{Clock, Time},
+        random::Random,
+    },
     integrations::IntegrationConfig,
-    random::Random,
+    net::http_client::{ClientOptions, DialMetrics, DryRun, ProxyEnvironment},
     template::Templates,
 };
 

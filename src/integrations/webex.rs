@@ -13,11 +13,13 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::Request,
-    settings::{http::Http, required, values::HttpUrl},
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
+    },
+    net::{
+        http_client::Request,
+        settings::{http::Http, required, values::HttpUrl},
     },
 };
 

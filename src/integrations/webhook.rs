@@ -9,17 +9,21 @@ use super::{
     },
 };
 use crate::{
-    go_url::Url,
-    http_client::Request,
-    settings::{
-        exactly_one,
-        http::Http,
-        values::{self, GoDuration, SecretText},
+    go::{
+        url::Url,
+        yaml::{
+            decode::{Decoder, Stop},
+            emit::Doc,
+            structure::structure,
+        },
     },
-    yaml::{
-        decode::{Decoder, Stop},
-        emit::Doc,
-        structure::structure,
+    net::{
+        http_client::Request,
+        settings::{
+            exactly_one,
+            http::Http,
+            values::{self, GoDuration, SecretText},
+        },
     },
 };
 
@@ -125,10 +129,12 @@ mod tests {
     use super::*;
     use crate::{
         alert::{Alert, Labels},
-        clock::{Clock, Time},
-        http_client::tests::support::{self, Answer, Server},
+        base::{
+            clock::{Clock, Time},
+            random::Random,
+        },
         integrations::{FailureReason, Progress, Reason},
-        random::Random,
+        net::http_client::tests::support::{self, Answer, Server},
         template::Templates,
     };
 

@@ -24,17 +24,21 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    alert::text::quote,
-    clock::Clock,
-    http_client::{Request, Response},
-    settings::{
-        http::Http,
-        inline_or_file, required,
-        values::{HttpUrl, SecretText},
+    base::clock::Clock,
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Stop},
+            structure::structure,
+        },
     },
-    yaml::{
-        decode::{Decoder, Stop},
-        structure::structure,
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            http::Http,
+            inline_or_file, required,
+            values::{HttpUrl, SecretText},
+        },
     },
 };
 

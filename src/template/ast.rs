@@ -105,7 +105,7 @@ pub struct Number {
 
 /// A Go string literal, for error messages.
 pub fn quoted(text: &str) -> String {
-    crate::alert::text::quote(text)
+    crate::go::text::quote(text)
 }
 
 impl fmt::Display for Pipe {

@@ -9,7 +9,7 @@ use super::{
     params::{Param, Signature},
     value::{IntType, List, Value},
 };
-use crate::go_url::query_escape;
+use crate::go::url::query_escape;
 
 const ALL: [&str; 19] = [
     "and", "call", "eq", "ge", "gt", "html", "index", "js", "le", "len", "lt", "ne", "not", "or", "print", "printf",
@@ -194,7 +194,7 @@ fn js_escaped(text: &str) -> String {
             '\'' => out.push_str("\\'"),
             '"' => out.push_str("\\\""),
             '<' | '>' | '&' | '=' | '\0'..='\u{1f}' => drop(write!(out, "\\u{:04X}", u32::from(c))),
-            c if c.is_ascii() || crate::alert::text::is_printable(c) => out.push(c),
+            c if c.is_ascii() || crate::go::text::is_printable(c) => out.push(c),
             c => drop(write!(out, "\\u{:04X}", u32::from(c))),
         }
     }

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     alert::{Alert, Labels},
-    clock::Time,
+    base::clock::Time,
 };
 
 /// The data of one notification. Made once, rendered many times; cheap to clone.

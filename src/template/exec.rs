@@ -19,9 +19,12 @@ use super::{
     value::{IntType, Value},
 };
 use crate::{
-    alert::{Labels, re2},
-    blocking,
-    clock::{Clock, Time},
+    alert::Labels,
+    base::{
+        blocking,
+        clock::{Clock, Time},
+    },
+    go::re2,
 };
 
 /// Implements the function `routeLabels`.

@@ -17,7 +17,7 @@ use super::{
     params::{Param, Signature},
     value::{IntType, List, ListKind, Map, Mark, Value},
 };
-use crate::{alert::text::parse_go_duration, go_url};
+use crate::go::{self, text::parse_go_duration};
 
 /// Whether `name` is one of Go's or Alertmanager's functions.
 pub fn is_known(name: &str) -> bool {
@@ -194,7 +194,7 @@ fn group_name(text: &str) -> Option<(&str, &str)> {
 }
 
 fn query_unescaped(text: &str) -> Result<String, String> {
-    go_url::query_unescape(text).map(String::from).map_err(|error| error.to_string())
+    go::url::query_unescape(text).map(String::from).map_err(|error| error.to_string())
 }
 
 fn base64_decoded(text: &str) -> Result<String, String> {

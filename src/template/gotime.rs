@@ -6,7 +6,10 @@ use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, Offset, TimeDelta, Time
 use chrono_tz::Tz;
 
 use super::layout;
-use crate::{alert::text::format_go_duration, clock::Time, time_zones};
+use crate::{
+    base::{clock::Time, time_zones},
+    go::text::format_go_duration,
+};
 
 /// A point in time and the zone it is shown in.
 #[derive(Clone, Debug)]

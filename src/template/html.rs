@@ -29,7 +29,7 @@ use super::{
     set::{Program, Set},
     value::{IntType, Mark, Value, own_text},
 };
-use crate::{blocking, clock::Clock};
+use crate::base::{blocking, clock::Clock};
 
 /// A configured string and the templates it calls, with escapers added.
 pub struct Plan {

@@ -3,7 +3,7 @@
 use super::{format::Out, value::Value};
 use crate::{
     alert::Labels,
-    go_json::{self, push_text},
+    go::{self, json::push_text},
 };
 
 /// `toJson`.
@@ -26,7 +26,7 @@ fn write(out: &mut Out, value: &Value) -> Result<(), String> {
         Value::Int(value, _) => out.push_str(&value.to_string()),
         Value::Float(value) => {
             let mut number = String::new();
-            go_json::push_float(&mut number, *value)?;
+            go::json::push_float(&mut number, *value)?;
             out.push_str(&number);
         }
         Value::Complex(..) => return Err("json: unsupported type: complex128".to_owned()),
@@ -103,7 +103,7 @@ fn push_labels(out: &mut Out, labels: &Labels) {
     out.push('}');
 }
 
-impl go_json::Buffer for Out {
+impl go::json::Buffer for Out {
     fn put(&mut self, text: &str) {
         self.push_str(text);
     }

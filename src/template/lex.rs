@@ -435,7 +435,7 @@ fn starts_with_right_trim(text: &str) -> bool {
 
 /// Go's `%#U`.
 fn code_point(c: char) -> String {
-    if crate::alert::text::is_printable(c) {
+    if crate::go::text::is_printable(c) {
         format!("U+{:04X} '{c}'", u32::from(c))
     } else {
         format!("U+{:04X}", u32::from(c))

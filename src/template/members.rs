@@ -10,7 +10,7 @@ use super::{
     params::Param,
     value::{IntType, ListKind, Value, own_text, sorted_pairs},
 };
-use crate::time_zones;
+use crate::base::time_zones;
 
 /// A method's implementation, given its receiver and arguments. The error is the message.
 pub type Call = fn(&Value, &[Value]) -> Result<Value, String>;

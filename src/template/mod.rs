@@ -46,7 +46,7 @@ pub(crate) use builtins::html_escaped;
 pub use chat::{Markup, url_length};
 pub use data::{Data, DataSource};
 
-use crate::{alert::Labels, clock::Clock};
+use crate::{alert::Labels, base::clock::Clock};
 use set::{Program, Set};
 
 /// An error with Go's text: `template: x.tmpl:3: function "nope" not defined`.

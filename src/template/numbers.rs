@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ast::{Number, quoted};
-use crate::alert::text;
+use crate::go::text;
 
 /// A string literal in double quotes or backquotes.
 pub fn unquote(literal: &str) -> Option<String> {

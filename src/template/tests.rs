@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::{Data, Templates, check_builtin_syntax};
 use crate::{
     alert::{Alert, Labels},
-    clock::Time,
+    base::clock::Time,
     integrations::{Notification, Reason},
 };
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{format::Out, value::IntType};
-use crate::alert::text::is_printable;
+use crate::go::text::is_printable;
 
 /// One directive: flags, width, precision, verb.
 #[derive(Clone, Debug, Default)]
@@ -170,9 +170,9 @@ fn quoted(out: &mut Out, text: &str, spec: &Spec) {
     let literal = if raw {
         format!("`{text}`")
     } else if spec.plus {
-        ascii_only(&crate::alert::text::quote(text))
+        ascii_only(&crate::go::text::quote(text))
     } else {
-        crate::alert::text::quote(text)
+        crate::go::text::quote(text)
     };
     padded(out, &literal, spec);
 }
@@ -193,7 +193,7 @@ fn quoted_char(c: char, ascii: bool) -> String {
     let literal = match c {
         '\'' => return "'\\''".to_owned(),
         '"' => return "'\"'".to_owned(),
-        c => crate::alert::text::quote(&c.to_string()),
+        c => crate::go::text::quote(&c.to_string()),
     };
     let inner = literal.trim_matches('"');
     format!("'{}'", if ascii { ascii_only(inner) } else { inner.to_owned() })

@@ -2,7 +2,7 @@
 
 use crate::options;
 
-fn accepted(args: &str) -> carillon::server_flags::Options {
+fn accepted(args: &str) -> carillon::config::server_flags::Options {
     options(&args.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
 }
 

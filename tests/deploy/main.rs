@@ -23,8 +23,7 @@ use std::{
 
 use carillon::{
     alert::matcher::ParseMode,
-    config::{LoadOptions, load},
-    server_flags,
+    config::{LoadOptions, load, server_flags},
 };
 use serde_json::Value;
 

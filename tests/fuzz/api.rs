@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use carillon::api::Api;
+use carillon::web::api::Api;
 use http::Request;
 use http_body_util::{BodyExt as _, Full};
 use tokio::runtime::Runtime;

@@ -1,6 +1,6 @@
 //! Command lines: flags with values of every kind, one argument a line.
 
-use carillon::server_flags;
+use carillon::config::server_flags;
 
 use crate::{
     harness::{Case, Target},

@@ -4,10 +4,11 @@
 use std::{path::Path, sync::Arc};
 
 use carillon::{
-    alert::{Labels, matcher::ParseMode, text::parse_time},
-    clock::Time,
+    alert::{Labels, matcher::ParseMode},
+    base::clock::Time,
     config::{self, LoadOptions, Loaded, Route},
-    inhibit::Inhibitor,
+    go::text::parse_time,
+    pipeline::inhibit::Inhibitor,
 };
 
 use crate::{

@@ -13,13 +13,15 @@ use carillon::{
         matcher::{MatchOp, Matcher},
     },
     app::BUILD,
-    clock::{Clock, Time},
-    decision_log::{
+    base::{
+        clock::{Clock, Time},
+        metrics::{Metrics, MetricsOptions},
+        storage::{Disk, MemoryDisk, SmallFiles as _, WriterMode},
+    },
+    history::decision_log::{
         Alert, AskPeers, Attempt, Claim, Cursor, Decision, Decisions, DecisionsConfig, Group, Logged, Muted, Outcome,
         Pattern, Phase, Query, Reader, Run, Signature, Slot, Status, Subject, Totals, Why,
     },
-    metrics::{Metrics, MetricsOptions},
-    storage::{Disk, MemoryDisk, SmallFiles as _, WriterMode},
 };
 use tokio::runtime::Runtime;
 

@@ -24,7 +24,7 @@ use std::{
     time::Duration,
 };
 
-use carillon::clock::Clock;
+use carillon::base::clock::Clock;
 
 use crate::rng::Rng;
 

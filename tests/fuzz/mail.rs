@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use carillon::{
-    clock::Clock,
-    http_client::DryRun,
+    base::{
+        clock::Clock,
+        metrics::{Metrics, MetricsOptions},
+        random::Random,
+    },
     integrations::{BuildContext, Notification, Settings as _, email::EmailConfig},
-    metrics::{Metrics, MetricsOptions},
-    random::Random,
-    settings::values::HostPort,
+    net::{http_client::DryRun, settings::values::HostPort},
     template::Templates,
 };
 use tokio::runtime::Runtime;

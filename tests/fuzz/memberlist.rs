@@ -4,7 +4,7 @@
 use std::{net::SocketAddr, sync::LazyLock, time::Duration};
 
 use carillon::{
-    clock::Clock,
+    base::clock::Clock,
     cluster::memberlist::{
         Guest, META, Output,
         wire::{FullState, Message, Part, StreamMessage},

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use carillon::{
-    api::Api,
     app::{Machine, Node, Opened, StartError},
-    clock::Clock,
-    replication::Replica,
-    server_flags::Options,
-    storage::MemoryDisk,
+    base::{clock::Clock, storage::MemoryDisk},
+    config::server_flags::Options,
+    state::replication::Replica,
+    web::api::Api,
 };
 
 /// What nodes are built from.

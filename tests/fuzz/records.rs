@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use carillon::{
     cluster::Digest,
-    outbox::Kind,
-    replication::{Merged, Replica, decode_alert, encode_alert},
+    state::{
+        outbox::Kind,
+        replication::{Merged, Replica, decode_alert, encode_alert},
+    },
 };
 use tokio::runtime::Runtime;
 

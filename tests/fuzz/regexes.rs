@@ -1,7 +1,7 @@
 //! RE2 expressions, generated from a grammar or mutated from examples. Accepted ones are run, and a pattern with a
 //! simple shape must match the same texts as its compiled program.
 
-use carillon::alert::re2::{Anchored, compile};
+use carillon::go::re2::{Anchored, compile};
 
 use crate::{
     corpus,

@@ -6,10 +6,11 @@ use std::{fmt::Write as _, sync::OnceLock};
 use carillon::{
     alert::{Fingerprint, Labels},
     app::State,
-    clock::{Clock, Time},
-    outbox::Kind,
-    silence::Query,
-    storage::{Disk as _, MemoryDisk, Table},
+    base::{
+        clock::{Clock, Time},
+        storage::{Disk as _, MemoryDisk, Table},
+    },
+    state::{outbox::Kind, silence::Query},
 };
 use tokio::runtime::Runtime;
 use xxhash_rust::xxh64::xxh64;

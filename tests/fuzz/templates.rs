@@ -4,8 +4,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use carillon::{
-    alert::{Alert, Labels, text::parse_time},
-    clock::Time,
+    alert::{Alert, Labels},
+    base::clock::Time,
+    go::text::parse_time,
     integrations::{Notification, Reason},
     template::{Data, Templates, check_builtin_syntax},
 };

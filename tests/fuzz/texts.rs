@@ -4,15 +4,14 @@
 use carillon::{
     alert::{
         Labels,
-        text::{
-            format_api_time, format_go_duration, format_prometheus_duration, is_go_zero, parse_flag_duration,
-            parse_go_duration, parse_prometheus_duration, parse_time, push_rfc3339_nano, quote, unquote,
-        },
+        timeinterval::{Field, Location, Spec, TimeRange},
     },
-    clock::Time,
-    host_port::HostPort,
-    server_flags::Features,
-    timeinterval::{Field, Location, Spec, TimeRange},
+    base::{clock::Time, host_port::HostPort},
+    config::server_flags::Features,
+    go::text::{
+        format_api_time, format_go_duration, format_prometheus_duration, is_go_zero, parse_flag_duration,
+        parse_go_duration, parse_prometheus_duration, parse_time, push_rfc3339_nano, quote, unquote,
+    },
 };
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use carillon::web::{Web, WebError, WebOptions};
+use carillon::web::server::{Web, WebError, WebOptions};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use carillon::{
-    clock::Clock,
+    base::clock::Clock,
     integrations::{FailureReason, Notification, Notifier, NotifyError, Progress},
 };
 use tokio::time::timeout;

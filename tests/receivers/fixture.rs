@@ -4,11 +4,13 @@ use std::{path::Path, sync::Arc};
 
 use carillon::{
     alert::{Alert, Labels},
-    clock::{Clock, Time},
+    base::{
+        clock::{Clock, Time},
+        random::Random,
+    },
     config::{self, LoadOptions},
-    http_client::{ClientOptions, DialMetrics, ProxyEnvironment},
     integrations::{self, BuildContext, BuildError, Notification, Notifier, Pacers, Reason},
-    random::Random,
+    net::http_client::{ClientOptions, DialMetrics, ProxyEnvironment},
     template::Templates,
 };
 

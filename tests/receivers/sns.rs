@@ -1,7 +1,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use carillon::{
-    clock::Clock,
+    base::clock::Clock,
     integrations::{FailureReason, Progress},
 };
 

@@ -4,11 +4,12 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use carillon::{
     app::{self, Machine},
-    clock::Clock,
+    base::{clock::Clock, storage::MemoryDisk},
     cluster::sim::SimNet,
-    coordination::Coordinator,
-    notify::{Notifier, Peer},
-    storage::MemoryDisk,
+    pipeline::{
+        coordination::Coordinator,
+        notify::{Notifier, Peer},
+    },
 };
 use chrono::TimeDelta;
 use parking_lot::Mutex;

@@ -3,7 +3,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use carillon::{clock::Time, silence::Silence};
+use carillon::{base::clock::Time, state::silence::Silence};
 
 use crate::{
     chance::Rng,

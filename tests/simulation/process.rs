@@ -9,8 +9,8 @@ use std::{
 
 use carillon::{
     app::{self, Machine},
-    clock::{Clock, Time},
-    server_flags::Options,
+    base::clock::{Clock, Time},
+    config::server_flags::Options,
 };
 use chrono::TimeDelta;
 use tokio::{runtime::Runtime, task::JoinHandle, time::Instant};

@@ -9,8 +9,8 @@ use std::{
 
 use carillon::{
     alert::Labels,
-    clock::{Clock, Time},
-    notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
+    base::clock::{Clock, Time},
+    pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
 };
 use tokio::{sync::oneshot, time::Instant};
 

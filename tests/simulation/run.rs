@@ -10,7 +10,7 @@ use std::{
 use carillon::{
     alert::{Posted, fingerprint_of, matcher::MatchOp, sort_pairs},
     cluster::sim::SimNet,
-    silence::{Draft, MatcherText},
+    state::silence::{Draft, MatcherText},
 };
 
 use crate::{

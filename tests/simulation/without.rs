@@ -3,12 +3,14 @@
 use std::{fmt, time::Duration};
 
 use carillon::{
-    coordination::Coordinator,
-    nflog::LogKey,
-    notify::{
-        Peer,
-        peer::{Answers, End, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+    pipeline::{
+        coordination::Coordinator,
+        notify::{
+            Peer,
+            peer::{Answers, End, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+        },
     },
+    state::nflog::LogKey,
 };
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;

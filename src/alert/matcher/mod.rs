@@ -11,8 +11,8 @@ use std::{cmp::Ordering, fmt, sync::Arc};
 
 pub use parse::{Notice, ParseMode, Parsed, parse_matcher, parse_matchers, parse_with_notice, valid_label_name};
 
-use super::{
-    Labels,
+use super::Labels;
+use crate::go::{
     re2::{self, RegexError},
     text::push_quoted,
 };

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use super::{MatchOp, Matcher, MatcherError, is_reserved};
-use crate::alert::text::unquote;
+use crate::go::text::unquote;
 
 /// Zero or more matchers; braces both or none.
 pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {

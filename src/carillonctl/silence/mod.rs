@@ -17,8 +17,8 @@ use super::{
     table::Table,
 };
 use crate::{
-    alert::text::parse_prometheus_duration,
-    clock::{Time, delta},
+    base::clock::{Time, delta},
+    go::text::parse_prometheus_duration,
 };
 
 /// # Errors

@@ -15,7 +15,7 @@ use crate::{
         output::json_text,
         parse,
     },
-    silence::Schedule,
+    state::silence::Schedule,
 };
 
 /// In the order of Alertmanager's JSON.

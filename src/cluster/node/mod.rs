@@ -243,7 +243,7 @@ impl Node {
             self.peers.measure_clocks_again();
             self.dirty = true;
         }
-        if delay >= crate::pauses::GAP {
+        if delay >= crate::base::pauses::GAP {
             self.comparisons.on_activity(now);
             self.questions.cancel_all();
             self.peers.request_exchange_with_all();

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{sync::Notify, time::Instant};
 
-use crate::clock::{self, Clock, Time, delta};
+use crate::base::clock::{self, Clock, Time, delta};
 
 /// How far housekeeping may be put off in a stable cluster, to share a wake-up.
 const HOUSEKEEPING_SLACK: Duration = Duration::from_millis(1500);

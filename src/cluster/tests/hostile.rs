@@ -11,7 +11,7 @@ use super::{
     super::{ClusterConfig, SecretKey},
     lab::{PORT, all_see, config, ip, until, with_seeds},
 };
-use crate::random::Random;
+use crate::base::random::Random;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -17,7 +17,7 @@ use super::super::{
     Cluster, ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Member, MemberState,
     Merge, Network, State, Urgency, sim::SimNet,
 };
-use crate::{clock::Clock, random::Random};
+use crate::base::{clock::Clock, random::Random};
 
 pub const PORT: u16 = 9094;
 pub const KIND: Kind = 1;

@@ -13,7 +13,7 @@ use super::super::{
     seal::Seal,
     wire::{BODY_HEAD_BYTES, Message, PACKET_HEAD_BYTES, cluster_id, identity_hash},
 };
-use crate::random::Random;
+use crate::base::random::Random;
 
 const PLAIN: &str = include_str!("../../../tests/stored/traffic-1/plain.txt");
 const SEALED: &str = include_str!("../../../tests/stored/traffic-1/sealed.txt");

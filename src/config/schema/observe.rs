@@ -7,11 +7,11 @@ use super::{
     required,
 };
 use crate::{
-    settings::values::{PromDuration, SecretUrl},
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Dump as _, Stop},
         structure::structure,
     },
+    net::settings::values::{PromDuration, SecretUrl},
 };
 
 structure! {

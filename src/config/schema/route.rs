@@ -6,16 +6,18 @@ use super::required;
 use crate::{
     alert::{
         matcher::{ParseMode, valid_label_name},
+        timeinterval::{self, Field, Location, TimeRange},
+    },
+    go::{
         text::quote,
+        yaml::{
+            NodeId,
+            decode::{Decode, Decoder, Dump, Stop},
+            emit::Doc,
+            structure::structure,
+        },
     },
-    settings::values::{MatcherList, Pattern, PromDuration},
-    timeinterval::{self, Field, Location, TimeRange},
-    yaml::{
-        NodeId,
-        decode::{Decode, Decoder, Dump, Stop},
-        emit::Doc,
-        structure::structure,
-    },
+    net::settings::values::{MatcherList, Pattern, PromDuration},
 };
 
 /// In `group_by`: all labels.

@@ -8,13 +8,15 @@ use super::{
     route::{InhibitRule, Interval, MuteInterval, Route},
 };
 use crate::{
-    alert::text::quote,
-    integrations::{Globals, Lists},
-    settings::values::PromDuration,
-    yaml::{
-        decode::{Decoder, Stop},
-        structure::structure,
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Stop},
+            structure::structure,
+        },
     },
+    integrations::{Globals, Lists},
+    net::settings::values::PromDuration,
 };
 
 structure! {

@@ -11,20 +11,20 @@ use super::{
     service::{Destination, Sending, Service, post},
 };
 use crate::{
+    go::yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
     integrations::{
         BuildContext, BuildError, Notifier, Settings, Shared,
         common::{address, sender::Sender},
         registry::default_template,
     },
-    settings::{
+    net::settings::{
         exactly_one, inline_or_file,
         values::{SecretText, SecretUrl},
     },
     template::Markup,
-    yaml::{
-        decode::{Decoder, Stop},
-        structure::structure,
-    },
 };
 
 /// More than 20 block the robot for [`BLOCK`].

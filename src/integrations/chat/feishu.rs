@@ -11,18 +11,18 @@ use super::{
     service::{Destination, Sending, Service, post},
 };
 use crate::{
+    go::yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
     integrations::{
         BuildContext, BuildError, Notifier, Settings, Shared, common::sender::Sender, registry::default_template,
     },
-    settings::{
+    net::settings::{
         exactly_one, inline_or_file,
         values::{SecretText, SecretUrl},
     },
     template::Markup,
-    yaml::{
-        decode::{Decoder, Stop},
-        structure::structure,
-    },
 };
 
 /// The limit is 100, and 5 a second.

@@ -11,17 +11,17 @@ use super::{
     service::{Destination, Sending, Service, json_of, post, unconfirmed},
 };
 use crate::{
+    go::yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
     integrations::{
         BuildContext, BuildError, Notifier, Settings, Shared,
         common::{address, http_status, sender::Sender},
         registry::default_template,
     },
-    settings::{exactly_one, values::SecretUrl},
+    net::settings::{exactly_one, values::SecretUrl},
     template::Markup,
-    yaml::{
-        decode::{Decoder, Stop},
-        structure::structure,
-    },
 };
 
 /// The limit is one a second.

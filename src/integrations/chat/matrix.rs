@@ -12,7 +12,10 @@ use super::{
     service::{Destination, Refusal, Remedy, Sending, Service, json_of, post, unconfirmed},
 };
 use crate::{
-    http_client::{Request, Response},
+    go::yaml::{
+        decode::{Decoder, Stop},
+        structure::structure,
+    },
     integrations::{
         BuildContext, BuildError, Notifier, NotifyError, Settings, Shared,
         common::{
@@ -22,15 +25,14 @@ use crate::{
         },
         registry::default_template,
     },
-    settings::{
-        exactly_one, required,
-        values::{HttpUrl, SecretText, SecretUrl},
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            exactly_one, required,
+            values::{HttpUrl, SecretText, SecretUrl},
+        },
     },
     template::Markup,
-    yaml::{
-        decode::{Decoder, Stop},
-        structure::structure,
-    },
 };
 
 /// Each homeserver sets its own limit, and says in a 429 how long to wait.

@@ -33,9 +33,9 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    clock::Clock,
-    settings::{HttpConfig, SecretSource, client::http_config, http::Http},
-    yaml::{decode::Structure as _, structure::structure},
+    base::clock::Clock,
+    go::yaml::{decode::Structure as _, structure::structure},
+    net::settings::{HttpConfig, SecretSource, client::http_config, http::Http},
 };
 
 /// Keys of the group's memory: its thread, and the room that has it.

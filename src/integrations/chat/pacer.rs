@@ -25,7 +25,7 @@ use super::{
     service::{Destination, Service},
 };
 use crate::{
-    clock::Clock,
+    base::clock::Clock,
     integrations::{FailureReason, NotifyError, common::http_status},
 };
 

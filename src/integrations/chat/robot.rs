@@ -8,14 +8,13 @@ use sha2::Sha256;
 
 use super::service::{Refusal, Remedy, json_of, unconfirmed};
 use crate::{
-    http_client::Request,
+    go::yaml::decode::Stop,
     integrations::{
         FailureReason, NotifyError,
         common::{http_status, sender::Sender},
         registry::default_template,
     },
-    settings::required,
-    yaml::decode::Stop,
+    net::{http_client::Request, settings::required},
 };
 
 /// The names of the code and its message: DingTalk's and WeCom's, Feishu's, and Feishu's older ones.

@@ -8,13 +8,15 @@ use url::form_urlencoded;
 
 use super::compose::Part;
 use crate::{
-    go_url::Parts,
-    http_client::{Request, Response},
+    go::url::Parts,
     integrations::{
         NotifyError,
         common::{address, http_status, sender::Sender},
     },
-    settings::HttpConfig,
+    net::{
+        http_client::{Request, Response},
+        settings::HttpConfig,
+    },
     template::Markup,
 };
 

@@ -11,15 +11,15 @@ use super::{
     service::{Destination, Sending, Service, post},
 };
 use crate::{
-    integrations::{
-        BuildContext, BuildError, Notifier, Settings, Shared, common::sender::Sender, registry::default_template,
-    },
-    settings::{exactly_one, required, values::SecretUrl},
-    template::Markup,
-    yaml::{
+    go::yaml::{
         decode::{Decoder, Stop},
         structure::structure,
     },
+    integrations::{
+        BuildContext, BuildError, Notifier, Settings, Shared, common::sender::Sender, registry::default_template,
+    },
+    net::settings::{exactly_one, required, values::SecretUrl},
+    template::Markup,
 };
 
 /// The limit is 20.

@@ -3,9 +3,9 @@
 use percent_encoding::percent_decode_str;
 use url::form_urlencoded;
 
-use crate::go_url::{Parts, escape_path};
+use crate::go::url::{Parts, escape_path};
 
-pub use crate::go_url::escape_segment;
+pub use crate::go::url::escape_segment;
 
 /// Shorter parts of a path or a query are words, not tokens.
 const TOKEN_BYTES_MIN: usize = 16;

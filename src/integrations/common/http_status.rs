@@ -6,9 +6,9 @@ use chrono::DateTime;
 use http::header::RETRY_AFTER;
 
 use crate::{
-    clock::Time,
-    http_client::{ErrorKind, HttpError, Response},
+    base::clock::Time,
     integrations::{FailureReason, NotifyError, Progress},
+    net::http_client::{ErrorKind, HttpError, Response},
 };
 
 /// Bytes of a response body that an error message includes.

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use crate::{
-    settings::{
+    go::yaml::decode::Stop,
+    net::settings::{
         http::Http,
         required,
         values::{HttpUrl, SecretText},
     },
-    yaml::decode::Stop,
 };
 
 /// What all integrations inherit from.

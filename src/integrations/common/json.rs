@@ -16,9 +16,9 @@
 
 use std::fmt::Write as _;
 
-use crate::{alert::Labels, yaml::Payload};
+use crate::{alert::Labels, go::yaml::Payload};
 
-pub use crate::go_json::{is_plain, push_embedded, push_float, push_inner, push_text};
+pub use crate::go::json::{is_plain, push_embedded, push_float, push_inner, push_text};
 
 /// Opens an object in `out`.
 #[must_use]

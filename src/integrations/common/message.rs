@@ -8,8 +8,9 @@ use super::{
     text::quote_meta,
 };
 use crate::{
-    alert::{Alert, Fingerprint, Labels, PREFETCH_BATCH, Zone, Zones, text::push_rfc3339_nano_at},
-    clock::Time,
+    alert::{Alert, Fingerprint, Labels, PREFETCH_BATCH, Zone, Zones},
+    base::clock::Time,
+    go::text::push_rfc3339_nano_at,
     integrations::Notification,
 };
 
@@ -197,7 +198,11 @@ fn push_time(out: &mut String, time: Option<Time>, zone: Zone) {
     match time {
         Some(time) => {
             out.push('"');
-            push_rfc3339_nano_at(out, time, zone.seconds().unwrap_or_else(|| crate::time_zones::local_seconds(time)));
+            push_rfc3339_nano_at(
+                out,
+                time,
+                zone.seconds().unwrap_or_else(|| crate::base::time_zones::local_seconds(time)),
+            );
             out.push('"');
         }
         None => push_text(out, ZERO_TIME),

@@ -4,7 +4,7 @@
 //! A rendered text is read as YAML, so that `{{ .Alerts | len }}` becomes a number and the output of `toJson` a
 //! structure. What such a text holds is final: it comes from alerts, and is never taken for a template again.
 
-use crate::yaml::{self, Payload, emit::Doc};
+use crate::go::yaml::{self, Payload, emit::Doc};
 
 /// Renders every key and text of `value`. Entries whose key is not a string are dropped, as in Alertmanager.
 ///

@@ -30,13 +30,18 @@ use super::{
     text::truncate_runes,
 };
 use crate::{
-    alert::{Labels, text::format_go_duration},
-    clock::{Clock, Time, delta},
-    http_client::{Client, ErrorKind, Request, Response, read_secret, read_secret_now},
+    alert::Labels,
+    base::clock::{Clock, Time, delta},
+    go::{
+        text::format_go_duration,
+        yaml::{Payload, decode::Structure as _, emit::Doc},
+    },
     integrations::{BuildContext, BuildError, Form, Notification, NotifyError, Receipt},
-    settings::{HttpConfig, SecretSource, client::http_config, http::Http},
+    net::{
+        http_client::{Client, ErrorKind, Request, Response, read_secret, read_secret_now},
+        settings::{HttpConfig, SecretSource, client::http_config, http::Http},
+    },
     template::{Data, TemplateError, Templates, html_escaped},
-    yaml::{Payload, decode::Structure as _, emit::Doc},
 };
 
 /// For integrations in which Alertmanager sends its HTTP library's `User-Agent`.

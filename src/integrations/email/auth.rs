@@ -13,9 +13,11 @@ use lettre::transport::smtp::authentication::{Credentials, Mechanism as Sasl};
 use md5::Md5;
 
 use crate::{
-    http_client::{TokenSource, read_secret, read_text_file},
     integrations::email::EmailConfig,
-    settings::{Secret, SecretSource, values::MASK},
+    net::{
+        http_client::{TokenSource, read_secret, read_text_file},
+        settings::{Secret, SecretSource, values::MASK},
+    },
 };
 
 /// A reply that shares this many characters with the credentials is taken to echo them.
@@ -198,7 +200,7 @@ fn missing(what: &str, mechanism: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{super::tests::settings, *};
-    use crate::settings::values::HostPort;
+    use crate::net::settings::values::HostPort;
 
     fn offered(list: &str) -> Vec<String> {
         list.split(' ').map(str::to_owned).collect()

@@ -12,13 +12,14 @@ use super::{
     address::{Address, AddressError, parse_list},
     encode::{address_value, push_header, push_quoted_printable, push_text_header},
 };
-use crate::integrations::common::{fallback::Fallback, limit::largest, sender::ALERTS_URL};
 use crate::{
-    clock::Time,
-    integrations::{Form, Notification, email::EmailConfig},
-    random::Random,
+    base::{clock::Time, random::Random, time_zones},
+    integrations::{
+        Form, Notification,
+        common::{fallback::Fallback, limit::largest, sender::ALERTS_URL},
+        email::EmailConfig,
+    },
     template::{Data, TemplateError, Templates, html_escaped},
-    time_zones,
 };
 
 /// A mail, ready to be handed over.

@@ -23,22 +23,25 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    alert::text::quote,
-    clock::Clock,
-    http_client,
-    random::Random,
-    settings::{
-        TlsConfig,
-        client::{oauth2_config, tls_config},
-        http::{OAuth2, Tls, canonical_header},
-        inline_or_file, required,
-        values::{HostPort, SecretText},
+    base::{clock::Clock, random::Random},
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Dump as _, Stop},
+            structure::structure,
+        },
+    },
+    net::{
+        http_client,
+        settings::{
+            TlsConfig,
+            client::{oauth2_config, tls_config},
+            http::{OAuth2, Tls, canonical_header},
+            inline_or_file, required,
+            values::{HostPort, SecretText},
+        },
     },
     template::Templates,
-    yaml::{
-        decode::{Decoder, Dump as _, Stop},
-        structure::structure,
-    },
 };
 
 const DEFAULT_SUBJECT: &str = "{{ template \"email.default.subject\" . }}";
@@ -332,7 +335,7 @@ impl Notifier for Email {
 
 /// The host name, reduced to the characters that a message id allows.
 fn hostname() -> String {
-    let name = crate::host_port::hostname().unwrap_or_default();
+    let name = crate::base::host_port::hostname().unwrap_or_default();
     let name: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')).collect();
     if name.is_empty() { "localhost.localdomain".to_owned() } else { name }
 }

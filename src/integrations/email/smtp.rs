@@ -29,9 +29,11 @@ use super::{
     wire::Line,
 };
 use crate::{
-    http_client::{self, Dialer, TokenSource},
     integrations::{FailureReason, HandedOver, NotifyError, Progress, email::EmailConfig},
-    tls::ServerName,
+    net::{
+        http_client::{self, Dialer, TokenSource},
+        tls::ServerName,
+    },
 };
 
 /// For the TLS handshake in the middle of a dialogue.

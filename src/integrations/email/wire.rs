@@ -37,7 +37,7 @@ use tokio::{
 use super::replies::Replies;
 use crate::{
     integrations::HandedOver,
-    tls::{self, ServerName},
+    net::tls::{self, ServerName},
 };
 
 /// The greeting and EHLO reply that lettre gets in place of the server's: one entry per read.

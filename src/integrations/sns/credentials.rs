@@ -22,7 +22,7 @@ use super::{
     sts::Role,
 };
 use crate::{
-    clock::{Time, delta},
+    base::clock::{Time, delta},
     integrations::{FailureReason, NotifyError, Progress, common::sender::Sender, sns::SigV4},
 };
 

@@ -6,8 +6,8 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, header::AUTHORIZATION};
 
 use super::credentials::{Credentials, Provider, unavailable};
 use crate::{
-    http_client::{Request, read_text_file},
     integrations::NotifyError,
+    net::http_client::{Request, read_text_file},
 };
 
 /// Metadata services respond at once if they exist.

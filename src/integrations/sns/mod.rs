@@ -31,12 +31,14 @@ use super::{
     registry::default_template,
 };
 use crate::{
-    http_client::Response,
-    random::Random,
-    settings::{HttpConfig, TextSource, TlsConfig, client::http_config, http::Http, required, values::SecretText},
-    yaml::{
+    base::random::Random,
+    go::yaml::{
         decode::{Decoder, Stop, Structure as _},
         structure::structure,
+    },
+    net::{
+        http_client::Response,
+        settings::{HttpConfig, TextSource, TlsConfig, client::http_config, http::Http, required, values::SecretText},
     },
 };
 use credentials::{Cache, Credentials, Provider, unavailable};

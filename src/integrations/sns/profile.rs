@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use super::environment::Environment;
-use crate::http_client::read_text_file;
+use crate::net::http_client::read_text_file;
 
 /// One profile: what both files say of it. The credentials file wins, as with AWS's own tools.
 #[derive(Clone, Default)]

@@ -1,6 +1,6 @@
 //! The little XML that AWS's query services answer with.
 
-use crate::http_client::Response;
+use crate::net::http_client::Response;
 
 /// The text of the first element of that name.
 pub(super) fn element(body: &str, name: &str) -> Option<String> {

@@ -8,7 +8,7 @@ use http::{
 use sha2::{Digest as _, Sha256};
 
 use super::credentials::Credentials;
-use crate::{clock::Time, http_client::Request, integrations::common::sender::LIBRARY_USER_AGENT};
+use crate::{base::clock::Time, integrations::common::sender::LIBRARY_USER_AGENT, net::http_client::Request};
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const FORM: &str = "application/x-www-form-urlencoded";

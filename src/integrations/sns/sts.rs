@@ -8,9 +8,9 @@ use super::{
     sign::{Endpoint, Scope},
 };
 use crate::{
-    clock::Time,
-    http_client::{Request, read_text_file},
+    base::clock::Time,
     integrations::{NotifyError, common::http_status},
+    net::http_client::{Request, read_text_file},
 };
 
 const VERSION: &str = "2011-06-15";

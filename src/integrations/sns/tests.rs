@@ -5,9 +5,9 @@ use std::sync::Arc;
 use super::*;
 use crate::{
     alert::Labels,
-    clock::Clock,
-    http_client::tests::support::{self, Answer, Authority, Seen, Server},
+    base::clock::Clock,
     integrations::Reason,
+    net::http_client::tests::support::{self, Answer, Authority, Seen, Server},
     template::Templates,
 };
 

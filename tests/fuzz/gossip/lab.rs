@@ -11,14 +11,13 @@ use std::{
 };
 
 use carillon::{
-    clock::Clock,
+    base::{clock::Clock, random::Random},
     cluster::{
         Cluster, ClusterConfig, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Merge, Network, SecretKey, State,
         Urgency,
         network::{Datagrams, Listener, Stream},
         sim::SimNet,
     },
-    random::Random,
 };
 use futures_util::future::BoxFuture;
 use prometheus::Registry;

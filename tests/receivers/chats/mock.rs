@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use carillon::{
-    clock::{Clock, Time},
+    base::clock::{Clock, Time},
     integrations::Notifier,
 };
 use hmac::{Hmac, Mac as _};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use carillon::{
-    clock::Clock,
+    base::clock::Clock,
     integrations::{Notification, Notifier, NotifyError, Pacers},
 };
 use futures_util::future::join_all;

@@ -10,9 +10,8 @@ mod records;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use carillon::{
-    clock::Clock,
+    base::{clock::Clock, storage::MemoryDisk},
     cluster::{Network, memberlist::Guest},
-    storage::MemoryDisk,
 };
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;

@@ -3,7 +3,7 @@
 
 use std::{io::Read as _, sync::Arc};
 
-use carillon::{clock::Clock, storage::MemoryDisk};
+use carillon::base::{clock::Clock, storage::MemoryDisk};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use tokio::time::{sleep, sleep_until};

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use carillon::{
-    cluster::memberlist::wire::{FullState, Part},
-    storage::{
+    base::storage::{
         MemoryDisk, SmallFiles,
         timestamp::{from_time, to_time},
     },
+    cluster::memberlist::wire::{FullState, Part},
 };
 use prost::Message;
 use prost_types::Timestamp;

@@ -1,6 +1,6 @@
 //! `config/expected-alerts.yml` and `config/two-sites.yml`.
 
-use carillon::on_call::ExpectedState::{Missing, NeverReceived, Received};
+use carillon::pipeline::on_call::ExpectedState::{Missing, NeverReceived, Received};
 use serde_json::{Value, json};
 
 use super::site::{DAY, HOUR, MINUTE, Site, labels, moment, second, time};

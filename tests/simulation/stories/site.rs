@@ -10,16 +10,15 @@ use std::{
 
 use bytes::Bytes;
 use carillon::{
-    alert::{
-        Alert,
-        text::{format_api_time, parse_time},
-    },
-    clock::Time,
+    alert::Alert,
+    base::{clock::Time, random::Random},
     cluster::sim::SimNet,
-    notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
-    on_call::{self, ExpectedState},
-    random::Random,
-    ui::{Endpoint, Ui, UiParts, Visitor},
+    go::text::{format_api_time, parse_time},
+    pipeline::{
+        notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
+        on_call::{self, ExpectedState},
+    },
+    web::ui::{Endpoint, Ui, UiParts, Visitor},
 };
 use chrono::TimeDelta;
 use http_body_util::{BodyExt as _, Full};

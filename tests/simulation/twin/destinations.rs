@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use carillon::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt};
+use carillon::pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt};
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 

@@ -4,11 +4,13 @@ use std::{net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
 use carillon::{
-    alert::text::format_api_time,
     app::Machine,
-    clock::{Clock, Correction},
+    base::{
+        clock::{Clock, Correction},
+        storage::MemoryDisk,
+    },
     cluster::sim::SimNet,
-    storage::MemoryDisk,
+    go::text::format_api_time,
 };
 use http_body_util::{BodyExt as _, Full};
 use parking_lot::Mutex;

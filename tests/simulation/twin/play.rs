@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use carillon::{cluster::sim::SimNet, storage::MemoryDisk};
+use carillon::{base::storage::MemoryDisk, cluster::sim::SimNet};
 use chrono::TimeDelta;
 
 use super::{

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     integrations::email::EmailConfig,
-    settings::http::{Tls, TlsVersion},
+    net::settings::http::{Tls, TlsVersion},
 };
 
 /// The received commands, without the mail.

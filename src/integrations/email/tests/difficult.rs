@@ -9,9 +9,11 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    http_client::tests::support::{Answer, Server as TokenServer},
     integrations::{Notifier as _, email::EmailConfig},
-    settings::{http::OAuth2, values::UrlText},
+    net::{
+        http_client::tests::support::{Answer, Server as TokenServer},
+        settings::{http::OAuth2, values::UrlText},
+    },
 };
 
 #[tokio::test]

@@ -6,9 +6,11 @@ use super::{
     settings,
 };
 use crate::{
-    http_client::tests::silent::{Blackhole, silent_server},
     integrations::{FailureReason, Notifier as _, NotifyError, Progress, email::EmailConfig},
-    settings::http::Tls,
+    net::{
+        http_client::tests::silent::{Blackhole, silent_server},
+        settings::http::Tls,
+    },
 };
 
 async fn failure(script: Script, config: EmailConfig) -> NotifyError {

@@ -7,11 +7,11 @@ use proptest::prelude::*;
 
 use super::{moment, notification, settings, templates};
 use crate::{
+    base::random::Random,
     integrations::email::{
         EmailConfig, Threading,
         message::{Inputs, Message, compose},
     },
-    random::Random,
     template::Templates,
 };
 

@@ -14,11 +14,15 @@ use chrono::{TimeZone, Utc};
 use super::Email;
 use crate::{
     alert::{Alert, Labels},
-    clock::{Clock, Time},
-    http_client::{Dialer, TokenSource, tests::support::options},
+    base::{
+        clock::{Clock, Time},
+        random::Random,
+    },
     integrations::{HandedOver, Memory, Notification, Notifier as _, NotifyError, Reason, email::EmailConfig},
-    random::Random,
-    settings::{client::oauth2_config, values::HostPort},
+    net::{
+        http_client::{Dialer, TokenSource, tests::support::options},
+        settings::{client::oauth2_config, values::HostPort},
+    },
     template::Templates,
 };
 use server::Server;

@@ -1,0 +1,17 @@
+//! What every part may use: time, random numbers, sockets, metrics, the log and the disk. Nothing here knows an alert.
+//!
+//! [`clock`] and [`random`] are the only sources of time and chance, so that a simulation replays. [`pauses`] notices that
+//! the process did not run. [`storage`] keeps tables of bytes durable. `blocking` runs long calculations away from the
+//! threads that serve.
+
+pub(crate) mod blocking;
+pub mod clock;
+pub mod host_port;
+pub mod logging;
+pub mod metrics;
+pub mod pauses;
+pub mod random;
+pub(crate) mod shrink;
+pub(crate) mod sockets;
+pub mod storage;
+pub mod time_zones;

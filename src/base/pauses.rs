@@ -1,0 +1,163 @@
+//! Notices that this process did not run for a while: it was stopped or starved, or its machine was suspended.
+//!
+//! Every question looks at the clock first, so no task can act on a pause that the heartbeat has not seen yet.
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::base::clock::{Clock, Time, delta};
+
+/// A longer gap between heartbeats is a pause.
+pub const GAP: Duration = Duration::from_secs(1);
+/// The longest time between heartbeats.
+pub const BEAT: Duration = Duration::from_millis(750);
+/// Prometheus's default timeout for a post. A shorter pause loses no posts.
+pub const LOSES_POSTS: Duration = Duration::from_secs(10);
+/// How long after a pause requests may still come from its backlog.
+const BACKLOG: Duration = Duration::from_secs(5);
+
+/// Clones share their state.
+#[derive(Clone, Debug)]
+pub struct Pauses {
+    clock: Clock,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The last heartbeat by both clocks; `None` before the first.
+    beat: Option<(Instant, Time)>,
+    /// When the last pause began and ended.
+    last: Option<(Instant, Instant)>,
+    /// It began soon after the one before.
+    is_repeated: bool,
+    /// See [`Pauses::take_missed_posts`].
+    missed_since: Option<Time>,
+}
+
+impl Pauses {
+    #[must_use]
+    pub fn new(clock: &Clock) -> Self {
+        Pauses { clock: clock.clone(), state: Arc::default() }
+    }
+
+    /// Must be called every [`BEAT`], from the first call on.
+    pub fn beat(&self) {
+        self.look(|state, now| state.beat = Some(now));
+    }
+
+    /// Beats for as long as it is polled.
+    pub async fn keep_beating(self) {
+        loop {
+            self.beat();
+            tokio::time::sleep(BEAT).await;
+        }
+    }
+
+    /// When the last pause ended.
+    #[must_use]
+    pub fn woke_at(&self) -> Option<Instant> {
+        self.look(|state, _| state.last.map(|(_, woke_at)| woke_at))
+    }
+
+    /// Whether one pause follows another. The next may begin at any moment, so nothing should be waited for.
+    #[must_use]
+    pub fn is_starved(&self) -> bool {
+        self.look(|state, (now, _)| state.is_repeated && state.last.is_some_and(|(_, woke_at)| now < woke_at + BACKLOG))
+    }
+
+    /// The earliest time at which a message that was handled at `handled` can have been sent: it may have waited in a
+    /// socket since a pause began.
+    #[must_use]
+    pub fn earliest_sent(&self, handled: Instant) -> Instant {
+        let last = self.look(|state, _| state.last);
+        last.filter(|(from, to)| *from < handled && handled < *to + BACKLOG).map_or(handled, |(from, _)| from)
+    }
+
+    /// How long a message that is handled now can have waited.
+    #[must_use]
+    pub fn longest_wait(&self) -> Duration {
+        let now = self.clock.monotonic();
+        now - self.earliest_sent(now)
+    }
+
+    /// Since when posts may have been lost, once for each long pause. A wall clock that jumps forward counts too: the
+    /// monotonic one stands still while the machine is suspended, and alerts run out just as well.
+    #[must_use]
+    pub fn take_missed_posts(&self) -> Option<Time> {
+        self.look(|state, _| state.missed_since.take())
+    }
+
+    fn look<T>(&self, read: impl FnOnce(&mut State, (Instant, Time)) -> T) -> T {
+        let mut state = self.state.lock();
+        let now = (self.clock.monotonic(), self.clock.now());
+        if let Some((at, wall)) = state.beat {
+            let gap = now.0.saturating_duration_since(at);
+            if gap > GAP {
+                state.is_repeated = state.last.is_some_and(|(_, woke_at)| at < woke_at + BACKLOG);
+                (state.last, state.beat) = (Some((at, now.0)), Some(now));
+            }
+            if gap > LOSES_POSTS || now.1 - wall > delta(LOSES_POSTS) {
+                (state.missed_since, state.beat) = (state.missed_since.or(Some(wall)), Some(now));
+            }
+        }
+        read(&mut state, now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+
+    use super::*;
+    use crate::base::clock::Correction;
+
+    fn pauses() -> (Pauses, Correction) {
+        let correction = Correction::default();
+        (Pauses::new(&Clock::simulated(Time::UNIX_EPOCH).corrected(correction.clone())), correction)
+    }
+
+    async fn pass(seconds: u64) {
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_gap_messages_may_date_from_its_beginning_for_a_while() {
+        let (pauses, _) = pauses();
+        pass(60).await;
+        assert_eq!((pauses.longest_wait(), pauses.take_missed_posts()), (Duration::ZERO, None), "nobody beats");
+        pauses.beat();
+        pass(1).await;
+        assert_eq!(pauses.woke_at(), None);
+        pass(29).await;
+        for second in 30..35 {
+            assert_eq!(pauses.longest_wait().as_secs(), second);
+            pass(1).await;
+            pauses.beat();
+        }
+        assert_eq!(pauses.longest_wait(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_long_pause_loses_posts_and_it_is_reported_once() {
+        let (pauses, _) = pauses();
+        pauses.beat();
+        pass(8).await;
+        assert!(pauses.woke_at().is_some() && pauses.take_missed_posts().is_none());
+        pass(42).await;
+        assert_eq!(pauses.take_missed_posts(), Some(Time::UNIX_EPOCH + TimeDelta::seconds(8)));
+        assert_eq!(pauses.take_missed_posts(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wall_clock_that_jumps_ahead_loses_posts_and_delays_none() {
+        let (pauses, correction) = pauses();
+        pauses.beat();
+        correction.set(TimeDelta::seconds(600));
+        assert_eq!((pauses.take_missed_posts(), pauses.longest_wait()), (Some(Time::UNIX_EPOCH), Duration::ZERO));
+        correction.set(TimeDelta::zero());
+        assert_eq!(pauses.take_missed_posts(), None);
+    }
+}

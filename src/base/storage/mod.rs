@@ -1,0 +1,335 @@
+//! Makes silences, the notification log and alerts survive a restart.
+//!
+//! Their modules keep them in memory and send every change here, where it waits in one bounded queue. A record that
+//! changes twice before it is written costs one write. One writer takes changes from the queue, so that callers wait
+//! for the disk only if they await [`Durable`]:
+//!
+//! - Silences and log entries are appended to a short [`JOURNAL`] first. Syncing it costs a third of a transaction.
+//! - Alerts, and changes that are only in the journal, go into the redb file [`DATABASE`] a moment later, many in one
+//!   transaction.
+//!
+//! When a commit fails (disk full, read-only, broken) the store is degraded: callers get the reason, the records stay
+//! queued, and the writer reopens the file and tries again until it works.
+//!
+//! [`snapshot`] has the format of the files that Alertmanager reads. This module handles keys and bytes, and does not
+//! know what the records mean.
+
+mod background;
+mod disk;
+mod engine;
+mod journal;
+mod memory;
+mod overlay;
+mod queue;
+mod replies;
+pub mod snapshot;
+pub mod timestamp;
+mod untouched;
+mod write_buffer;
+mod writer;
+
+use std::{
+    collections::BTreeMap,
+    fmt,
+    future::Future,
+    io,
+    path::Path,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+pub use background::Background;
+pub use disk::{DATABASE, Directory, Disk, JOURNAL, SmallFiles};
+pub use memory::MemoryDisk;
+pub use overlay::Overlay;
+use tokio::sync::oneshot;
+pub use untouched::Untouched;
+use writer::Shared;
+
+use crate::base::metrics::Metrics;
+
+/// Silences and log entries are written at once, alerts a little later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Table {
+    Silences,
+    Log,
+    Alerts,
+}
+
+impl Table {
+    pub const ALL: [Table; 3] = [Table::Silences, Table::Log, Table::Alerts];
+
+    fn is_urgent(self) -> bool {
+        self != Table::Alerts
+    }
+}
+
+/// A record that the writer encodes when it writes it, so that its newest state is stored.
+pub trait Record: Send + Sync {
+    /// Appends the bytes to be stored.
+    fn encode(&self, out: &mut Vec<u8>);
+}
+
+/// The new value of a key.
+#[derive(Clone)]
+pub enum Value {
+    Bytes(Box<[u8]>),
+    /// Encoded by the writer.
+    Record(Arc<dyn Record>),
+    Deleted,
+}
+
+impl fmt::Debug for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Bytes(bytes) => write!(f, "{} bytes", bytes.len()),
+            Value::Record(_) => f.write_str("a record"),
+            Value::Deleted => f.write_str("deleted"),
+        }
+    }
+}
+
+/// Keys with their new values, of one table.
+pub type Changes = Vec<(Box<[u8]>, Value)>;
+
+/// How long a start waits for a database that is in use. After `kubectl delete --force` the old process is still ending.
+const LOCK_WAIT: Duration = Duration::from_secs(10);
+const LOCK_POLL: Duration = Duration::from_millis(100);
+
+/// Keys with their values as they are on disk.
+pub type Records = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// Gets the key and the value of a record that is loaded.
+pub type Take<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), OpenError>;
+
+/// Returns the whole content of a table from memory, in case the file has to be rebuilt.
+pub type Source = Box<dyn Fn() -> Changes + Send + Sync>;
+
+/// How the writer runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriterMode {
+    /// On its own thread, since a disk blocks. The server uses this.
+    Thread,
+    /// As a task of the current runtime: deterministic, for simulations and tests.
+    Task,
+}
+
+/// Why the store could not be opened. The server cannot start then.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error("cannot create the storage directory {path}: {source}")]
+    Create { path: String, source: io::Error },
+    #[error("{path} is in use by another process: two servers cannot share a storage path")]
+    Locked { path: String },
+    #[error(
+        "{path} is damaged ({reason}): restore it from a backup, or move it away to start from the snapshot files \
+         \"silences\" and \"nflog\" beside it, which are as old as the last maintenance run"
+    )]
+    Damaged { path: String, reason: String },
+    #[error("cannot open {path}: {reason}")]
+    Unusable { path: String, reason: String },
+    #[error("cannot read {path}: {source}")]
+    Read { path: String, source: io::Error },
+}
+
+/// Why a change is not on disk. It is still in memory, and is written as soon as that is possible again.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum WriteError {
+    #[error("{0}")]
+    Disk(Arc<str>),
+    #[error("too many changes wait to be written to disk")]
+    QueueFull,
+    #[error("the disk has not answered for {} s", .0.as_secs())]
+    Slow(Duration),
+    #[error("the store is closed")]
+    Closed,
+}
+
+/// Resolves when the changes are on disk, or with the reason why they are not (yet). May be dropped.
+#[must_use = "await it, or drop it on purpose"]
+pub struct Durable(oneshot::Receiver<Result<(), WriteError>>);
+
+impl Durable {
+    fn pending() -> (oneshot::Sender<Result<(), WriteError>>, Durable) {
+        let (sender, receiver) = oneshot::channel();
+        (sender, Durable(receiver))
+    }
+
+    fn settled(result: Result<(), WriteError>) -> Durable {
+        let (sender, durable) = Durable::pending();
+        // Cannot fail, since the receiver still exists.
+        let _ = sender.send(result);
+        durable
+    }
+
+    /// Like awaiting it, but with an error after `limit`, since a disk can hang.
+    ///
+    /// # Errors
+    /// Why the changes are not on disk.
+    pub async fn within(self, limit: Duration) -> Result<(), WriteError> {
+        tokio::time::timeout(limit, self).await.unwrap_or(Err(WriteError::Slow(limit)))
+    }
+}
+
+impl Future for Durable {
+    type Output = Result<(), WriteError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        Pin::new(&mut self.0).poll(context).map(|sent| sent.unwrap_or(Err(WriteError::Closed)))
+    }
+}
+
+/// A handle to the store; clones share it. When the last one is dropped the writer stops and drops what is queued: call
+/// [`Store::close`] first.
+#[derive(Clone)]
+pub struct Store(Arc<Handle>);
+
+struct Handle {
+    shared: Arc<Shared>,
+}
+
+impl Drop for Handle {
+    fn drop(&mut self) {
+        self.shared.stop();
+    }
+}
+
+impl Store {
+    /// Opens or creates the database in the directory `path`, which is created with its parents if missing. Must be
+    /// called inside a tokio runtime. Blocks for some seconds while another process has the file.
+    ///
+    /// # Errors
+    /// When the directory cannot be created, another process has the file, or it is damaged. A file that can be read
+    /// but not written (full or broken disk, read-only file system) is no error: the store starts degraded.
+    pub fn open(path: &Path, metrics: Arc<Metrics>) -> Result<Store, OpenError> {
+        Store::open_within(path, &metrics, LOCK_WAIT)
+    }
+
+    fn open_within(path: &Path, metrics: &Arc<Metrics>, limit: Duration) -> Result<Store, OpenError> {
+        let directory: Arc<dyn Disk> = Arc::new(Directory::create(path)?);
+        let mut waited = Duration::ZERO;
+        loop {
+            match Store::on(Arc::clone(&directory), Arc::clone(metrics), WriterMode::Thread) {
+                Err(OpenError::Locked { path }) if waited < limit => {
+                    if waited.is_zero() {
+                        tracing::warn!(
+                            path,
+                            ?limit,
+                            "the database is in use by another process; waiting for it to end"
+                        );
+                    }
+                    std::thread::sleep(LOCK_POLL);
+                    waited += LOCK_POLL;
+                }
+                opened => return opened,
+            }
+        }
+    }
+
+    /// The same on any disk.
+    ///
+    /// # Errors
+    /// As [`Store::open`].
+    pub fn on(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, mode: WriterMode) -> Result<Store, OpenError> {
+        Ok(Store(Arc::new(Handle { shared: Shared::start(disk, metrics, mode)? })))
+    }
+
+    /// A store on a disk in memory, for tests.
+    ///
+    /// # Errors
+    /// None in practice.
+    pub fn in_memory(metrics: Arc<Metrics>) -> Result<Store, OpenError> {
+        Store::on(Arc::new(MemoryDisk::new()), metrics, WriterMode::Task)
+    }
+
+    /// Queues changes of one table; they are committed together.
+    pub fn write(&self, table: Table, changes: Changes) -> Durable {
+        self.0.shared.write(table, changes)
+    }
+
+    /// Like [`Store::write`] for callers that do not need the result.
+    pub fn write_unwatched(&self, table: Table, changes: Changes) {
+        self.0.shared.write_unwatched(table, changes);
+    }
+
+    /// Queues one change.
+    pub fn put(&self, table: Table, key: impl Into<Box<[u8]>>, value: Vec<u8>) -> Durable {
+        self.write(table, vec![(key.into(), Value::Bytes(value.into()))])
+    }
+
+    /// Queues a deletion.
+    pub fn delete(&self, table: Table, key: impl Into<Box<[u8]>>) -> Durable {
+        self.write(table, vec![(key.into(), Value::Deleted)])
+    }
+
+    /// All records of a table that are on disk, sorted by key.
+    ///
+    /// # Errors
+    /// When the file is damaged.
+    pub fn load(&self, table: Table) -> Result<Records, OpenError> {
+        let mut records = BTreeMap::new();
+        self.load_each(table, &mut |key, value| {
+            records.insert(key.to_vec(), value.to_vec());
+            Ok(())
+        })?;
+        Ok(records.into_iter().collect())
+    }
+
+    /// The same one by one, so that a table need not fit into memory. `take` must not wait for the disk.
+    ///
+    /// # Errors
+    /// When the file is damaged, or the first of `take`.
+    pub fn load_each(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
+        self.0.shared.load(table, take)
+    }
+
+    /// Has the file made smaller, after the changes that are queued, if most of it is free.
+    pub fn shrink(&self) {
+        self.0.shared.shrink();
+    }
+
+    /// The error for a loaded record that cannot be decoded.
+    #[must_use]
+    pub fn damaged(&self, reason: &dyn fmt::Display) -> OpenError {
+        OpenError::Damaged { path: self.disk().path_of(DATABASE), reason: reason.to_string() }
+    }
+
+    /// Sets where the whole content of a table comes from if the file has to be rebuilt.
+    pub fn set_source(&self, table: Table, source: Source) {
+        self.0.shared.set_source(table, source);
+    }
+
+    /// Resolves when everything that is queued now, alerts included, is on disk.
+    pub fn flush(&self) -> Durable {
+        self.0.shared.flush()
+    }
+
+    /// Writes what is queued and closes the file, so that the next start need not repair it.
+    ///
+    /// # Errors
+    /// When what is queued cannot be written.
+    pub async fn close(&self) -> Result<(), WriteError> {
+        let result = self.flush().await;
+        self.0.shared.close();
+        result
+    }
+
+    /// Whether writes fail at the moment.
+    #[must_use]
+    pub fn is_degraded(&self) -> bool {
+        self.0.shared.is_degraded()
+    }
+
+    /// The disk, for snapshot files.
+    #[must_use]
+    pub fn disk(&self) -> &Arc<dyn Disk> {
+        self.0.shared.disk()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;

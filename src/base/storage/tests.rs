@@ -1,0 +1,481 @@
+//! The store on a disk that loses unsynced writes, fills up, fails and recovers.
+
+use std::{collections::BTreeMap, io::ErrorKind, sync::Mutex};
+
+use super::{testing::metrics, *};
+use crate::base::{clock::Clock, random::Random};
+
+fn open(disk: &MemoryDisk) -> Result<Store, OpenError> {
+    Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Task)
+}
+
+fn key(n: u64) -> Box<[u8]> {
+    Box::from(n.to_be_bytes())
+}
+
+fn content(store: &Store, table: Table) -> BTreeMap<Vec<u8>, Vec<u8>> {
+    store.load(table).unwrap().into_iter().collect()
+}
+
+fn one(n: u64, value: &[u8]) -> BTreeMap<Vec<u8>, Vec<u8>> {
+    [(key(n).to_vec(), value.to_vec())].into()
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_survive_a_restart() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    store.put(Table::Log, key(1), vec![1]).await.unwrap();
+    store.put(Table::Log, key(2), vec![2]).await.unwrap();
+    store.delete(Table::Log, key(1)).await.unwrap();
+    store.close().await.unwrap();
+    drop(store);
+    let store = open(&disk).unwrap();
+    assert_eq!(content(&store, Table::Log), one(2, &[2]));
+    assert_eq!(content(&store, Table::Silences), BTreeMap::new());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_file_shrinks_when_most_records_are_gone() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    let all = |value: Value| (0..3000).filter(|n| n % 500 != 499).map(|n| (key(n), value.clone())).collect();
+    let kept = (0..3000).map(|n| (key(n), Value::Bytes(vec![1; 4000].into()))).collect();
+    store.write(Table::Alerts, kept).await.unwrap();
+    assert!(disk.database_size() > 12_000_000);
+    store.write_unwatched(Table::Alerts, all(Value::Deleted));
+    store.shrink();
+    store.flush().await.unwrap();
+    assert!(disk.database_size() < 2 << 20, "{}", disk.database_size());
+    assert_eq!(content(&store, Table::Alerts).len(), 6);
+}
+
+/// `kill -9` ends the process, not the system: what was written reaches the disk without a sync.
+#[tokio::test(start_paused = true)]
+async fn a_log_entry_survives_the_process_before_it_is_synced() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    drop(store.put(Table::Log, key(1), vec![1]));
+    drop(store);
+    assert_eq!(content(&open(&disk).unwrap(), Table::Log), one(1, &[1]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn alerts_are_written_after_a_delay() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    store.write_unwatched(Table::Alerts, vec![(key(1), Value::Bytes([1].into()))]);
+    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    assert_eq!(content(&store, Table::Alerts), BTreeMap::new());
+    tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+    assert_eq!(content(&store, Table::Alerts), one(1, &[1]));
+}
+
+/// What the program has in memory, by table and key.
+#[derive(Clone, Default)]
+struct Memory(Arc<Mutex<Values>>);
+
+type Values = BTreeMap<(Table, Vec<u8>), Vec<u8>>;
+
+impl Memory {
+    /// As after a start: holds the store's content, and is the source to rebuild it from.
+    fn of(store: &Store) -> Self {
+        let memory = Memory::default();
+        for table in Table::ALL {
+            for (key, value) in content(store, table) {
+                memory.0.lock().unwrap().insert((table, key), value);
+            }
+            let all = memory.clone();
+            store.set_source(table, Box::new(move || all.changes(table)));
+        }
+        memory
+    }
+
+    fn changes(&self, table: Table) -> Changes {
+        let all = self.0.lock().unwrap();
+        let of_table = all.iter().filter(|((of, _), _)| *of == table);
+        of_table.map(|((_, key), value)| (key.as_slice().into(), Value::Bytes(value.as_slice().into()))).collect()
+    }
+
+    fn put(&self, table: Table, key: &[u8], value: Option<&Vec<u8>>) {
+        let mut all = self.0.lock().unwrap();
+        match value {
+            Some(value) => all.insert((table, key.to_vec()), value.clone()),
+            None => all.remove(&(table, key.to_vec())),
+        };
+    }
+}
+
+/// Cuts the power at random moments of a random load: an acknowledged change is there afterwards, any other one is
+/// there whole or not at all. Each sector that was not synced survives by chance.
+#[tokio::test(start_paused = true)]
+async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
+    let seeds = std::env::var("CARILLON_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(10);
+    for seed in 0..seeds {
+        let random = Random::seeded(seed);
+        let disk = MemoryDisk::new();
+        let mut acknowledged: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>> = BTreeMap::new();
+        for _life in 0..3 {
+            let store = open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+            check(&store, &acknowledged, seed);
+            let memory = Memory::of(&store);
+            // From some operation on nothing reaches the disk, as if the power were gone at that moment.
+            disk.fail(Some(ErrorKind::Other), random.next_u64() % 60);
+            load((&store, &memory), &random, &mut acknowledged).await;
+            // In some lives the disk recovers for a while first.
+            if random.next_u64().is_multiple_of(2) {
+                disk.fail(None, 0);
+                tokio::time::sleep(std::time::Duration::from_secs(random.next_u64() % 8)).await;
+                load((&store, &memory), &random, &mut acknowledged).await;
+                disk.fail(Some(ErrorKind::Other), random.next_u64() % 60);
+                load((&store, &memory), &random, &mut acknowledged).await;
+            }
+            disk.lose_power(|| random.next_u64().is_multiple_of(2));
+            disk.fail(None, 0);
+        }
+        check(&open(&disk).unwrap(), &acknowledged, seed);
+    }
+}
+
+async fn load(
+    (store, memory): (&Store, &Memory),
+    random: &Random,
+    acknowledged: &mut BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>,
+) {
+    for _ in 0..20 {
+        let mut batch = Vec::new();
+        for _ in 0..=random.next_u64() % 4 {
+            let table = Table::ALL[usize::try_from(random.next_u64() % 3).unwrap()];
+            let key = key(random.next_u64() % 12);
+            // Small ones go through the journal, many of the large ones past it.
+            let size = if random.next_u64().is_multiple_of(8) { 200_000 } else { 3000 };
+            let size = usize::try_from(random.next_u64() % size).unwrap();
+            let byte = u8::try_from(random.next_u64() % 256).unwrap();
+            let value = (!random.next_u64().is_multiple_of(4)).then(|| vec![byte; size]);
+            memory.put(table, &key, value.as_ref());
+            let change = value.clone().map_or(Value::Deleted, |value| Value::Bytes(value.into()));
+            batch.push((table, key.clone(), value, store.write(table, vec![(key, change)])));
+        }
+        let flushed = if random.next_u64().is_multiple_of(2) { Some(store.flush()) } else { None };
+        for (table, key, value, durable) in batch {
+            let known = (table, key.into_vec());
+            // A change that is not acknowledged may or may not be there after the crash.
+            acknowledged.remove(&known);
+            let is_settled = (table != Table::Alerts || flushed.is_some()) && durable.await.is_ok();
+            if is_settled {
+                acknowledged.insert(known, value);
+            }
+        }
+    }
+}
+
+fn check(store: &Store, acknowledged: &BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>, seed: u64) {
+    for table in Table::ALL {
+        let content = content(store, table);
+        for ((_, key), value) in acknowledged.iter().filter(|((of, _), _)| *of == table) {
+            assert_eq!(content.get(key), value.as_ref(), "seed {seed}: {table:?} {key:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_disk_is_reported_at_once_and_the_change_is_written_when_there_is_room() {
+    for failure in [ErrorKind::StorageFull, ErrorKind::ReadOnlyFilesystem, ErrorKind::Other] {
+        let disk = MemoryDisk::new();
+        let store = open(&disk).unwrap();
+        store.put(Table::Log, key(1), vec![1]).await.unwrap();
+        disk.fail(Some(failure), 0);
+        let refused = store.put(Table::Log, key(1), vec![2]).await;
+        assert!(matches!(refused, Err(WriteError::Disk(_))), "{refused:?}");
+        assert!(store.is_degraded());
+        // Callers do not wait for a disk that fails.
+        assert!(store.put(Table::Silences, key(3), vec![3]).await.is_err());
+        store.write_unwatched(Table::Alerts, vec![(key(4), Value::Bytes([4].into()))]);
+        tokio::time::sleep(std::time::Duration::from_secs(30)).await;
+        assert!(store.is_degraded());
+        disk.fail(None, 0);
+        tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+        assert!(!store.is_degraded());
+        assert_eq!(content(&store, Table::Log), one(1, &[2]));
+        assert_eq!(content(&store, Table::Silences), one(3, &[3]));
+        assert_eq!(content(&store, Table::Alerts), one(4, &[4]));
+        store.put(Table::Log, key(1), vec![5]).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_damaged_while_the_server_runs_is_renamed_and_rebuilt_from_memory() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    store.put(Table::Log, key(1), vec![1]).await.unwrap();
+    let memory = Memory::of(&store);
+    memory.put(Table::Log, &key(1), Some(&vec![7]));
+    memory.put(Table::Silences, &key(3), Some(&vec![3]));
+    disk.fail(Some(ErrorKind::Other), 0);
+    assert!(store.put(Table::Silences, key(3), vec![3]).await.is_err());
+    disk.fail(None, 0);
+    disk.set_database(vec![0xAA; 20_000]);
+    tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+    assert!(!store.is_degraded());
+    assert_eq!(content(&store, Table::Log), one(1, &[7]));
+    assert_eq!(content(&store, Table::Silences), one(3, &[3]));
+    assert!(disk.read("carillon.redb.damaged").unwrap().is_some());
+}
+
+/// The bytes of a database that was written in several transactions and closed.
+async fn database() -> Vec<u8> {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    for round in 0..12 {
+        for n in 0..10 {
+            drop(store.put(Table::Alerts, key((round * 7 + n) % 40), vec![1; 90]));
+        }
+        store.flush().await.unwrap();
+    }
+    store.close().await.unwrap();
+    disk.database_bytes().unwrap()
+}
+
+/// One wrong byte at a time, in a part of the file where some of them break writing but not reading.
+#[tokio::test(start_paused = true)]
+async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
+    let whole = database().await;
+    let mut rebuilt = 0;
+    for at in 4096..4160 {
+        let disk = MemoryDisk::new();
+        disk.set_database(whole.clone());
+        let store = open(&disk).unwrap();
+        let mut expected = content(&store, Table::Alerts);
+        expected.extend((0..30).map(|n| (key(n).to_vec(), vec![2; 90])));
+        let in_memory = expected.clone();
+        store.set_source(
+            Table::Alerts,
+            Box::new(move || {
+                let value = |bytes: &Vec<u8>| Value::Bytes(bytes.as_slice().into());
+                in_memory.iter().map(|(key, bytes)| (key.as_slice().into(), value(bytes))).collect()
+            }),
+        );
+        store.set_source(Table::Silences, Box::new(Vec::new));
+        store.set_source(Table::Log, Box::new(Vec::new));
+        disk.fail(Some(ErrorKind::Other), 0);
+        for n in 0..30 {
+            drop(store.put(Table::Alerts, key(n), vec![2; 90]));
+        }
+        assert!(store.flush().await.is_err());
+        let mut bytes = whole.clone();
+        bytes[at] ^= 0xFF;
+        disk.set_database(bytes);
+        disk.fail(None, 0);
+        tokio::time::sleep(std::time::Duration::from_secs(20)).await;
+        assert!(!store.is_degraded(), "byte {at}");
+        assert_eq!(content(&store, Table::Alerts), expected, "byte {at}");
+        rebuilt += usize::from(disk.read("carillon.redb.damaged").unwrap().is_some());
+    }
+    assert!(rebuilt > 0, "another version of redb has other bytes there");
+}
+
+/// One wrong byte at a time, everywhere.
+#[tokio::test(start_paused = true)]
+async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt_or_refused() {
+    let whole = database().await;
+    let (mut sound, mut refused, mut rebuilt) = (None, 0, 0);
+    for at in (0..whole.len()).step_by(397) {
+        let mut bytes = whole.clone();
+        // The first round leaves the file intact, for comparison.
+        bytes[at] ^= if at == 0 { 0 } else { 0x10 };
+        let disk = MemoryDisk::new();
+        disk.set_database(bytes);
+        let store = match open(&disk) {
+            Ok(store) => store,
+            Err(error) => {
+                assert!(error.to_string().contains("is damaged"), "byte {at}: {error}");
+                refused += 1;
+                continue;
+            }
+        };
+        let Ok(records) = store.load(Table::Alerts) else {
+            refused += 1;
+            continue;
+        };
+        if !store.is_degraded() {
+            assert_eq!(sound.get_or_insert_with(|| records.clone()), &records, "byte {at}");
+            continue;
+        }
+        let in_memory = records.clone();
+        let value = |bytes: &Vec<u8>| Value::Bytes(bytes.as_slice().into());
+        let source = move || in_memory.iter().map(|(key, bytes)| (key.as_slice().into(), value(bytes))).collect();
+        store.set_source(Table::Alerts, Box::new(source));
+        tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+        assert!(disk.read("carillon.redb.damaged").unwrap().is_none(), "not before everything is in memory");
+        store.set_source(Table::Silences, Box::new(Vec::new));
+        store.set_source(Table::Log, Box::new(Vec::new));
+        tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+        assert!(!store.is_degraded(), "byte {at}");
+        assert_eq!(store.load(Table::Alerts).unwrap(), records, "byte {at}");
+        assert!(disk.read("carillon.redb.damaged").unwrap().is_some());
+        rebuilt += 1;
+    }
+    assert!(sound.is_some() && refused > 0 && rebuilt > 0, "{refused} {rebuilt}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreadable_file_stops_the_start_with_advice() {
+    for bytes in [vec![0xAA; 20_000], b"short".to_vec()] {
+        let disk = MemoryDisk::new();
+        disk.set_database(bytes);
+        let error = open(&disk).err().unwrap().to_string();
+        assert!(error.contains("carillon.redb is damaged") && error.contains("move it away"), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_disk_that_cannot_be_written_at_start_is_read_and_written_later() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk).unwrap();
+    store.put(Table::Log, key(1), vec![1]).await.unwrap();
+    // Not closed, so that the file has to be repaired, which needs writing.
+    drop(store);
+    disk.lose_power(|| true);
+    disk.fail(Some(ErrorKind::StorageFull), 0);
+    let store = open(&disk).unwrap();
+    assert!(store.is_degraded());
+    assert_eq!(content(&store, Table::Log), one(1, &[1]));
+    assert!(store.put(Table::Log, key(2), vec![2]).await.is_err());
+    disk.fail(None, 0);
+    tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+    assert_eq!(content(&store, Table::Log).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_start_works_without_a_disk_and_writes_later() {
+    let disk = MemoryDisk::new();
+    disk.fail(Some(ErrorKind::ReadOnlyFilesystem), 0);
+    let store = open(&disk).unwrap();
+    assert!(store.is_degraded());
+    assert!(store.put(Table::Silences, key(1), vec![1]).await.is_err());
+    disk.fail(None, 0);
+    // A silence brings the next attempt forward.
+    store.put(Table::Silences, key(2), vec![2]).await.unwrap();
+    assert!(!store.is_degraded());
+    drop(store);
+    assert_eq!(content(&open(&disk).unwrap(), Table::Silences).len(), 2);
+}
+
+/// After a failed sync the system may mark the pages as clean. They can be read, but are gone after the next boot.
+#[tokio::test(start_paused = true)]
+async fn changes_that_a_failed_sync_lost_are_written_again() {
+    for moment in 0..40 {
+        let disk = MemoryDisk::new();
+        let store = open(&disk).unwrap();
+        let memory = Memory::of(&store);
+        for n in 0..20 {
+            memory.put(Table::Alerts, &key(n), Some(&vec![1; 900]));
+            drop(store.put(Table::Alerts, key(n), vec![1; 900]));
+        }
+        disk.fail(Some(ErrorKind::Other), moment);
+        let _ = store.flush().await;
+        disk.fail(None, 0);
+        memory.put(Table::Silences, &key(7), Some(&vec![7]));
+        store.put(Table::Silences, key(7), vec![7]).await.unwrap();
+        store.flush().await.unwrap();
+        drop(store);
+        disk.lose_power(|| false);
+        let store = open(&disk).unwrap();
+        assert!(!store.is_degraded(), "moment {moment}");
+        assert_eq!(content(&store, Table::Silences), one(7, &[7]), "moment {moment}");
+        assert_eq!(content(&store, Table::Alerts).len(), 20, "moment {moment}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_start_that_is_interrupted_at_any_moment_can_be_repeated() {
+    for moment in 0..12 {
+        for seed in 0..3 {
+            let random = Random::seeded(seed);
+            let disk = MemoryDisk::new();
+            disk.fail(Some(ErrorKind::StorageFull), moment);
+            drop(open(&disk));
+            disk.lose_power(|| random.next_u64().is_multiple_of(2));
+            disk.fail(None, 0);
+            let store = open(&disk).unwrap_or_else(|error| panic!("moment {moment}, seed {seed}: {error}"));
+            store.put(Table::Log, key(1), vec![1]).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn on_a_real_directory_only_one_server_starts_and_files_are_replaced_whole() {
+    let place = tempfile::tempdir().unwrap();
+    let path = place.path().join("deep").join("er");
+    let store = Store::open(&path, metrics()).unwrap();
+    store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+    let error = Store::open_within(&path, &metrics(), Duration::from_millis(200)).err().unwrap().to_string();
+    assert!(error.contains("in use by another process"), "{error}");
+    store.disk().replace("silences", &mut |out| out.write_all(b"old")).unwrap();
+    store.disk().replace("silences", &mut |out| out.write_all(b"new!")).unwrap();
+    let failed = store.disk().replace("silences", &mut |_| Err(ErrorKind::StorageFull.into()));
+    assert_eq!(failed.map_err(|error| error.kind()), Err(ErrorKind::StorageFull));
+    assert_eq!(store.disk().read("silences").unwrap().as_deref(), Some(&b"new!"[..]));
+    store.close().await.unwrap();
+    drop(store);
+    let mut names: Vec<_> = std::fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    names.sort();
+    assert_eq!(names, [JOURNAL, DATABASE, "silences"]);
+    assert_eq!(content(&Store::open(&path, metrics()).unwrap(), Table::Silences), one(1, &[1]));
+}
+
+#[tokio::test]
+async fn a_directory_stays_locked_while_its_database_is_closed() {
+    let place = tempfile::tempdir().unwrap();
+    let directory = Directory::create(place.path()).unwrap();
+    drop(directory.open_database(&redb::Builder::new()).unwrap());
+    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+    drop(directory);
+    assert!(Store::open(place.path(), metrics()).is_ok());
+}
+
+#[tokio::test]
+async fn a_start_waits_for_a_process_that_is_ending() {
+    let place = tempfile::tempdir().unwrap();
+    let directory = Directory::create(place.path()).unwrap();
+    let database = directory.open_database(&redb::Builder::new()).unwrap();
+    let ending = std::thread::spawn(move || {
+        std::thread::sleep(3 * LOCK_POLL);
+        drop((database, directory));
+    });
+    let store = Store::open(place.path(), metrics()).unwrap();
+    store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+    ending.join().unwrap();
+}
+
+/// A file system that is frozen for a backup.
+#[tokio::test]
+async fn callers_do_not_wait_for_a_disk_that_hangs() {
+    let disk = MemoryDisk::new();
+    let store = Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Thread).unwrap();
+    store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+    let frozen = disk.freeze(Duration::from_secs(5));
+    let clock = Clock::system();
+    let began = clock.monotonic();
+    for n in 0..100 {
+        drop(store.put(Table::Log, key(n), vec![1]));
+        store.write_unwatched(Table::Alerts, vec![(key(n), Value::Bytes([4].into()))]);
+    }
+    let waits = store.put(Table::Silences, key(2), vec![2]);
+    let limit = Duration::from_millis(50);
+    assert!(matches!(waits.within(limit).await, Err(WriteError::Slow(_))));
+    let waited = clock.monotonic() - began;
+    assert!(waited < Duration::from_millis(500), "{waited:?}");
+    drop(frozen);
+    store.flush().await.unwrap();
+    assert_eq!(content(&store, Table::Log).len(), 100);
+    assert_eq!(content(&store, Table::Silences).len(), 2);
+}
+
+#[tokio::test]
+async fn a_file_in_place_of_the_directory_stops_the_start() {
+    let place = tempfile::tempdir().unwrap();
+    let file = place.path().join("file");
+    std::fs::write(&file, b"").unwrap();
+    assert!(matches!(Store::open(&file.join("data"), metrics()), Err(OpenError::Create { .. })));
+}

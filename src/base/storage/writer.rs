@@ -1,0 +1,442 @@
+//! The writer: takes changes from the queue, makes them durable, reports the result to the waiters, and tries again
+//! after a failure.
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
+use tokio::sync::Notify;
+
+use super::{
+    Changes, Disk, Durable, OpenError, Source, Table, Take, WriteError, WriterMode,
+    engine::{Engine, EngineError, Sources},
+    journal::{Journal, Unwritten},
+    queue::{Batch, Queue, Waiter},
+    replies::{Replies, reply},
+};
+use crate::base::{clock::Clock, metrics::Metrics};
+
+/// How long alerts wait for others, to share a transaction.
+const ALERTS_DELAY: Duration = Duration::from_millis(100);
+/// How long log entries wait for others, to share a sync of the journal. They survive the end of the process by then.
+/// After a loss of power, notifications of the last moments may be sent again.
+const LOG_DELAY: Duration = Duration::from_millis(10);
+/// Time between attempts while the disk fails: doubles from the minimum to the maximum.
+const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(5);
+
+pub(super) struct Shared {
+    state: Mutex<State>,
+    /// Wakes the writer's thread.
+    wake: Condvar,
+    /// Starts the delay after which alerts or a retry are due.
+    start_timer: Notify,
+    /// Ends that delay at once.
+    skip_delay: Notify,
+    /// Closed while the store is degraded.
+    journal: Mutex<Journal>,
+    engine: Mutex<Engine>,
+    sources: Mutex<Sources>,
+    disk: Arc<dyn Disk>,
+    metrics: Arc<Metrics>,
+    mode: WriterMode,
+    /// For the writer's thread, if there is one.
+    replies: Option<Replies>,
+}
+
+#[derive(Default)]
+struct State {
+    queue: Queue,
+    unwritten: Unwritten,
+    /// Alerts (or a retry) are due now.
+    due: bool,
+    /// A silence or a flush is waited for, so that the writer must not wait for more log entries.
+    is_awaited: bool,
+    /// The writer waits for more log entries.
+    is_batching: bool,
+    /// Why the last commit failed.
+    degraded: Option<Arc<str>>,
+    failures: u32,
+    /// The last batch held urgent changes only.
+    urgent_last: bool,
+    /// See [`super::Store::shrink`].
+    wants_shrinking: bool,
+    stopped: bool,
+}
+
+impl State {
+    fn is_ready(&self) -> bool {
+        (self.queue.has_urgent() && self.degraded.is_none())
+            || (self.due && (self.degraded.is_some() || !self.queue.is_empty() || self.wants_shrinking))
+    }
+
+    /// Urgent changes are taken alone, since then a sync of the journal is enough. They alternate with alerts, so that
+    /// neither waits forever.
+    fn take(&mut self) -> Batch {
+        let later = self.due && (self.urgent_last || !self.queue.has_urgent() || self.degraded.is_some());
+        self.urgent_last = !later;
+        self.is_awaited = false;
+        let batch = Batch { unwritten: std::mem::take(&mut self.unwritten), ..self.queue.take(later) };
+        self.due = self.due && self.queue.has_later();
+        batch
+    }
+
+    /// Whether to shrink the file now. Queued deletions come first.
+    fn take_shrinking(&mut self) -> bool {
+        !self.queue.has_later() && std::mem::take(&mut self.wants_shrinking)
+    }
+
+    /// Time until alerts are written, or until the next attempt after a failure.
+    fn delay(&self) -> Duration {
+        match self.failures {
+            0 => ALERTS_DELAY,
+            failures => RETRY_MIN.saturating_mul(1 << (failures - 1).min(8)).min(RETRY_MAX),
+        }
+    }
+}
+
+impl Shared {
+    pub fn start(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, mode: WriterMode) -> Result<Arc<Self>, OpenError> {
+        let (engine, failure) = Engine::open(Arc::clone(&disk))?;
+        let journal = Journal::at(engine.position());
+        let shared = Arc::new(Shared {
+            state: Mutex::default(),
+            journal: Mutex::new(journal),
+            wake: Condvar::new(),
+            start_timer: Notify::new(),
+            skip_delay: Notify::new(),
+            engine: Mutex::new(engine),
+            sources: Mutex::default(),
+            disk,
+            metrics,
+            mode,
+            // Without it the thread wakes the waiters itself, at a higher cost.
+            replies: if mode == WriterMode::Thread { Replies::start().ok() } else { None },
+        });
+        match failure {
+            Some(reason) => shared.degrade(&mut shared.state.lock(), &reason),
+            // Now, so that the first notification does not wait for it.
+            None => shared.journal.lock().open(&*shared.disk),
+        }
+        shared.spawn()?;
+        Ok(shared)
+    }
+
+    fn spawn(self: &Arc<Self>) -> Result<(), OpenError> {
+        tokio::spawn(Arc::clone(self).run_timer());
+        if self.mode == WriterMode::Thread {
+            let shared = Arc::clone(self);
+            let spawned = std::thread::Builder::new().name("store".to_owned()).spawn(move || shared.run());
+            spawned.map_err(|error| OpenError::Unusable {
+                path: self.disk.path_of(super::DATABASE),
+                reason: format!("cannot start the writer's thread: {error}"),
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The writer's thread.
+    fn run(&self) {
+        loop {
+            let mut state = self.state.lock();
+            while !state.is_ready() {
+                if state.stopped {
+                    return;
+                }
+                self.wake.wait(&mut state);
+            }
+            let mut state = self.batch_log_entries(state);
+            let batch = state.take();
+            drop(state);
+            self.commit(batch);
+        }
+    }
+
+    /// Waits for more log entries to share one sync. Each is written to the journal at once.
+    fn batch_log_entries<'s>(&'s self, mut state: MutexGuard<'s, State>) -> MutexGuard<'s, State> {
+        let clock = Clock::system();
+        let until = clock.monotonic() + LOG_DELAY;
+        state.is_batching = true;
+        while !state.is_awaited && !state.stopped {
+            let left = until.saturating_duration_since(clock.monotonic());
+            if left.is_zero() {
+                break;
+            }
+            if state.unwritten.len() == 0 {
+                self.wake.wait_for(&mut state, left);
+                continue;
+            }
+            let unwritten = std::mem::take(&mut state.unwritten);
+            drop(state);
+            self.journal.lock().write(unwritten);
+            state = self.state.lock();
+        }
+        state.is_batching = false;
+        state
+    }
+
+    /// Makes alerts and retries due after their delay. In task mode it also does the writer's work.
+    async fn run_timer(self: Arc<Self>) {
+        loop {
+            self.start_timer.notified().await;
+            let delay = self.state.lock().delay();
+            tokio::select! {
+                biased;
+                () = self.skip_delay.notified() => {}
+                () = tokio::time::sleep(delay) => {}
+            }
+            let mut state = self.state.lock();
+            state.due = true;
+            if state.stopped {
+                return;
+            }
+            drop(state);
+            self.write_ready();
+        }
+    }
+
+    /// Wakes the thread, or in task mode writes everything that is ready.
+    fn write_ready(&self) {
+        if self.mode == WriterMode::Thread {
+            self.wake.notify_one();
+            return;
+        }
+        loop {
+            let mut state = self.state.lock();
+            if !state.is_ready() {
+                return;
+            }
+            let batch = state.take();
+            drop(state);
+            self.commit(batch);
+        }
+    }
+
+    fn commit(&self, mut batch: Batch) {
+        let waiters = std::mem::take(&mut batch.waiters);
+        let mut journal = self.journal.lock();
+        journal.write(std::mem::take(&mut batch.unwritten));
+        batch.journaled = journal.take();
+        drop(journal);
+        let result = if batch.changes.is_empty() && batch.stale.is_empty() && !self.is_degraded() {
+            Ok(()) // Everything was on disk already.
+        } else if self.sync_journal(&batch) {
+            self.engine.lock().note_journaled(std::mem::take(&mut batch));
+            Ok(())
+        } else {
+            let result = self.engine.lock().commit(&mut batch, &self.sources.lock());
+            if result.is_ok() {
+                self.journal.lock().note_applied(&*self.disk, batch.journaled.number);
+            }
+            result
+        };
+        match result {
+            Ok(()) => {
+                self.note_success();
+                self.answer(waiters, Ok(()));
+                if self.state.lock().take_shrinking() {
+                    self.engine.lock().shrink();
+                }
+            }
+            Err(error) => self.fail(&error, batch, waiters),
+        }
+    }
+
+    /// Returns whether this made the whole batch durable.
+    fn sync_journal(&self, batch: &Batch) -> bool {
+        let is_urgent = batch.stale.is_empty() && batch.changes.iter().all(|(table, ..)| table.is_urgent());
+        let Some(file) = batch.journaled.file.as_ref().filter(|_| is_urgent) else { return false };
+        let is_synced = file.sync_data().is_ok();
+        if !is_synced {
+            self.journal.lock().close();
+        }
+        is_synced
+    }
+
+    fn note_success(&self) {
+        self.metrics.store_commits_total.inc();
+        let mut state = self.state.lock();
+        self.show_length(&state);
+        state.failures = 0;
+        if state.degraded.take().is_some() {
+            self.metrics.store_degraded.set(0);
+            tracing::info!("the durable store can be written again; all changes are on disk");
+        }
+    }
+
+    fn fail(&self, error: &EngineError, batch: Batch, mut waiters: Vec<Waiter>) {
+        self.metrics.store_write_errors_total.inc();
+        let reason = error.to_string();
+        let mut state = self.state.lock();
+        state.queue.put_back(batch);
+        waiters.append(&mut state.queue.take_waiters());
+        self.show_length(&state);
+        self.degrade(&mut state, &reason);
+        drop(state);
+        let answer =
+            if matches!(error, EngineError::Closed) { WriteError::Closed } else { WriteError::Disk(reason.into()) };
+        self.answer(waiters, Err(answer));
+    }
+
+    fn answer(&self, waiters: Vec<Waiter>, result: Result<(), WriteError>) {
+        match &self.replies {
+            _ if waiters.is_empty() => {}
+            Some(replies) => replies.send(waiters, result),
+            None => reply(waiters, &result),
+        }
+    }
+
+    fn degrade(&self, state: &mut State, reason: &str) {
+        state.due = false;
+        self.journal.lock().close();
+        state.failures = state.failures.saturating_add(1);
+        if state.degraded.is_none() {
+            let file = self.disk.path_of(super::DATABASE);
+            tracing::error!(
+                file,
+                error = reason,
+                "cannot write the durable store; notifications continue, and changes stay in memory until it can be written: check free space and permissions"
+            );
+        }
+        state.degraded = Some(reason.into());
+        self.metrics.store_degraded.set(1);
+        self.start_timer.notify_one();
+    }
+
+    fn show_length(&self, state: &State) {
+        self.metrics.store_queue_length.set(i64::try_from(state.queue.len()).unwrap_or(i64::MAX));
+    }
+
+    pub fn write(&self, table: Table, changes: Changes) -> Durable {
+        let mut state = self.state.lock();
+        if let Err(error) = self.enqueue(&mut state, table, changes) {
+            return Durable::settled(Err(error));
+        }
+        let (waiter, durable) = Durable::pending();
+        if let Some(reason) = &state.degraded {
+            if table != Table::Silences {
+                return Durable::settled(Err(WriteError::Disk(Arc::clone(reason))));
+            }
+            // An operator waits for a silence, and the disk may work again by now.
+            state.queue.wait(waiter);
+            self.write_now(state);
+            return durable;
+        }
+        if table.is_urgent() {
+            state.queue.wait(waiter);
+        } else {
+            state.queue.wait_for_all(waiter);
+        }
+        self.wake_writer(table, state);
+        durable
+    }
+
+    pub fn write_unwatched(&self, table: Table, changes: Changes) {
+        let mut state = self.state.lock();
+        if self.enqueue(&mut state, table, changes).is_ok() && state.degraded.is_none() {
+            self.wake_writer(table, state);
+        }
+    }
+
+    fn enqueue(&self, state: &mut State, table: Table, changes: Changes) -> Result<(), WriteError> {
+        if state.stopped {
+            return Err(WriteError::Closed);
+        }
+        if table.is_urgent() {
+            state.unwritten.add(table, &changes);
+            if self.mode == WriterMode::Task {
+                // In task mode the disk is in memory, so that this does not block.
+                self.journal.lock().write(std::mem::take(&mut state.unwritten));
+            }
+        }
+        let refused = state.queue.put(table, changes);
+        self.show_length(state);
+        if refused > 0 {
+            self.metrics.store_queue_full_total.inc_by(refused as u64);
+            return Err(WriteError::QueueFull);
+        }
+        Ok(())
+    }
+
+    fn wake_writer(&self, table: Table, mut state: MutexGuard<'_, State>) {
+        state.is_awaited |= table == Table::Silences;
+        // It was woken for the first of them, and writes the others too.
+        let is_awake = state.is_batching && !state.is_awaited && state.unwritten.len() > 1;
+        drop(state);
+        match (table.is_urgent(), self.mode) {
+            (true, WriterMode::Thread) if is_awake => {}
+            (true, WriterMode::Thread) => {
+                self.wake.notify_one();
+            }
+            (true, WriterMode::Task) => {
+                self.skip_delay.notify_one();
+                self.start_timer.notify_one();
+            }
+            (false, _) => self.start_timer.notify_one(),
+        }
+    }
+
+    pub fn flush(&self) -> Durable {
+        let (waiter, durable) = Durable::pending();
+        let mut state = self.state.lock();
+        if state.stopped {
+            return Durable::settled(Err(WriteError::Closed));
+        }
+        state.queue.wait_for_all(waiter);
+        self.write_now(state);
+        durable
+    }
+
+    /// Has everything written at once.
+    fn write_now(&self, mut state: MutexGuard<'_, State>) {
+        (state.due, state.is_awaited) = (true, true);
+        drop(state);
+        match self.mode {
+            WriterMode::Thread => {
+                self.wake.notify_one();
+            }
+            WriterMode::Task => {
+                self.skip_delay.notify_one();
+                self.start_timer.notify_one();
+            }
+        }
+    }
+
+    pub fn load(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
+        self.engine.lock().load(table, take)
+    }
+
+    pub fn shrink(&self) {
+        self.state.lock().wants_shrinking = true;
+        self.start_timer.notify_one();
+    }
+
+    pub fn set_source(&self, table: Table, source: Source) {
+        self.sources.lock().insert(table, source);
+    }
+
+    pub fn is_degraded(&self) -> bool {
+        self.state.lock().degraded.is_some()
+    }
+
+    pub fn disk(&self) -> &Arc<dyn Disk> {
+        &self.disk
+    }
+
+    /// Stops the writer and drops what is queued. Waiters get [`WriteError::Closed`].
+    pub fn stop(&self) {
+        let mut state = self.state.lock();
+        state.stopped = true;
+        state.queue = Queue::default();
+        drop(state);
+        self.wake.notify_all();
+        self.skip_delay.notify_one();
+        self.start_timer.notify_one();
+    }
+
+    /// Stops and closes the file.
+    pub fn close(&self) {
+        self.stop();
+        self.engine.lock().close();
+        self.sources.lock().clear();
+    }
+}

@@ -1,0 +1,94 @@
+//! The one macro by which the structures of the file are declared.
+
+/// Declares a structure of the file: its keys in the order of a dump, their types, their defaults.
+///
+/// `Default` is the zero value, which an explicit null leaves behind; `initial` has the defaults.
+/// `always` marks keys that are printed even when empty. `checked` structures have a method
+/// `check(&mut self, &mut Decoder)` that runs after all keys were read.
+/// A last line `..field: Type;` includes the keys of another structure.
+macro_rules! structure {
+    (@key $field:ident) => { stringify!($field) };
+    (@key $field:ident $key:literal) => { $key };
+    (@initial) => { Default::default() };
+    (@initial $initial:expr) => { $initial };
+    (@omit $self:ident $field:ident) => { $crate::go::yaml::decode::Dump::is_zero(&$self.$field) };
+    (@omit $self:ident $field:ident always) => { false };
+    (@check) => { |_, _| Ok(()) };
+    (@check checked) => { Self::check };
+    (
+        $(#[$meta:meta])*
+        $name:ident $label:literal $($checked:ident)? {
+            $( $field:ident $(as $key:literal)? : $type:ty $(= $initial:expr)? $(, $always:ident)? ; )*
+            $( .. $included:ident : $included_type:ty ; )?
+        }
+    ) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, Default)]
+        pub struct $name { $( pub $field: $type, )* $( pub $included: $included_type, )? }
+
+        impl $crate::go::yaml::decode::Structure for $name {
+            const LABEL: &'static str = $label;
+
+            fn keys() -> Vec<&'static str> {
+                [$( $crate::go::yaml::structure::structure!(@key $field $($key)?), )*]
+                    .into_iter()
+                    $( .chain(<$included_type>::keys()) )?
+                    .collect()
+            }
+
+            fn initial() -> Self {
+                $name {
+                    $( $field: $crate::go::yaml::structure::structure!(@initial $($initial)?), )*
+                    $( $included: <$included_type>::initial(), )?
+                }
+            }
+
+            fn decode_field(
+                &mut self,
+                key: &str,
+                decoder: &mut $crate::go::yaml::decode::Decoder<'_>,
+                id: $crate::go::yaml::NodeId,
+            ) -> Result<bool, $crate::go::yaml::decode::Stop> {
+                $(
+                    if key == $crate::go::yaml::structure::structure!(@key $field $($key)?) {
+                        return $crate::go::yaml::decode::Decode::decode(&mut self.$field, decoder, id);
+                    }
+                )*
+                Ok(false $( || self.$included.decode_field(key, decoder, id)? )?)
+            }
+        }
+
+        impl $crate::go::yaml::decode::Decode for $name {
+            fn decode(
+                &mut self,
+                decoder: &mut $crate::go::yaml::decode::Decoder<'_>,
+                id: $crate::go::yaml::NodeId,
+            ) -> Result<bool, $crate::go::yaml::decode::Stop> {
+                decoder.checked_structure(id, self, $crate::go::yaml::structure::structure!(@check $($checked)?))
+            }
+        }
+
+        impl $crate::go::yaml::decode::Dump for $name {
+            fn dump(&self) -> $crate::go::yaml::emit::Doc {
+                let mut entries = Vec::new();
+                $(
+                    if !$crate::go::yaml::structure::structure!(@omit self $field $($always)?) {
+                        entries.push((
+                            $crate::go::yaml::emit::Doc::from($crate::go::yaml::structure::structure!(@key $field $($key)?)),
+                            $crate::go::yaml::decode::Dump::dump(&self.$field),
+                        ));
+                    }
+                )*
+                $( entries.extend($crate::go::yaml::decode::Dump::dump(&self.$included).into_entries()); )?
+                $crate::go::yaml::emit::Doc::Map(entries)
+            }
+
+            fn is_zero(&self) -> bool {
+                true $( && $crate::go::yaml::decode::Dump::is_zero(&self.$field) )*
+                    $( && $crate::go::yaml::decode::Dump::is_zero(&self.$included) )?
+            }
+        }
+    };
+}
+
+pub(crate) use structure;

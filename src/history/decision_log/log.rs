@@ -1,0 +1,130 @@
+//! The files of the log: appends blocks to the newest file, removes the oldest ones, and reads single files.
+//!
+//! Nothing is synced, so that a loss of power may lose the last seconds. Failures of the disk are logged once, and lose
+//! only decisions.
+
+use std::sync::Arc;
+
+use super::{
+    files::{Bounds, DIRECTORY, File, Files},
+    frame,
+    wire::Records,
+};
+use crate::base::{clock::Time, metrics::Metrics, storage::Disk};
+
+pub struct Log {
+    disk: Arc<dyn Disk>,
+    metrics: Arc<Metrics>,
+    bytes_max: u64,
+    files: Files,
+    /// The last write failed.
+    failing: bool,
+    /// Damage is logged only once.
+    said_damage: bool,
+}
+
+impl Log {
+    /// Finds the existing files. Other files in the directory are not touched.
+    pub fn open(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, bounds: Bounds) -> Self {
+        let listing = disk.list(DIRECTORY).unwrap_or_else(|error| {
+            tracing::warn!(component = "decisions", err = %error, "cannot list the files of the decision log");
+            Vec::new()
+        });
+        let files = Files::of(listing, bounds);
+        let bytes_max = bounds.bytes;
+        let log = Log { disk, metrics, bytes_max, files, failing: false, said_damage: false };
+        log.show_size();
+        log
+    }
+
+    /// Number and time of the newest decision.
+    pub fn newest(&mut self) -> Option<(u64, Time)> {
+        let files: Vec<File> = self.files.newest_first().cloned().collect();
+        files.iter().find_map(|file| {
+            let (_, last) = self.read(file)?.decisions.pop()?;
+            Some((last.id, last.at()))
+        })
+    }
+
+    pub fn oldest(&self) -> Option<Time> {
+        self.files.oldest().map(File::began)
+    }
+
+    pub fn files(&self) -> Vec<File> {
+        self.files.newest_first().cloned().collect()
+    }
+
+    /// The content of a file; `None` if it was removed or cannot be read.
+    pub fn read(&mut self, file: &File) -> Option<Records> {
+        let bytes = self.disk.read(&file.name()).ok().flatten()?;
+        let found = frame::find(&bytes);
+        let mut records = Records::default();
+        let mut is_damaged = found.damaged > 0;
+        for content in found.contents {
+            is_damaged |= records.read(content).is_err();
+        }
+        if is_damaged && !self.said_damage {
+            self.said_damage = true;
+            tracing::warn!(
+                component = "decisions",
+                file = self.disk.path_of(&file.name()),
+                damaged_bytes = found.damaged,
+                "skipping a damaged part of the decision log"
+            );
+        }
+        Some(records)
+    }
+
+    /// Whether the next blocks belong into a new file once `bytes` more are written to the last one.
+    pub fn is_full_with(&self, bytes: usize, now: Time) -> bool {
+        self.files.is_full_with(bytes as u64, now)
+    }
+
+    /// Appends blocks to the last file, or to a new one if `begins` has the time of its first decision. Returns `false`
+    /// if they are lost; the file may end with an incomplete block then.
+    pub fn append(&mut self, blocks: &[u8], begins: Option<Time>, now: Time) -> bool {
+        let bytes = blocks.len() as u64;
+        let file = self.files.last_or_new(begins, now);
+        if file.bytes + bytes > self.bytes_max {
+            self.metrics.limit_reached_total.with_label_values(&["decision_size"]).inc();
+            return false;
+        }
+        self.make_room(bytes, now);
+        let written = self.disk.append(&file.name(), blocks);
+        match &written {
+            Ok(()) => {
+                self.files.grown(bytes);
+                self.failing = false;
+            }
+            Err(error) => {
+                self.metrics.decisions_write_errors_total.inc();
+                if !self.failing {
+                    tracing::warn!(component = "decisions", err = %error,
+                        "cannot write the decision log; decisions are missing in it until the disk works again");
+                }
+                self.failing = true;
+            }
+        }
+        self.show_size();
+        written.is_ok()
+    }
+
+    /// Removes files that are too old.
+    pub fn expire(&mut self, now: Time) {
+        self.make_room(0, now);
+        self.show_size();
+    }
+
+    fn make_room(&mut self, bytes: u64, now: Time) {
+        for file in self.files.expire(bytes, now) {
+            if let Err(error) = self.disk.remove(&file.name()) {
+                tracing::warn!(component = "decisions", file = self.disk.path_of(&file.name()), err = %error,
+                    "cannot remove an old file of the decision log");
+            }
+        }
+    }
+
+    fn show_size(&self) {
+        self.metrics.decisions_size_bytes.set(i64::try_from(self.files.bytes()).unwrap_or(i64::MAX));
+    }
+}

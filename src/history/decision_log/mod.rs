@@ -1,0 +1,491 @@
+//! The decision log: keeps what the dispatcher decided and why, to answer "why was (not) notified?".
+//!
+//! The dispatcher adds one [`Decision`] for each flush of a group after which nothing was sent, and for each attempt to
+//! send ([`Decisions::record`], [`Decisions::note`]). Both take a short lock and write to memory. When the same
+//! decision is repeated only its count rises ([`Run`]). A task writes the decisions to numbered files in the storage
+//! path, bounded by size and age. A [`Reader`] returns pages of decisions that match a [`Query`], from this node or
+//! from all.
+//!
+//! This module handles names, label sets and times, and knows nothing of the dispatcher, the cluster or HTTP. No
+//! notification depends on it: a full queue, a full disk or a damaged file only loses decisions, which is counted.
+
+mod dictionary;
+mod files;
+mod frame;
+mod label_bytes;
+mod log;
+mod merge;
+mod model;
+mod peer_query;
+mod query;
+mod reader;
+mod repeats;
+mod silence_activity;
+mod wire;
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use chrono::TimeDelta;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore};
+
+use self::{
+    files::Bounds,
+    log::Log,
+    query::Search,
+    repeats::{RUN_MAX, Repeat, Runs},
+    silence_activity::{ActivityIndex, Silenced},
+    wire::Dictionary,
+};
+pub use self::{
+    files::DIRECTORY,
+    merge::{Cursor, NoCursor},
+    model::{
+        ALERTS_MAX, Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Slot, Status, Totals,
+        UnknownOutcome, Why,
+    },
+    query::{LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
+    reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
+    repeats::{Run, Signature},
+    silence_activity::{Activity, NodeActivity, SilenceActivity},
+};
+use crate::base::{
+    clock::{Clock, Time, delta},
+    metrics::Metrics,
+    storage::{Disk, WriterMode},
+};
+
+/// How long decisions wait to be written together.
+const WRITE_DELAY: Duration = Duration::from_secs(1);
+/// Queued bytes from which on they are written without that delay.
+const BATCH_BYTES: usize = 256 << 10;
+/// Queued bytes from which on a burst is expected, and memory for it is reserved at once.
+const BURST_BYTES: usize = 16 << 10;
+/// Memory in bytes that is reserved for a burst and reused.
+const SPARE_MAX: usize = 1 << 20;
+/// Limit of the queue in bytes. Further decisions are dropped.
+const QUEUE_BYTES_MAX: usize = 8 << 20;
+/// Size of a block in bytes. Damage to a file loses whole blocks.
+const BLOCK_BYTES: usize = 128 << 10;
+/// Time between removals of old files.
+const CLEAN_UP_INTERVAL: Duration = Duration::from_secs(600);
+/// With so many runs, those that have ended are dropped much more often. A storm's would pin the memory around them.
+const MANY_RUNS: usize = 1024;
+const BUSY_CLEAN_UP_INTERVAL: Duration = Duration::from_secs(15);
+/// Concurrent searches, each of which holds a file in memory.
+const SEARCHES_MAX: usize = 2;
+/// Limit in bytes of what one search returns.
+const ANSWER_BYTES_MAX: usize = 2 << 20;
+
+/// Settings of the decision log.
+#[derive(Clone, Copy, Debug)]
+pub struct DecisionsConfig {
+    /// `--decisions.max-size` in bytes; 0 switches the log off.
+    pub bytes_max: u64,
+    /// `--decisions.max-age`; zero switches the log off.
+    pub age_max: Duration,
+}
+
+/// A handle to write to the log; clones share it.
+#[derive(Clone)]
+pub struct Decisions(Option<Arc<Inner>>);
+
+struct Inner {
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    node: Arc<str>,
+    mode: WriterMode,
+    /// Older decisions are not shown.
+    age_max: TimeDelta,
+    queue: Mutex<Queue>,
+    runs: Mutex<Runs>,
+    /// Where both are locked, `runs` is locked first.
+    activity: Mutex<ActivityIndex>,
+    log: Mutex<Log>,
+    wake: Arc<Wake>,
+    searches: Semaphore,
+}
+
+/// Wakes the writer.
+#[derive(Debug, Default)]
+struct Wake {
+    /// Starts [`WRITE_DELAY`].
+    queued: Notify,
+    /// Ends that delay.
+    write_now: Notify,
+}
+
+/// Encoded decisions that wait to be written. They are encoded at once, since keeping their labels alive would cost
+/// more.
+#[derive(Debug, Default)]
+struct Queue {
+    blocks: Vec<u8>,
+    /// Empty memory for the next `blocks`.
+    spare: Vec<u8>,
+    /// Where the unfinished block begins.
+    open: Option<usize>,
+    dictionary: Dictionary,
+    /// These blocks begin a new file.
+    begins_file: bool,
+    /// Time of the first decision in `blocks`.
+    began: Option<Time>,
+    /// Number of the newest decision.
+    id: u64,
+    newest: Option<Time>,
+    cleaned_up: Option<Time>,
+}
+
+impl Queue {
+    /// The block to write to. Begins a new one if needed.
+    fn block(&mut self, node: &str) -> (&mut Vec<u8>, &mut Dictionary) {
+        if self.open.is_some_and(|head| self.blocks.len() - head > BLOCK_BYTES) {
+            self.close_block();
+        }
+        if self.open.is_none() {
+            self.open = Some(frame::begin(&mut self.blocks));
+            self.dictionary.begin(&mut self.blocks, node);
+        }
+        if self.blocks.len() > BURST_BYTES {
+            // Once for the whole burst, since each growth copies everything.
+            self.blocks.reserve_exact(SPARE_MAX.saturating_sub(self.blocks.len()));
+        }
+        (&mut self.blocks, &mut self.dictionary)
+    }
+
+    fn close_block(&mut self) {
+        if let Some(head) = self.open.take() {
+            frame::end(&mut self.blocks, head);
+        }
+    }
+}
+
+impl fmt::Debug for Decisions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.0.is_some() { "Decisions" } else { "Decisions(off)" })
+    }
+}
+
+impl Decisions {
+    /// A log that drops all decisions.
+    #[must_use]
+    pub fn off() -> Self {
+        Decisions(None)
+    }
+
+    /// Opens the log on this disk. Must be called inside a tokio runtime. With [`WriterMode::Task`] each call writes at
+    /// once by itself, for simulations.
+    #[must_use]
+    pub fn open(
+        config: DecisionsConfig,
+        node: &str,
+        disk: &Arc<dyn Disk>,
+        clock: &Clock,
+        metrics: &Arc<Metrics>,
+        mode: WriterMode,
+    ) -> Self {
+        let age_max = delta(config.age_max);
+        if config.bytes_max == 0 || age_max.is_zero() {
+            return Decisions::off();
+        }
+        let bounds = Bounds { bytes: config.bytes_max, age: age_max };
+        let node: Arc<str> = node.into();
+        let mut log = Log::open(Arc::clone(disk), Arc::clone(metrics), bounds);
+        log.expire(clock.now());
+        let (id, newest) = log.newest().map_or((0, None), |(id, at)| (id, Some(at)));
+        let inner = Arc::new(Inner {
+            clock: clock.clone(),
+            metrics: Arc::clone(metrics),
+            node,
+            mode,
+            age_max,
+            queue: Mutex::new(Queue { id, newest, ..Queue::default() }),
+            runs: Mutex::default(),
+            activity: Mutex::new(ActivityIndex::since(clock.now())),
+            log: Mutex::new(log),
+            wake: Arc::default(),
+            searches: Semaphore::new(SEARCHES_MAX),
+        });
+        match mode {
+            WriterMode::Task => inner.read_silence_activity(),
+            WriterMode::Thread => {
+                tokio::spawn(write_in_batches(Arc::downgrade(&inner), Arc::clone(&inner.wake)));
+                tokio::spawn(Arc::clone(&inner).run_blocking(Inner::read_silence_activity));
+            }
+        }
+        Decisions(Some(inner))
+    }
+
+    #[must_use]
+    pub fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// This node's name; `None` if the log is off.
+    #[must_use]
+    pub fn node(&self) -> Option<&str> {
+        self.0.as_deref().map(|inner| &*inner.node)
+    }
+
+    /// Records a decision, even if it equals the one before. `make` is not called if the log is off.
+    pub fn record(&self, run: &mut Run, make: impl FnOnce() -> Box<Decision>) {
+        if let Some(inner) = &self.0 {
+            run.end();
+            inner.push(make());
+        }
+    }
+
+    /// Records a decision, or only counts it if it equals the one before. Then `make` is not called.
+    #[inline]
+    pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
+        let Some(inner) = self.0.as_ref().filter(|_| !run.repeats(signature, now)) else { return };
+        run.end();
+        if inner.runs.lock().is_full() {
+            inner.metrics.limit_reached_total.with_label_values(&["decision_runs"]).inc();
+        } else if let Some((id, silenced)) = inner.push(make()) {
+            inner.runs.lock().begin(run, signature, id, silenced, now);
+        }
+    }
+
+    /// Writes everything that is queued, and the counts of repeated decisions. Call it before the program ends.
+    pub async fn close(&self) {
+        let Some(inner) = self.0.clone() else { return };
+        let rest = inner.runs.lock().take_all_unwritten(inner.clock.now());
+        inner.push_repeats(&rest);
+        inner.run_blocking(|inner| inner.write()).await;
+    }
+
+    /// When these silences last muted alerts on this node, in the order of `ids`; `None` if the log is off.
+    fn silence_activity(&self, ids: &[Arc<str>]) -> Option<NodeActivity> {
+        let inner = self.0.as_ref()?;
+        let runs = inner.runs.lock();
+        let mut activity = inner.activity.lock();
+        runs.add_activity(&mut activity);
+        Some(activity.known(ids))
+    }
+
+    /// Searches this node's log; `None` if it is off.
+    async fn search(&self, query: Query, below: Option<u64>) -> Option<Findings> {
+        let inner = self.0.clone()?;
+        // The semaphore is never closed.
+        let _permit = inner.searches.acquire().await.ok()?;
+        Some(inner.clone().run_blocking(move |inner| inner.find(&query, below)).await)
+    }
+}
+
+/// The result of a search on one node.
+#[derive(Debug, Default)]
+struct Findings {
+    decisions: Vec<Decision>,
+    more: bool,
+    oldest: Option<Time>,
+    newest: Option<Time>,
+}
+
+impl Inner {
+    /// Queues a decision. Returns its number and the silences that muted alerts; `None` if the queue is full.
+    fn push(&self, mut decision: Box<Decision>) -> Option<(u64, Vec<Silenced>)> {
+        let now = self.clock.now();
+        (decision.at, decision.last) = (now, now);
+        let mut queue = self.queue.lock();
+        if queue.blocks.len() > QUEUE_BYTES_MAX {
+            drop(queue);
+            self.metrics.limit_reached_total.with_label_values(&["decisions"]).inc();
+            return None;
+        }
+        queue.id += 1;
+        queue.newest = Some(now);
+        queue.began.get_or_insert(now);
+        let id = queue.id;
+        decision.id = id;
+        let (block, dictionary) = queue.block(&self.node);
+        dictionary.write_decision(block, &decision);
+        let bytes = queue.blocks.len();
+        drop(queue);
+        self.metrics.decisions_recorded_total.inc();
+        self.after_push(bytes);
+        let silenced = silence_activity::silenced_in(&decision);
+        if !silenced.is_empty() {
+            self.activity.lock().note(&silenced, now);
+        }
+        Some((id, silenced))
+    }
+
+    /// Reads from the files, newest first, when silences muted alerts before this start.
+    fn read_silence_activity(&self) {
+        let files = self.log.lock().files();
+        let mut repeats = HashMap::new();
+        let mut since = None;
+        for file in files {
+            // Locked for one file at a time, as in a search.
+            let Some(records) = self.log.lock().read(&file) else { continue };
+            self.activity.lock().read(&records, &mut repeats);
+            since = Some(file.began());
+        }
+        self.activity.lock().reaches_back(since);
+    }
+
+    fn push_repeats(&self, repeats: &[Repeat]) {
+        if repeats.is_empty() {
+            return;
+        }
+        let mut queue = self.queue.lock();
+        for repeat in repeats {
+            Dictionary::write_repeat(queue.block(&self.node).0, *repeat);
+        }
+        let bytes = queue.blocks.len();
+        drop(queue);
+        self.after_push(bytes);
+    }
+
+    fn after_push(&self, bytes: usize) {
+        if self.mode == WriterMode::Task {
+            self.write();
+            return;
+        }
+        self.wake.queued.notify_one();
+        if bytes > BATCH_BYTES {
+            self.wake.write_now.notify_one();
+        }
+    }
+
+    /// Writes everything that is queued.
+    fn write(&self) {
+        let now = self.clock.now();
+        if self.is_clean_up_due(now) {
+            let repeats = {
+                let mut runs = self.runs.lock();
+                let mut activity = self.activity.lock();
+                activity.forget_before(now - self.age_max);
+                runs.sweep(now, &mut activity)
+            };
+            let mut queue = self.queue.lock();
+            for repeat in repeats {
+                Dictionary::write_repeat(queue.block(&self.node).0, repeat);
+            }
+            drop(queue);
+            self.log.lock().expire(now);
+        }
+        // Taken first, so that blocks are written in their order.
+        let mut log = self.log.lock();
+        let (blocks, begins) = self.take(&log, now);
+        if blocks.is_empty() {
+            return;
+        }
+        if !log.append(&blocks, begins, now) {
+            // Later decisions may refer to labels in the lost blocks, so labels are written again, into a new file.
+            let mut queue = self.queue.lock();
+            queue.dictionary.clear();
+            queue.begins_file = true;
+        }
+        self.reuse(blocks);
+    }
+
+    /// Keeps the memory for the next decisions if there were many of them, and frees it otherwise.
+    fn reuse(&self, mut blocks: Vec<u8>) {
+        if blocks.len() > BATCH_BYTES / 8 {
+            blocks.clear();
+            blocks.shrink_to(SPARE_MAX);
+            self.queue.lock().spare = blocks;
+        }
+    }
+
+    /// Takes the blocks to write. If they begin a new file, also returns the time of its first decision.
+    fn take(&self, log: &Log, now: Time) -> (Vec<u8>, Option<Time>) {
+        let mut queue = self.queue.lock();
+        queue.close_block();
+        let spare = std::mem::take(&mut queue.spare);
+        let blocks = std::mem::replace(&mut queue.blocks, spare);
+        let began = queue.began.take().unwrap_or(now);
+        if blocks.is_empty() {
+            return (blocks, None);
+        }
+        let begins = queue.begins_file.then_some(began);
+        queue.begins_file = begins.is_none() && log.is_full_with(blocks.len(), now);
+        if queue.begins_file {
+            queue.dictionary.clear();
+        }
+        (blocks, begins)
+    }
+
+    fn clean_up_interval(&self) -> Duration {
+        if self.runs.lock().count() > MANY_RUNS { BUSY_CLEAN_UP_INTERVAL } else { CLEAN_UP_INTERVAL }
+    }
+
+    fn is_clean_up_due(&self, now: Time) -> bool {
+        let interval = delta(self.clean_up_interval());
+        let mut queue = self.queue.lock();
+        let is_due = queue.cleaned_up.is_none_or(|at| now - at >= interval || now < at);
+        if is_due {
+            queue.cleaned_up = Some(now);
+        }
+        is_due
+    }
+
+    fn find(&self, query: &Query, below: Option<u64>) -> Findings {
+        self.write();
+        let mut query = query.clone();
+        let shown_from = self.clock.now() - self.age_max;
+        query.since = Some(query.since.map_or(shown_from, |since| since.max(shown_from)));
+        let since = query.since.unwrap_or(shown_from);
+        let open: Vec<Repeat> = self.runs.lock().all().collect();
+        let mut search = Search::new(&query, below.unwrap_or(u64::MAX), ANSWER_BYTES_MAX, open.into_iter());
+        let (files, oldest) = {
+            let log = self.log.lock();
+            (log.files(), log.oldest())
+        };
+        // A file ends when the next newer one begins. Its decisions may have been repeated for RUN_MAX after that.
+        let mut ended: Option<Time> = None;
+        for file in files {
+            if search.is_over() || ended.is_some_and(|ended| ended + RUN_MAX < since) {
+                break;
+            }
+            ended = Some(file.began());
+            // Locked for one file at a time, so that a long search does not block the writer.
+            let records = self.log.lock().read(&file);
+            if let Some(mut records) = records {
+                search.search_file(&mut records);
+            }
+        }
+        let Search { found, more, .. } = search;
+        Findings { decisions: found, more, oldest, newest: self.queue.lock().newest }
+    }
+
+    /// Runs `work`, which may block, on a thread for it.
+    async fn run_blocking<T: Send + Default + 'static>(
+        self: Arc<Self>,
+        work: impl FnOnce(&Inner) -> T + Send + 'static,
+    ) -> T {
+        match self.mode {
+            WriterMode::Task => work(&self),
+            // An error means that the runtime is shutting down.
+            WriterMode::Thread => tokio::task::spawn_blocking(move || work(&self)).await.unwrap_or_default(),
+        }
+    }
+}
+
+/// The writer's task. It ends when the last handle is dropped.
+async fn write_in_batches(inner: Weak<Inner>, wake: Arc<Wake>) {
+    loop {
+        // Old files are removed even if there are no decisions.
+        let interval = inner.upgrade().map_or(CLEAN_UP_INTERVAL, |inner| inner.clean_up_interval());
+        let _ = tokio::time::timeout(interval, wake.queued.notified()).await;
+        let _ = tokio::time::timeout(WRITE_DELAY, wake.write_now.notified()).await;
+        let Some(inner) = inner.upgrade() else { return };
+        inner.run_blocking(Inner::write).await;
+    }
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        self.wake.queued.notify_one();
+        self.wake.write_now.notify_one();
+    }
+}

@@ -1,0 +1,260 @@
+//! Counts repetitions of the same decision, instead of writing each one.
+//!
+//! The dispatcher holds a [`Run`] for each group and integration. A repetition costs a comparison and two stores there.
+//! [`Runs`] has the counts of all runs, for readers and to write them to the log from time to time.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicI64, AtomicU64, Ordering},
+    },
+};
+
+use chrono::TimeDelta;
+
+use super::silence_activity::{ActivityIndex, Silenced};
+use crate::base::clock::Time;
+
+/// A longer run is ended and its decision written again, so that a current decision is never in the oldest file.
+pub const RUN_MAX: TimeDelta = TimeDelta::hours(6);
+/// How often counts are written. A `kill -9` loses the repetitions since then.
+const WRITE_INTERVAL: TimeDelta = TimeDelta::hours(1);
+/// Limit of runs, about 10 MB. Beyond it, decisions that could be repeated are not logged.
+const RUNS_MAX: usize = 100_000;
+
+/// A hash of all that makes two decisions equal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Signature(u64);
+
+impl Default for Signature {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Signature {
+    #[must_use]
+    pub fn new() -> Self {
+        Signature(0x51_7c_c1_b7_27_22_0a_95)
+    }
+
+    /// Adds a value. The order matters.
+    #[must_use]
+    #[inline]
+    pub fn with(self, value: u64) -> Self {
+        Signature((self.0 ^ value).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29))
+    }
+
+    #[must_use]
+    pub fn with_text(self, text: &str) -> Self {
+        self.with(xxhash_rust::xxh64::xxh64(text.as_bytes(), 0))
+    }
+}
+
+/// The dispatcher's handle to a run of equal decisions. The run ends when it is dropped.
+#[derive(Debug, Default)]
+pub struct Run(Option<(Signature, Arc<Counter>)>);
+
+/// Counter of a run.
+#[derive(Debug)]
+struct Counter {
+    id: u64,
+    /// The silences that mute alerts each time.
+    silenced: Box<[Silenced]>,
+    /// In microseconds since 1970, like the other times here.
+    began: i64,
+    count: AtomicU64,
+    last: AtomicI64,
+    /// The count that was written last, and when.
+    written: AtomicU64,
+    written_at: AtomicI64,
+}
+
+/// How often a decision was made in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Repeat {
+    pub id: u64,
+    pub count: u64,
+    pub last: Time,
+}
+
+impl Run {
+    /// Counts the decision if it equals the one before.
+    #[inline]
+    pub(super) fn repeats(&self, signature: Signature, now: Time) -> bool {
+        let Some((before, counter)) = &self.0 else { return false };
+        let at = now.timestamp_micros();
+        if *before != signature || at - counter.began >= RUN_MAX.num_microseconds().unwrap_or(i64::MAX) {
+            return false;
+        }
+        counter.count.fetch_add(1, Ordering::Relaxed);
+        counter.last.store(at, Ordering::Relaxed);
+        true
+    }
+
+    /// Ends the run, since another decision follows.
+    pub(super) fn end(&mut self) {
+        self.0 = None;
+    }
+}
+
+impl Counter {
+    fn add_to(&self, activity: &mut ActivityIndex) {
+        activity.note(&self.silenced, self.repeat().last);
+    }
+
+    fn repeat(&self) -> Repeat {
+        let last = Time::from_timestamp_micros(self.last.load(Ordering::Relaxed)).unwrap_or(Time::UNIX_EPOCH);
+        Repeat { id: self.id, count: self.count.load(Ordering::Relaxed), last }
+    }
+
+    /// The count if it was not written yet. It counts as written afterwards.
+    fn take_unwritten(&self, now: Time) -> Option<Repeat> {
+        let repeat = self.repeat();
+        let before = self.written.swap(repeat.count, Ordering::Relaxed);
+        self.written_at.store(now.timestamp_micros(), Ordering::Relaxed);
+        (repeat.count > before).then_some(repeat)
+    }
+
+    fn is_due(&self, now: Time) -> bool {
+        let written_at = self.written_at.load(Ordering::Relaxed);
+        now.timestamp_micros() - written_at >= WRITE_INTERVAL.num_microseconds().unwrap_or(i64::MAX)
+    }
+}
+
+/// All runs, by the number of their first decision.
+#[derive(Debug, Default)]
+pub struct Runs {
+    counters: BTreeMap<u64, Arc<Counter>>,
+    /// Numbers of the runs in which silences mute alerts.
+    silenced: BTreeSet<u64>,
+}
+
+impl Runs {
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.counters.len()
+    }
+
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.counters.len() >= RUNS_MAX
+    }
+
+    /// Begins a run after its first decision was logged under the number `id`.
+    pub fn begin(&mut self, run: &mut Run, signature: Signature, id: u64, silenced: Vec<Silenced>, now: Time) {
+        let at = now.timestamp_micros();
+        if !silenced.is_empty() {
+            self.silenced.insert(id);
+        }
+        let counter = Arc::new(Counter {
+            id,
+            silenced: silenced.into(),
+            began: at,
+            count: AtomicU64::new(1),
+            last: AtomicI64::new(at),
+            written: AtomicU64::new(1),
+            written_at: AtomicI64::new(at),
+        });
+        self.counters.insert(id, Arc::clone(&counter));
+        run.0 = Some((signature, counter));
+    }
+
+    /// Removes ended runs, and adds their silences to `activity`. Returns the counts that have to be written, sorted by
+    /// number: of ended runs, and of those whose count was written long ago.
+    pub fn sweep(&mut self, now: Time, activity: &mut ActivityIndex) -> Vec<Repeat> {
+        let mut rest = Vec::new();
+        let silenced = &mut self.silenced;
+        self.counters.retain(|id, counter| {
+            // The dispatcher has dropped its handle.
+            let has_ended = Arc::strong_count(counter) == 1;
+            if has_ended && silenced.remove(id) {
+                counter.add_to(activity);
+            }
+            if has_ended || counter.is_due(now) {
+                rest.extend(counter.take_unwritten(now));
+            }
+            !has_ended
+        });
+        rest
+    }
+
+    /// All counts that are not written yet.
+    pub fn take_all_unwritten(&mut self, now: Time) -> Vec<Repeat> {
+        self.counters.values().filter_map(|counter| counter.take_unwritten(now)).collect()
+    }
+
+    /// The counts of all runs with repetitions.
+    pub fn all(&self) -> impl Iterator<Item = Repeat> + '_ {
+        self.counters.values().map(|counter| counter.repeat()).filter(|repeat| repeat.count > 1)
+    }
+
+    /// Adds the silences of current runs to `activity`.
+    pub fn add_activity(&self, activity: &mut ActivityIndex) {
+        self.silenced.iter().filter_map(|id| self.counters.get(id)).for_each(|counter| counter.add_to(activity));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(minutes: i64) -> Time {
+        Time::from_timestamp(1_800_000_000 + 60 * minutes, 0).unwrap()
+    }
+
+    fn signature(value: u64) -> Signature {
+        Signature::new().with(value)
+    }
+
+    fn begun(runs: &mut Runs, id: u64) -> Run {
+        let mut run = Run::default();
+        assert!(!run.repeats(signature(1), at(0)));
+        runs.begin(&mut run, signature(1), id, Vec::new(), at(0));
+        run
+    }
+
+    #[test]
+    fn repetitions_are_counted_and_written_once_an_hour() {
+        let mut runs = Runs::default();
+        let run = begun(&mut runs, 7);
+        assert!(run.repeats(signature(1), at(5)));
+        assert_eq!(runs.sweep(at(30), &mut ActivityIndex::default()), []);
+        assert!(run.repeats(signature(1), at(60)));
+        assert_eq!(runs.sweep(at(60), &mut ActivityIndex::default()), [Repeat { id: 7, count: 3, last: at(60) }]);
+        assert_eq!(runs.sweep(at(180), &mut ActivityIndex::default()), [], "nothing new");
+        assert!(run.repeats(signature(1), at(181)));
+        assert_eq!(runs.all().collect::<Vec<_>>(), [Repeat { id: 7, count: 4, last: at(181) }]);
+    }
+
+    #[test]
+    fn an_ended_run_is_written_and_removed() {
+        let mut runs = Runs::default();
+        let mut run = begun(&mut runs, 7);
+        let alone = begun(&mut runs, 8);
+        assert!(run.repeats(signature(1), at(5)) && !run.repeats(signature(2), at(6)));
+        run.end();
+        drop(alone);
+        assert_eq!(runs.all().count(), 1, "readers see it until then");
+        assert_eq!(runs.sweep(at(7), &mut ActivityIndex::default()), [Repeat { id: 7, count: 2, last: at(5) }]);
+        assert!(runs.counters.is_empty() && !run.repeats(signature(1), at(8)));
+    }
+
+    #[test]
+    fn a_run_ends_after_some_hours() {
+        let mut runs = Runs::default();
+        let run = begun(&mut runs, 1);
+        let hours = RUN_MAX.num_minutes();
+        assert!(run.repeats(signature(1), at(hours - 1)) && !run.repeats(signature(1), at(hours)));
+    }
+
+    #[test]
+    fn a_clean_stop_writes_all_counts() {
+        let mut runs = Runs::default();
+        let (first, second) = (begun(&mut runs, 1), begun(&mut runs, 2));
+        assert!(first.repeats(signature(1), at(1)) && second.repeats(signature(1), at(2)));
+        let ids: Vec<u64> = runs.take_all_unwritten(at(3)).iter().map(|repeat| repeat.id).collect();
+        assert_eq!((ids, runs.take_all_unwritten(at(4)).len()), (vec![1, 2], 0));
+    }
+}

@@ -1,0 +1,270 @@
+//! Keeps for each silence when it last muted firing alerts, so that pages need not search the log for it.
+//!
+//! It is updated when a decision is logged. Repetitions are not tracked here: their time is taken from
+//! [`super::repeats::Runs`] when it is asked for. What was before the start is read from the files once, in the
+//! background.
+
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    sync::Arc,
+};
+
+use prost::Message as _;
+
+use super::{
+    model::{Decision, Muted, Status},
+    repeats::Repeat,
+    wire::Records,
+};
+use crate::base::{clock::Time, shrink::shrink};
+
+/// Limit of silences, about 10 MB. Further ones are not kept.
+const SILENCES_MAX: usize = 100_000;
+/// Limit of silences in one question to a peer.
+pub const IDS_MAX: usize = 1_000;
+
+/// A silence, and how many firing alerts it muted at a flush.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Silenced {
+    pub id: Arc<str>,
+    alerts: u32,
+    /// There may be more, since not all alerts of a large group are listed.
+    or_more: bool,
+}
+
+/// The last flush of a group at which a silence muted firing alerts. Others of the group may have been notified of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Activity {
+    pub at: Time,
+    /// Number of alerts that it muted in this group.
+    pub alerts: u32,
+    /// `alerts` is a minimum.
+    pub or_more: bool,
+}
+
+/// What this node knows of all silences.
+#[derive(Debug, Default)]
+pub struct ActivityIndex {
+    last: HashMap<Arc<str>, Activity>,
+    /// Nothing is known of earlier flushes.
+    since: Time,
+}
+
+/// A node's answer about some silences, in the order of the question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeActivity {
+    pub last: Vec<Option<Activity>>,
+    pub since: Time,
+}
+
+/// The combined answers of all nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SilenceActivity {
+    last: HashMap<Arc<str>, Activity>,
+    /// At least one node knows nothing of earlier flushes. `None` if no node keeps a decision log.
+    pub since: Option<Time>,
+    /// Names of the nodes that did not answer.
+    pub unanswered: Vec<Arc<str>>,
+}
+
+/// The silences that muted firing alerts of a decision.
+#[must_use]
+pub fn silenced_in(decision: &Decision) -> Vec<Silenced> {
+    let mut found: Vec<Silenced> = Vec::new();
+    if decision.totals.muted == 0 {
+        return found;
+    }
+    let or_more = decision.omitted() > 0;
+    // For most resolved alerts no notification would have been due anyway.
+    for alert in decision.alerts.iter().filter(|alert| alert.status == Status::Firing) {
+        let Some(Muted::Silences(ids)) = alert.muted.as_deref() else { continue };
+        for id in ids {
+            match found.iter_mut().find(|known| known.id == *id) {
+                Some(known) => known.alerts += 1,
+                None => found.push(Silenced { id: Arc::clone(id), alerts: 1, or_more }),
+            }
+        }
+    }
+    found
+}
+
+impl ActivityIndex {
+    /// Starts empty: nothing is known of the time before `now`.
+    #[must_use]
+    pub fn since(now: Time) -> Self {
+        ActivityIndex { since: now, ..ActivityIndex::default() }
+    }
+
+    /// These silences muted alerts at this time.
+    pub fn note(&mut self, silenced: &[Silenced], at: Time) {
+        for Silenced { id, alerts, or_more } in silenced {
+            self.put(id, Activity { at, alerts: *alerts, or_more: *or_more });
+        }
+    }
+
+    fn put(&mut self, id: &Arc<str>, last: Activity) {
+        let is_full = self.last.len() >= SILENCES_MAX;
+        match self.last.entry(Arc::clone(id)) {
+            Entry::Occupied(mut known) => {
+                known.get_mut().keep_newer(last);
+            }
+            Entry::Vacant(place) if !is_full => {
+                place.insert(last);
+            }
+            Entry::Vacant(_) => {}
+        }
+    }
+
+    /// Adds the next older file. `repeats` has the counts from newer files, and gets those of this one.
+    pub fn read(&mut self, records: &Records, repeats: &mut HashMap<u64, Repeat>) {
+        for repeat in &records.repeats {
+            let known = repeats.entry(repeat.id).or_insert(*repeat);
+            if repeat.count > known.count {
+                *known = *repeat;
+            }
+        }
+        for (_, message) in &records.decisions {
+            let mut silenced: Vec<(&str, u32)> = Vec::new();
+            for (id, alerts) in message.silenced() {
+                match silenced.iter_mut().find(|(known, _)| *known == id) {
+                    Some((_, count)) => *count = count.saturating_add(alerts),
+                    None => silenced.push((id, alerts)),
+                }
+            }
+            let repeated = repeats.get(&message.id).map(|repeat| repeat.last);
+            let at = repeated.map_or(message.last(), |last| last.max(message.last()));
+            for (id, alerts) in silenced {
+                self.put(&id.into(), Activity { at, alerts, or_more: message.has_more() });
+            }
+        }
+    }
+
+    /// Call it when all files are read. `began` is the time of the oldest one.
+    pub fn reaches_back(&mut self, began: Option<Time>) {
+        if let Some(began) = began {
+            self.since = self.since.min(began);
+        }
+    }
+
+    /// Removes what is older.
+    pub fn forget_before(&mut self, oldest: Time) {
+        self.last.retain(|_, last| last.at >= oldest);
+        shrink!(self.last);
+        self.since = self.since.max(oldest);
+    }
+
+    #[must_use]
+    pub fn known(&self, ids: &[Arc<str>]) -> NodeActivity {
+        NodeActivity { last: ids.iter().map(|id| self.last.get(id).copied()).collect(), since: self.since }
+    }
+}
+
+impl Activity {
+    fn keep_newer(&mut self, other: Activity) {
+        if (other.at, other.alerts) > (self.at, self.alerts) {
+            *self = other;
+        }
+    }
+}
+
+impl SilenceActivity {
+    /// Starts with this node's answer; `None` if its log is off.
+    #[must_use]
+    pub fn of(own: Option<NodeActivity>, ids: &[Arc<str>]) -> Self {
+        let mut all = SilenceActivity::default();
+        all.take(own, ids);
+        all
+    }
+
+    /// Adds a peer's answer: `None` if there was none, `Some(None)` if its log is off.
+    pub fn add(&mut self, node: &Arc<str>, answer: Option<Option<NodeActivity>>, ids: &[Arc<str>]) {
+        match answer {
+            Some(known) => self.take(known, ids),
+            None if self.unanswered.contains(node) => {}
+            None => self.unanswered.push(Arc::clone(node)),
+        }
+    }
+
+    fn take(&mut self, known: Option<NodeActivity>, ids: &[Arc<str>]) {
+        let Some(known) = known else { return };
+        self.since = self.since.max(Some(known.since));
+        for (id, last) in ids.iter().zip(known.last) {
+            let Some(last) = last else { continue };
+            self.last.entry(Arc::clone(id)).or_insert(last).keep_newer(last);
+        }
+    }
+
+    #[must_use]
+    pub fn get(&self, id: &str) -> Option<Activity> {
+        self.last.get(id).copied()
+    }
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct QuestionMessage {
+    #[prost(string, repeated, tag = "1")]
+    ids: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct AnswerMessage {
+    #[prost(bool, tag = "1")]
+    off: bool,
+    /// Microseconds since 1970.
+    #[prost(sint64, tag = "2")]
+    since: i64,
+    /// Only silences of which something is known.
+    #[prost(message, repeated, tag = "3")]
+    last: Vec<ActivityMessage>,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct ActivityMessage {
+    /// Index in the question, from 0.
+    #[prost(uint32, tag = "1")]
+    place: u32,
+    #[prost(sint64, tag = "2")]
+    at: i64,
+    #[prost(uint32, tag = "3")]
+    alerts: u32,
+    #[prost(bool, tag = "4")]
+    or_more: bool,
+}
+
+pub fn write_question(ids: &[Arc<str>]) -> Vec<u8> {
+    QuestionMessage { ids: ids.iter().map(|id| (**id).to_owned()).collect() }.encode_to_vec()
+}
+
+/// `None` if it is invalid.
+pub fn read_question(bytes: &[u8]) -> Option<Vec<Arc<str>>> {
+    let message = QuestionMessage::decode(bytes).ok().filter(|message| message.ids.len() <= IDS_MAX)?;
+    Some(message.ids.iter().map(|id| id.as_str().into()).collect())
+}
+
+/// `known` is `None` if this node's log is off.
+pub fn write_answer(known: Option<&NodeActivity>) -> Vec<u8> {
+    let Some(known) = known else {
+        return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();
+    };
+    let last = known.last.iter().zip(0..).filter_map(|(last, place)| {
+        let Activity { at, alerts, or_more } = (*last)?;
+        Some(ActivityMessage { place, at: at.timestamp_micros(), alerts, or_more })
+    });
+    AnswerMessage { off: false, since: known.since.timestamp_micros(), last: last.collect() }.encode_to_vec()
+}
+
+/// `None` if it is invalid, `Some(None)` if the peer's log is off.
+#[allow(clippy::option_option, reason = "two things that may be missing")]
+pub fn read_answer(bytes: &[u8], ids: &[Arc<str>]) -> Option<Option<NodeActivity>> {
+    let message = AnswerMessage::decode(bytes).ok()?;
+    if message.off {
+        return Some(None);
+    }
+    let mut last = vec![None; ids.len()];
+    for ActivityMessage { place, at, alerts, or_more } in message.last {
+        if let Some(slot) = usize::try_from(place).ok().and_then(|place| last.get_mut(place)) {
+            *slot = Time::from_timestamp_micros(at).map(|at| Activity { at, alerts, or_more });
+        }
+    }
+    Some(Some(NodeActivity { last, since: Time::from_timestamp_micros(message.since)? }))
+}

@@ -1,0 +1,93 @@
+//! A connection to one broker, with one request at a time. After an error it must be dropped.
+
+use std::{io, time::Duration};
+
+use futures_util::FutureExt as _;
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    time::timeout,
+};
+
+use super::{error::Error, wire::Request};
+use crate::{
+    base::host_port::HostPort,
+    net::{
+        http_client::{Dialer, client_config},
+        settings::TlsConfig,
+        tls::ServerName,
+    },
+};
+
+/// For a handshake, a write or a response. Longer than the time that a leader may wait for its replicas.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// Enough for the metadata of a topic with 100,000 partitions.
+const RESPONSE_BYTES_MAX: usize = 8 << 20;
+
+trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
+
+/// How brokers are connected to.
+pub struct Connector {
+    pub dialer: Dialer,
+    pub tls: Option<TlsConfig>,
+    pub client_id: String,
+}
+
+pub struct Connection {
+    stream: Box<dyn Stream>,
+    client_id: String,
+    /// Of the last request.
+    correlation_id: i32,
+}
+
+impl Connector {
+    pub async fn connect(&self, broker: &HostPort) -> Result<Connection, Error> {
+        let tcp = self.dialer.dial(&broker.host, broker.port, self.dialer.limit()).await;
+        let tcp = tcp.map_err(|(_, reason)| io::Error::other(reason))?;
+        let stream: Box<dyn Stream> = match self.tls.clone() {
+            None => Box::new(tcp),
+            Some(tls) => {
+                let name = if tls.server_name.is_empty() { &broker.host } else { &tls.server_name };
+                let name = ServerName::new(name)
+                    .ok_or_else(|| io::Error::other(format!("{name:?} is no valid server name")))?;
+                // The files are read for each connection, so that renewed certificates need no reload.
+                let config = tokio::task::spawn_blocking(move || client_config(&tls)).await;
+                let config = config.map_err(io::Error::other)?.map_err(io::Error::other)?;
+                Box::new(in_time(config.connect(&name, tcp)).await?)
+            }
+        };
+        Ok(Connection { stream, client_id: self.client_id.clone(), correlation_id: 0 })
+    }
+}
+
+impl Connection {
+    /// Whether the connection can take a request. Between requests there is nothing to read unless the broker has
+    /// closed it, which is also how it reports errors with `acks: none`.
+    pub fn is_idle(&mut self) -> bool {
+        self.stream.read_u8().now_or_never().is_none()
+    }
+
+    pub async fn send(&mut self, request: &Request) -> Result<(), Error> {
+        self.correlation_id = self.correlation_id.wrapping_add(1);
+        in_time(self.stream.write_all(&request.frame(self.correlation_id, &self.client_id))).await?;
+        in_time(self.stream.flush()).await
+    }
+
+    /// The body of the response to the last request.
+    pub async fn receive(&mut self) -> Result<Vec<u8>, Error> {
+        let length = in_time(self.stream.read_u32()).await? as usize;
+        if !(4..=RESPONSE_BYTES_MAX).contains(&length) || in_time(self.stream.read_i32()).await? != self.correlation_id
+        {
+            return Err(Error::Malformed);
+        }
+        let mut body = vec![0; length - 4];
+        in_time(self.stream.read_exact(&mut body)).await?;
+        Ok(body)
+    }
+}
+
+async fn in_time<T>(operation: impl Future<Output = io::Result<T>>) -> Result<T, Error> {
+    let result = timeout(TIMEOUT, operation).await.map_err(|_| Error::Timeout)?;
+    result.map_err(|error| if error.kind() == io::ErrorKind::UnexpectedEof { Error::Closed } else { error.into() })
+}

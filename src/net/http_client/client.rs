@@ -1,0 +1,631 @@
+//! Sends a request, follows its redirects and reads the response.
+
+use std::{
+    borrow::Cow,
+    error::Error as _,
+    fmt, io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::{Bytes, BytesMut};
+use http::{
+    HeaderMap, HeaderName, HeaderValue, Method, Uri, Version,
+    header::{
+        AUTHORIZATION, CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LENGTH, CONTENT_LOCATION, CONTENT_TYPE, HOST,
+        LOCATION, PROXY_AUTHORIZATION, TRANSFER_ENCODING, USER_AGENT,
+    },
+};
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Body as _, Incoming};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, timeout, timeout_at},
+};
+
+use super::{
+    ClientOptions, Request, Response,
+    auth::{Auth, CustomHeaders, is_sensitive},
+    connect::{Connector, Dials},
+    dial::{CONNECT_MAX, Dialer},
+    dry_run::{self, DryRun},
+    error::{ErrorKind, Failure, HttpConfigError, HttpError, io_text},
+    pool::{InFlight, Key, Lease, Pool, Sender},
+    proxy::{Proxies, ProxyKind, ProxyServer, basic},
+    target::Target,
+    tls::{CurrentTls, TlsSetup},
+};
+use crate::{
+    base::clock::Clock,
+    net::{
+        settings::HttpConfig,
+        tls::{alert, is_handshake_refusal},
+        trace,
+    },
+};
+
+/// Unread bodies that one client reads at once in the background, to keep their connections.
+const DRAINS_MAX: usize = 64;
+/// Length of a redirect chain including the first request, as in Go.
+pub(super) const REQUESTS_MAX: usize = 10;
+/// How often a request is sent again that an HTTP/2 server has turned away unprocessed.
+pub(super) const RESENDS_MAX: usize = 5;
+/// Default limit of a response body.
+const BODY_BYTES_MAX: usize = 64 << 10;
+/// An unwanted body up to this size is read, so that its connection can be reused.
+const DRAIN_BYTES_MAX: usize = 1 << 20;
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
+/// How long to wait for a pooled connection. It never gets ready if the server does not read the rest of the last
+/// request.
+const READY_TIME_MAX: Duration = Duration::from_millis(50);
+/// Time limit of a response body. The status usually decides the outcome, so a stalled body must not delay it for long.
+const BODY_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// A client for one `http_config`. Cloning shares its connections.
+#[derive(Clone)]
+pub struct Client(Arc<Inner>);
+
+struct Inner {
+    clock: Clock,
+    auth: Auth,
+    headers: CustomHeaders,
+    proxies: Proxies,
+    connector: Connector,
+    pool: Arc<Pool>,
+    drains: Arc<Semaphore>,
+    follow_redirects: bool,
+    dry_run: Option<DryRun>,
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client")
+            .field("auth", &self.0.auth)
+            .field("headers", &self.0.headers)
+            .field("proxies", &self.0.proxies)
+            .finish_non_exhaustive()
+    }
+}
+
+/// One request of a redirect chain.
+struct Hop {
+    target: Target,
+    method: Method,
+    headers: HeaderMap,
+    body: Bytes,
+    /// Every hop so far went to the original host or a subdomain, so credentials may be sent.
+    trusted: bool,
+}
+
+/// How a target is reached.
+struct Transport<'a> {
+    via: Option<&'a Arc<ProxyServer>>,
+    tls: Option<CurrentTls>,
+    key: Key,
+}
+
+/// A response whose body has not been read yet.
+struct UnreadResponse {
+    response: http::Response<Incoming>,
+    sent_secrets: Vec<HeaderValue>,
+    lease: Lease,
+    /// Set if a redirect dropped the request body.
+    lost: Option<DroppedBody>,
+}
+
+/// Where a request without its body ended up.
+struct DroppedBody {
+    host: String,
+    /// Not the server that received the body.
+    is_elsewhere: bool,
+}
+
+impl Client {
+    /// `name` labels the dialer metrics: the integration.
+    ///
+    /// # Errors
+    /// Certificates, keys, proxies or headers that cannot be used.
+    pub fn new(config: &HttpConfig, name: &'static str, options: &ClientOptions) -> Result<Self, HttpConfigError> {
+        if config.has_secret_ref {
+            return Err(HttpConfigError::SecretRef);
+        }
+        let bad_agent = |_| HttpConfigError::HeaderName(USER_AGENT.to_string());
+        let connector = Connector {
+            dialer: Dialer::new(options.clock.clone()),
+            dials: Dials::new(&options.dials, name),
+            user_agent: HeaderValue::from_str(&options.user_agent).map_err(bad_agent)?,
+            tunnel_headers: tunnel_headers(&config.proxy.connect_header)?,
+            tls: TlsSetup::new(&config.tls, config.enable_http2)?,
+        };
+        Ok(Client(Arc::new(Inner {
+            clock: options.clock.clone(),
+            auth: Auth::new(config, name, options)?,
+            headers: CustomHeaders::new(&config.headers)?,
+            proxies: Proxies::new(&config.proxy, &options.proxy_environment)?,
+            connector,
+            pool: Pool::new(options.clock.clone()),
+            drains: Arc::new(Semaphore::new(DRAINS_MAX)),
+            follow_redirects: config.follow_redirects,
+            dry_run: options.dry_run.clone(),
+        })))
+    }
+
+    /// Sends a request. A response of any status is `Ok`.
+    ///
+    /// Dropping the future abandons the exchange; whether the request was written is then unknown.
+    ///
+    /// # Errors
+    /// See [`ErrorKind`].
+    pub async fn send(&self, request: Request) -> Result<Response, HttpError> {
+        self.send_within(request, BODY_BYTES_MAX, BODY_TIME_MAX).await
+    }
+
+    /// As [`Client::send`], for large responses: up to `body_bytes_max` of the body are kept, and it may take
+    /// as long as the request.
+    ///
+    /// # Errors
+    /// See [`ErrorKind`].
+    pub async fn fetch(&self, request: Request, body_bytes_max: usize) -> Result<Response, HttpError> {
+        let body_time_max = request.timeout.unwrap_or(BODY_TIME_MAX);
+        self.send_within(request, body_bytes_max, body_time_max).await
+    }
+
+    async fn send_within(
+        &self,
+        request: Request,
+        body_bytes_max: usize,
+        body_time_max: Duration,
+    ) -> Result<Response, HttpError> {
+        if let Some(dry_run) = &self.0.dry_run {
+            return Err(self.0.describe(&request, dry_run));
+        }
+        let Request { method, url, mut headers, body, timeout: limit, body_wanted } = request;
+        let span = trace::outgoing(&method, &url, &mut headers);
+        let sent = AtomicBool::new(false);
+        let deadline = limit.map(|limit| self.0.clock.monotonic() + limit);
+        let exchange = self.0.exchange(&method, &url, headers, body, &sent);
+        let outcome = match deadline {
+            Some(deadline) => timeout_at(deadline, exchange).await.unwrap_or_else(|_| Err(timed_out())),
+            None => exchange.await,
+        };
+        match outcome {
+            Ok(unread) => {
+                span.answered(unread.response.status());
+                let latest = self.0.clock.monotonic() + body_time_max;
+                let until = deadline.map_or(latest, |deadline| deadline.min(latest));
+                Ok(self.0.finish(unread, body_wanted, body_bytes_max, until).await)
+            }
+            Err(failure) => {
+                span.fail(&failure.text);
+                Err(HttpError::new(&method, failure, sent.load(Ordering::Relaxed)))
+            }
+        }
+    }
+}
+
+fn timed_out() -> Failure {
+    Failure::new(ErrorKind::Timeout, "context deadline exceeded")
+}
+
+fn tunnel_headers(
+    configured: &[(String, Vec<crate::net::settings::Secret>)],
+) -> Result<Vec<(HeaderName, HeaderValue)>, HttpConfigError> {
+    let mut headers = Vec::new();
+    for (name, values) in configured {
+        let bad = || HttpConfigError::HeaderName(name.clone());
+        let parsed = HeaderName::from_bytes(name.as_bytes()).map_err(|_| bad())?;
+        for value in values {
+            headers.push((parsed.clone(), HeaderValue::from_str(&value.0).map_err(|_| bad())?));
+        }
+    }
+    Ok(headers)
+}
+
+impl Inner {
+    /// Describes the request in an error instead of sending it.
+    fn describe(&self, request: &Request, dry_run: &DryRun) -> HttpError {
+        dry_run.note();
+        let authorization = Some(AUTHORIZATION).filter(|name| {
+            !self.auth.is_none() && (self.auth.replaces_existing() || !request.headers.contains_key(name))
+        });
+        let added: Vec<HeaderName> = authorization.into_iter().chain(self.headers.names()).collect();
+        HttpError { kind: ErrorKind::DryRun, message: dry_run::describe(request, &added), sent: false }
+    }
+
+    /// Follows redirects until the head of the final response. Sets `sent` as soon as anything may have been written.
+    async fn exchange(
+        &self,
+        method: &Method,
+        url: &str,
+        headers: HeaderMap,
+        body: Bytes,
+        sent: &AtomicBool,
+    ) -> Result<UnreadResponse, Failure> {
+        let target = Target::parse(url)?;
+        let mut origin = None;
+        let mut current_url = Cow::Borrowed(url);
+        let mut hop = Hop { target, method: method.clone(), headers, body, trusted: true };
+        let mut body_sent_to = None;
+        for _ in 0..REQUESTS_MAX {
+            let (response, sent_secrets, lease) = self.send_hop(&hop, sent).await?;
+            let lost = body_sent_to.as_ref().map(|body_sent_to: &Target| DroppedBody {
+                host: hop.target.host.clone(),
+                is_elsewhere: !body_sent_to.is_same_server(&hop.target) && !is_script_output(&hop.target.host),
+            });
+            let unread = UnreadResponse { response, sent_secrets, lease, lost };
+            let location = unread.response.headers().get(LOCATION).filter(|_| self.follow_redirects);
+            let status = unread.response.status().as_u16();
+            if !matches!(status, 301..=303 | 307 | 308) {
+                return Ok(unread);
+            }
+            let Some(location) = location else { return Ok(unread) };
+            current_url = resolve(&current_url, location)?.into();
+            let next = Target::parse(&current_url)?;
+            // After a permanent redirect, or one that changes only host or scheme, the message is still undelivered.
+            let keeps_body = match status {
+                302 => next.path_and_query == hop.target.path_and_query,
+                303 => false,
+                _ => true,
+            };
+            let origin = origin.get_or_insert_with(|| hop.target.host.clone());
+            if !keeps_body && !hop.body.is_empty() {
+                body_sent_to = Some(hop.target.clone());
+            }
+            hop = hop.follow(next, keeps_body, origin);
+            self.discard(unread);
+        }
+        Err(Failure::new(ErrorKind::Redirect, format!("stopped after {REQUESTS_MAX} redirects")))
+    }
+
+    /// Sends one hop on a pooled or new connection. Also returns the sensitive header values that were sent.
+    async fn send_hop(
+        &self,
+        hop: &Hop,
+        sent: &AtomicBool,
+    ) -> Result<(http::Response<Incoming>, Vec<HeaderValue>, Lease), Failure> {
+        let transport = self.transport(&hop.target).await?;
+        let mut headers = self.headers_for(hop).await?;
+        let mut secrets: Vec<HeaderValue> = headers.values().filter(|value| value.is_sensitive()).cloned().collect();
+        let mut is_renewed = false;
+        let mut resends = 0;
+        loop {
+            // In a burst, others may use up the next shared connection too.
+            let mut lease = if resends < 2 {
+                self.lease(&hop.target, &transport).await?
+            } else {
+                self.dial(&hop.target, &transport).await?
+            };
+            let request = hop.request(headers, lease.sender.is_http2(), transport.via)?;
+            let sent_before = sent.swap(true, Ordering::Relaxed);
+            let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
+            let outcome = lease.sender.try_send(request).await;
+            waiting.answered = true;
+            drop(waiting);
+            let mut error = match outcome {
+                Ok(response) => {
+                    if response.status() == 401 && self.auth.rejected().await && hop.trusted && !is_renewed {
+                        // Retry with a new token now rather than at the next flush.
+                        is_renewed = true;
+                        headers = self.headers_for(hop).await?;
+                        secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
+                        continue;
+                    }
+                    return Ok((response, secrets, lease));
+                }
+                Err(error) => error,
+            };
+            let unwritten = error.take_message();
+            let error = error.into_error();
+            let is_turned_away = lease.sender.is_http2() && (unwritten.is_some() || is_unprocessed(&error, hop));
+            if unwritten.is_some() || is_turned_away || io_source(&error).is_some_and(is_handshake_refusal) {
+                sent.store(sent_before, Ordering::Relaxed);
+            }
+            match unwritten {
+                // The pooled connection was already closed. Nothing was written, so a retry is safe.
+                Some(request) if lease.reused => headers = request.into_parts().0.headers,
+                _ if is_turned_away && resends < RESENDS_MAX => {
+                    resends += 1;
+                    headers = self.headers_for(hop).await?;
+                    secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
+                }
+                _ => return Err(connection_failure(&error)),
+            }
+        }
+    }
+
+    async fn transport(&self, target: &Target) -> Result<Transport<'_>, Failure> {
+        let via = self.proxies.route(target)?;
+        let needs_tls = target.https || via.is_some_and(|proxy| proxy.kind == ProxyKind::Https);
+        let tls = if needs_tls { Some(self.connector.tls.current().await?) } else { None };
+        let key = Key::new(target, via, tls.as_ref().map_or(0, |now| now.generation));
+        Ok(Transport { via, tls, key })
+    }
+
+    /// A connection that is ready for a request: a pooled one if any is alive, else a new one.
+    async fn lease(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
+        while let Some(mut lease) = self.pool.checkout(&transport.key) {
+            // An HTTP/2 connection may just be busy with other requests.
+            let limit = if lease.sender.is_http2() { CONNECT_MAX } else { READY_TIME_MAX };
+            if let Ok(Ok(())) = timeout(limit, lease.sender.ready()).await {
+                return Ok(lease);
+            }
+        }
+        self.dial(target, transport).await
+    }
+
+    async fn dial(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
+        // Boxed because it is rarely needed and would make every request's future several times larger.
+        let connecting =
+            Box::pin(self.connector.connect(target, transport.via.map(AsRef::as_ref), transport.tls.as_ref()));
+        let connection = connecting.await?;
+        if let Some(tls) = &transport.tls {
+            self.pool.forget_before(tls.generation);
+        }
+        let mut lease = Lease { key: transport.key.clone(), sender: Sender::open(connection).await?, reused: false };
+        lease.sender.ready().await.map_err(|error| connection_failure(&error))?;
+        self.pool.share(&lease);
+        Ok(lease)
+    }
+
+    async fn headers_for(&self, hop: &Hop) -> Result<HeaderMap, Failure> {
+        let mut headers = hop.headers.clone();
+        if !headers.contains_key(USER_AGENT) {
+            headers.insert(USER_AGENT, self.connector.user_agent.clone());
+        }
+        if !headers.contains_key(AUTHORIZATION)
+            && let Some((user, password)) = &hop.target.user_info
+            && let Some(value) = basic(user, password)
+        {
+            headers.insert(AUTHORIZATION, value);
+        }
+        if hop.trusted
+            && (self.auth.replaces_existing() || !headers.contains_key(AUTHORIZATION))
+            && let Some(value) = self.auth.header().await?
+        {
+            headers.insert(AUTHORIZATION, value);
+        }
+        self.headers.add_to(&mut headers, hop.trusted).await?;
+        Ok(headers)
+    }
+
+    /// Reads the body if it is needed. A failure here only makes the body incomplete.
+    async fn finish(
+        &self,
+        mut unread: UnreadResponse,
+        body_wanted: bool,
+        bytes_max: usize,
+        until: Instant,
+    ) -> Response {
+        let status = unread.response.status();
+        let lost = unread.lost.take();
+        if status.is_success() && !body_wanted && lost.as_ref().is_none_or(|lost| lost.is_elsewhere) {
+            let headers = std::mem::take(unread.response.headers_mut());
+            let sent_secrets = std::mem::take(&mut unread.sent_secrets);
+            let body_complete = unread.response.body().is_end_stream();
+            self.discard(unread);
+            let lost_at = lost.map(|lost| lost.host);
+            let (status, body) = (status.as_u16(), Bytes::new());
+            return Response { status, headers, body, body_complete, sent_secrets, lost_at };
+        }
+        let UnreadResponse { response, sent_secrets, lease, .. } = unread;
+        let (parts, mut incoming) = response.into_parts();
+        let mut body = BytesMut::new();
+        let whole = timeout_at(until, read_up_to(&mut incoming, bytes_max, &mut body)).await;
+        let has_length = [CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|name| parts.headers.contains_key(name));
+        let body_complete = match whole {
+            Ok(BodyEnd::Complete) => true,
+            // Without a length the body ends with the connection, even if TLS `close_notify` is missing.
+            Ok(BodyEnd::Closed) => !has_length && parts.version < Version::HTTP_2,
+            Ok(BodyEnd::Truncated) | Err(_) => false,
+        };
+        if body_complete {
+            self.pool.give_back(lease);
+        } else if incoming.size_hint().upper().is_some_and(|left| left <= DRAIN_BYTES_MAX as u64) {
+            self.drain(incoming, lease);
+        }
+        let lost_at = lost.filter(|lost| lost.is_elsewhere || asks_for_login(&body)).map(|lost| lost.host);
+        let (status, body) = (status.as_u16(), body.freeze());
+        Response { status, headers: parts.headers, body, body_complete, sent_secrets, lost_at }
+    }
+
+    /// Releases the connection without waiting for the body.
+    fn discard(&self, unread: UnreadResponse) {
+        let body = unread.response.into_body();
+        if body.is_end_stream() {
+            self.pool.give_back(unread.lease);
+        } else {
+            self.drain(body, unread.lease);
+        }
+    }
+
+    /// Reads the rest of the body in the background. Closes the connection if the body is too long or too slow.
+    fn drain(&self, mut body: Incoming, lease: Lease) {
+        let Ok(permit) = Arc::clone(&self.drains).try_acquire_owned() else { return };
+        let pool = Arc::downgrade(&self.pool);
+        tokio::spawn(async move {
+            let mut left = DRAIN_BYTES_MAX;
+            let drained = timeout(DRAIN_TIME_MAX, async {
+                while let Some(frame) = body.frame().await {
+                    let length = frame.ok()?.data_ref().map_or(0, Bytes::len);
+                    left = left.checked_sub(length)?;
+                }
+                Some(())
+            });
+            if let (Ok(Some(())), Some(pool)) = (drained.await, pool.upgrade()) {
+                pool.give_back(lease);
+            }
+            drop(permit);
+        });
+    }
+}
+
+impl Hop {
+    /// The next hop, as Go's client makes it.
+    fn follow(self, target: Target, keeps_body: bool, origin: &str) -> Hop {
+        let trusted = self.trusted && is_host_or_below(&target.host, origin);
+        let mut headers = self.headers;
+        if !trusted {
+            let sensitive: Vec<HeaderName> = headers.keys().filter(|name| is_sensitive(name)).cloned().collect();
+            for name in sensitive {
+                headers.remove(name);
+            }
+        }
+        if keeps_body {
+            return Hop { target, headers, trusted, ..self };
+        }
+        for name in [CONTENT_TYPE, CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LOCATION] {
+            headers.remove(name);
+        }
+        let method = if self.method == Method::HEAD { Method::HEAD } else { Method::GET };
+        Hop { target, method, headers, body: Bytes::new(), trusted }
+    }
+
+    fn request(
+        &self,
+        mut headers: HeaderMap,
+        http2: bool,
+        via: Option<&Arc<ProxyServer>>,
+    ) -> Result<http::Request<Full<Bytes>>, Failure> {
+        let target = &self.target;
+        let unusable = |_| Failure::new(ErrorKind::Url, "invalid URL");
+        let proxied = via.filter(|proxy| !target.https && proxy.kind != ProxyKind::Socks5);
+        let uri = if http2 || proxied.is_some() {
+            let scheme = if target.https { "https" } else { "http" };
+            Uri::builder().scheme(scheme).authority(target.authority.as_str()).path_and_query(&*target.path_and_query)
+        } else {
+            Uri::builder().path_and_query(&*target.path_and_query)
+        };
+        if http2 {
+            headers.remove(HOST);
+        } else if !headers.contains_key(HOST) {
+            let host = HeaderValue::from_str(&target.authority);
+            headers.insert(HOST, host.map_err(|_| Failure::new(ErrorKind::Url, "invalid URL host"))?);
+        }
+        if let Some(value) = proxied.and_then(|proxy| proxy.authorization.as_ref()) {
+            headers.insert(PROXY_AUTHORIZATION, value.clone());
+        }
+        let mut request = http::Request::new(Full::new(self.body.clone()));
+        *request.method_mut() = self.method.clone();
+        *request.uri_mut() = uri.build().map_err(unusable)?;
+        *request.version_mut() = if http2 { Version::HTTP_2 } else { Version::HTTP_11 };
+        *request.headers_mut() = headers;
+        Ok(request)
+    }
+}
+
+/// Resolves `Location` against the current URL.
+fn resolve(current_url: &str, location: &HeaderValue) -> Result<String, Failure> {
+    let text = std::str::from_utf8(location.as_bytes()).ok();
+    let joined = text.and_then(|text| url::Url::parse(current_url).and_then(|base| base.join(text)).ok());
+    joined.map(String::from).ok_or_else(|| Failure::new(ErrorKind::Redirect, "failed to parse Location header"))
+}
+
+/// Google Apps Script accepts the message, then redirects to this host for the script's output.
+fn is_script_output(host: &str) -> bool {
+    is_host_or_below(host, "googleusercontent.com")
+}
+
+/// Whether the page has a password field, which marks it as a login page.
+fn asks_for_login(page: &[u8]) -> bool {
+    let page = page.to_ascii_lowercase();
+    let fields: [&[u8]; 3] = [b"type=\"password\"", b"type='password'", b"type=password"];
+    fields.iter().any(|field| page.windows(field.len()).any(|part| part == *field))
+}
+
+fn is_host_or_below(host: &str, origin: &str) -> bool {
+    host == origin || host.strip_suffix(origin).is_some_and(|rest| rest.ends_with('.'))
+}
+
+/// How the reading of a body ended.
+enum BodyEnd {
+    Complete,
+    /// Too long, or broken.
+    Truncated,
+    /// The connection is closed.
+    Closed,
+}
+
+/// Reads up to `limit` bytes into `out`.
+async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> BodyEnd {
+    while let Some(frame) = body.frame().await {
+        let frame = match frame {
+            Ok(frame) => frame,
+            Err(error) => {
+                let is_closed = io_source(&error).is_some_and(|error| error.kind() == io::ErrorKind::UnexpectedEof);
+                return if is_closed { BodyEnd::Closed } else { BodyEnd::Truncated };
+            }
+        };
+        let Some(data) = frame.data_ref() else { continue };
+        let room = limit - out.len();
+        out.extend_from_slice(data.get(..room).unwrap_or(data));
+        if data.len() > room {
+            return BodyEnd::Truncated;
+        }
+    }
+    BodyEnd::Complete
+}
+
+fn io_source(error: &hyper::Error) -> Option<&io::Error> {
+    error.source().and_then(|source| source.downcast_ref::<io::Error>())
+}
+
+fn http2_source(error: &hyper::Error) -> Option<&h2::Error> {
+    error.source().and_then(|source| source.downcast_ref())
+}
+
+/// Whether the server certainly has not acted on this HTTP/2 request (RFC 9113, section 8.7). Servers retire connections
+/// after some requests or some time, and at a reload.
+fn is_unprocessed(error: &hyper::Error, hop: &Hop) -> bool {
+    match http2_source(error) {
+        // h2 reports GOAWAY only for streams after the last one that the server has accepted.
+        Some(source) => {
+            source.is_remote() && (source.is_go_away() || source.reason() == Some(h2::Reason::REFUSED_STREAM))
+        }
+        // hyper drops a request that waits for a free stream when GOAWAY comes, before it has sent any of the body.
+        None => error.is_user() && !hop.body.is_empty(),
+    }
+}
+
+/// Converts a connection error, using Go's message where there is one.
+pub(super) fn connection_failure(error: &hyper::Error) -> Failure {
+    let text = if let Some(source) = io_source(error) {
+        match alert(source) {
+            Some(alert) => format!("remote error: tls: {alert}"),
+            None => format!("read tcp: {}", io_text(source)),
+        }
+    } else if let Some(source) = http2_source(error) {
+        format!("http2: {}", source.reason().map_or_else(|| source.to_string(), |reason| format!("{reason:?}")))
+    } else if error.is_incomplete_message() || error.is_closed() || error.is_canceled() {
+        "EOF".to_owned()
+    } else if error.is_parse() {
+        format!("net/http: malformed HTTP response: {error}")
+    } else {
+        error.to_string()
+    };
+    Failure::new(ErrorKind::Exchange, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subdomain_is_trusted_a_lookalike_is_not() {
+        assert!(is_host_or_below("a.example.org", "example.org"));
+        assert!(is_host_or_below("example.org", "example.org"));
+        assert!(!is_host_or_below("badexample.org", "example.org"));
+        assert!(!is_host_or_below("example.org", "a.example.org"));
+    }
+
+    #[test]
+    fn a_location_is_resolved_against_the_current_url() {
+        let resolve = |location: &'static str| resolve("http://h:8/a/b?x=1", &HeaderValue::from_static(location));
+        assert_eq!(resolve("/c").unwrap(), "http://h:8/c");
+        assert_eq!(resolve("c?y=2").unwrap(), "http://h:8/a/c?y=2");
+        assert_eq!(resolve("//other/c").unwrap(), "http://other/c");
+        assert_eq!(resolve("https://x:bad/").unwrap_err().text, "failed to parse Location header");
+    }
+}

@@ -1,0 +1,281 @@
+//! Opens a connection: TCP, proxy tunnel, TLS handshake.
+//!
+//! The result is a byte stream to the server (or to a forwarding proxy) and the negotiated HTTP version. No request has
+//! been written yet, so after a failure here the message is certainly unsent. All steps share the [`Dialer`]'s
+//! deadline.
+
+use std::{
+    io,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use http::{HeaderName, HeaderValue};
+use prometheus::IntCounter;
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
+    net::TcpStream,
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    DialMetrics,
+    dial::{DialFailure, Dialer, not_connected},
+    error::{ErrorKind, Failure, io_text},
+    proxy::{ProxyKind, ProxyServer},
+    socks,
+    target::{Target, join_host_port},
+    tls::{CurrentTls, TlsSetup},
+};
+use crate::net::tls::{self, ServerName, alpn};
+
+/// Limit of a proxy's response to CONNECT.
+const PROXY_ANSWER_BYTES_MAX: usize = 16 << 10;
+
+/// A byte stream over TCP, TLS, or TLS within TLS.
+pub(super) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
+
+pub(super) struct Connection {
+    pub io: Box<dyn Io>,
+    pub http2: bool,
+}
+
+/// Opens the connections of one client.
+#[derive(Debug)]
+pub(super) struct Connector {
+    pub dialer: Dialer,
+    pub dials: Dials,
+    pub user_agent: HeaderValue,
+    /// `proxy_connect_header`.
+    pub tunnel_headers: Vec<(HeaderName, HeaderValue)>,
+    pub tls: Arc<TlsSetup>,
+}
+
+impl Connector {
+    /// `tls` is required for an https target or proxy.
+    pub(super) async fn connect(
+        &self,
+        target: &Target,
+        proxy: Option<&ProxyServer>,
+        tls: Option<&CurrentTls>,
+    ) -> Result<Connection, Failure> {
+        let deadline = self.dialer.limit();
+        let io = match proxy {
+            None => self.dial(&target.host, target.port, deadline).await?,
+            Some(proxy) => self.connect_via_proxy(proxy, target, tls, deadline).await?,
+        };
+        if !target.https {
+            return Ok(Connection { io, http2: false });
+        }
+        handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, deadline, || {
+            destination(target, proxy)
+        })
+        .await
+    }
+
+    async fn connect_via_proxy(
+        &self,
+        proxy: &ProxyServer,
+        target: &Target,
+        tls: Option<&CurrentTls>,
+        deadline: Instant,
+    ) -> Result<Box<dyn Io>, Failure> {
+        let as_proxy_failure =
+            |failure: Failure| Failure { text: format!("proxyconnect tcp: {}", failure.text), ..failure };
+        let mut io = self.dial(&proxy.host, proxy.port, deadline).await.map_err(as_proxy_failure)?;
+        if proxy.kind == ProxyKind::Https {
+            let config = tls::Client { alpn: alpn::NONE, ..required(tls)?.config.as_ref().clone() };
+            let name = self.tls.name_for(&proxy.host)?;
+            let secured = handshake(&config, &name, io, deadline, || join_host_port(&proxy.host, proxy.port)).await;
+            io = secured.map_err(as_proxy_failure)?.io;
+        }
+        let opened = match proxy.kind {
+            ProxyKind::Socks5 => {
+                let dialogue = socks::connect(&mut io, proxy.user_info.as_ref(), &target.host, target.port);
+                timeout_at(deadline, dialogue).await
+            }
+            _ if target.https => timeout_at(deadline, self.tunnel(&mut io, proxy, target)).await,
+            // A plain request goes to the proxy as it is.
+            _ => return Ok(io),
+        };
+        match opened {
+            Ok(Ok(())) => Ok(io),
+            Ok(Err(text)) => Err(Failure::new(ErrorKind::Proxy, text)),
+            Err(_) => {
+                let text = not_connected(&destination(target, Some(proxy)), "no answer from the proxy");
+                Err(Failure::new(ErrorKind::Proxy, text))
+            }
+        }
+    }
+
+    async fn dial(&self, host: &str, port: u16, deadline: Instant) -> Result<Box<dyn Io>, Failure> {
+        self.dials.attempted.inc();
+        match self.dialer.dial(host, port, deadline).await {
+            Ok(stream) => {
+                self.dials.established.inc();
+                Ok(Box::new(Counted { stream, closed: self.dials.closed.clone() }))
+            }
+            Err((reason, text)) => {
+                self.dials.failed(reason).inc();
+                let kind = if reason == DialFailure::Resolution { ErrorKind::Resolve } else { ErrorKind::Connect };
+                Err(Failure::new(kind, text))
+            }
+        }
+    }
+
+    /// Asks the proxy for a tunnel to the target.
+    async fn tunnel(&self, io: &mut Box<dyn Io>, proxy: &ProxyServer, target: &Target) -> Result<(), String> {
+        let connection_failure = |error: io::Error| format!("proxyconnect tcp: {}", io_text(&error));
+        io.write_all(&self.tunnel_request(proxy, target)).await.map_err(connection_failure)?;
+        io.flush().await.map_err(connection_failure)?;
+        let answer = read_head(io).await.map_err(connection_failure)?;
+        let line = answer.split(|b| *b == b'\r' || *b == b'\n').next().unwrap_or_default();
+        let line = String::from_utf8_lossy(line);
+        match line.split_once(' ') {
+            Some((version, rest)) if version.starts_with("HTTP/1.") => {
+                if rest.starts_with('2') {
+                    return Ok(());
+                }
+                let reason = rest.split_once(' ').map_or(rest, |(_, reason)| reason);
+                Err(if reason.is_empty() { format!("proxy answered {rest}") } else { reason.to_owned() })
+            }
+            _ => Err("proxyconnect tcp: malformed HTTP response".to_owned()),
+        }
+    }
+
+    fn tunnel_request(&self, proxy: &ProxyServer, target: &Target) -> Vec<u8> {
+        let to = join_host_port(&target.host, target.port);
+        let mut request = format!("CONNECT {to} HTTP/1.1\r\nHost: {to}\r\n").into_bytes();
+        let mut header = |name: &str, value: &HeaderValue| {
+            for part in [name.as_bytes(), b": ", value.as_bytes(), b"\r\n"] {
+                request.extend_from_slice(part);
+            }
+        };
+        let is_set = |name: &str| self.tunnel_headers.iter().any(|(set, _)| set == name);
+        if !is_set("user-agent") {
+            header("User-Agent", &self.user_agent);
+        }
+        for (name, value) in &self.tunnel_headers {
+            header(name.as_str(), value);
+        }
+        if let Some(value) = &proxy.authorization {
+            header("Proxy-Authorization", value);
+        }
+        request.extend_from_slice(b"\r\n");
+        request
+    }
+}
+
+fn required(tls: Option<&CurrentTls>) -> Result<&CurrentTls, Failure> {
+    tls.ok_or_else(|| Failure::new(ErrorKind::Tls, "tls: not configured"))
+}
+
+/// Names the target and the proxy, for errors.
+fn destination(target: &Target, proxy: Option<&ProxyServer>) -> String {
+    let to = join_host_port(&target.host, target.port);
+    match proxy {
+        None => to,
+        Some(proxy) => format!("{to} through the proxy {}", join_host_port(&proxy.host, proxy.port)),
+    }
+}
+
+async fn handshake(
+    config: &tls::Client,
+    name: &ServerName,
+    io: Box<dyn Io>,
+    deadline: Instant,
+    to: impl FnOnce() -> String,
+) -> Result<Connection, Failure> {
+    match timeout_at(deadline, config.connect(name, io)).await {
+        Ok(Ok(stream)) => {
+            let http2 = stream.is_http2();
+            Ok(Connection { io: Box::new(stream), http2 })
+        }
+        Ok(Err(error)) => Err(Failure::new(ErrorKind::Tls, io_text(&error))),
+        Err(_) => Err(Failure::new(ErrorKind::Tls, not_connected(&to(), "no answer to the TLS handshake"))),
+    }
+}
+
+/// Reads up to the empty line and no further, since later bytes belong to the tunnel.
+async fn read_head(io: &mut Box<dyn Io>) -> io::Result<Vec<u8>> {
+    let mut head = Vec::with_capacity(256);
+    while !head.ends_with(b"\r\n\r\n") && !head.ends_with(b"\n\n") {
+        if head.len() >= PROXY_ANSWER_BYTES_MAX {
+            return Err(io::Error::other("the proxy's answer is too long"));
+        }
+        head.push(io.read_u8().await?);
+    }
+    Ok(head)
+}
+
+/// This client's series of the dialer counters, all present from the start.
+#[derive(Debug)]
+pub(super) struct Dials {
+    attempted: IntCounter,
+    established: IntCounter,
+    closed: IntCounter,
+    failed: [(DialFailure, IntCounter); 4],
+}
+
+impl Dials {
+    pub(super) fn new(metrics: &DialMetrics, name: &str) -> Self {
+        Dials {
+            attempted: metrics.attempted.with_label_values(&[name]),
+            established: metrics.established.with_label_values(&[name]),
+            closed: metrics.closed.with_label_values(&[name]),
+            failed: DialFailure::ALL.map(|reason| (reason, metrics.failed.with_label_values(&[name, reason.as_str()]))),
+        }
+    }
+
+    fn failed(&self, reason: DialFailure) -> &IntCounter {
+        let found = self.failed.iter().find(|(known, _)| *known == reason);
+        // `ALL` names every reason; the last is the catch-all.
+        &found.unwrap_or(&self.failed[3]).1
+    }
+}
+
+/// A TCP stream that increments `closed` when it is dropped.
+struct Counted {
+    stream: TcpStream,
+    closed: IntCounter,
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.closed.inc();
+    }
+}
+
+impl AsyncRead for Counted {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(cx, buf)
+    }
+}
+
+impl AsyncWrite for Counted {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, buf)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

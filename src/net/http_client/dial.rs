@@ -1,0 +1,259 @@
+//! Opens a TCP connection to a host, trying its addresses with staggered starts (happy eyeballs).
+
+use std::{collections::HashMap, io, net::SocketAddr, time::Duration};
+
+use futures_util::{
+    FutureExt, StreamExt,
+    future::{BoxFuture, Shared},
+    stream::FuturesUnordered,
+};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::{
+    net::{TcpSocket, TcpStream, lookup_host},
+    time::{Instant, timeout_at},
+};
+
+use super::{error::io_text, target::join_host_port};
+use crate::base::clock::Clock;
+
+/// Time limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
+/// at once.
+pub(super) const CONNECT_MAX: Duration = Duration::from_secs(5);
+/// How long after its start a lookup's result may be used.
+const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
+/// Delay before the next address is tried in parallel.
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(300);
+/// Addresses of one name that are tried.
+const ADDRESSES_MAX: usize = 8;
+/// Interval of TCP keepalive probes.
+const KEEPALIVE: Duration = Duration::from_secs(15);
+
+/// Label `reason` of `net_conntrack_dialer_conn_failed_total`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DialFailure {
+    Resolution,
+    Refused,
+    Timeout,
+    Unknown,
+}
+
+impl DialFailure {
+    pub(super) const ALL: [DialFailure; 4] =
+        [DialFailure::Resolution, DialFailure::Refused, DialFailure::Timeout, DialFailure::Unknown];
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            DialFailure::Resolution => "resolution",
+            DialFailure::Refused => "refused",
+            DialFailure::Timeout => "timeout",
+            DialFailure::Unknown => "unknown",
+        }
+    }
+
+    fn of(error: &io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::ConnectionRefused => DialFailure::Refused,
+            io::ErrorKind::TimedOut => DialFailure::Timeout,
+            _ => DialFailure::Unknown,
+        }
+    }
+}
+
+/// Resolves hosts and connects to them.
+#[derive(Debug)]
+pub(crate) struct Dialer {
+    clock: Clock,
+    /// Lookups that are running or outlasted their connection attempt, by host and port.
+    lookups: Mutex<HashMap<(String, u16), Lookup>>,
+}
+
+#[derive(Clone, Debug)]
+struct Lookup {
+    began: Instant,
+    answer: Shared<BoxFuture<'static, Result<Vec<SocketAddr>, String>>>,
+}
+
+impl Dialer {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Dialer { clock, lookups: Mutex::default() }
+    }
+
+    /// The deadline of a connection attempt that starts now.
+    pub(crate) fn limit(&self) -> Instant {
+        self.clock.monotonic() + CONNECT_MAX
+    }
+
+    /// Connects to `host:port`, or gives up at `limit`.
+    pub(crate) async fn dial(&self, host: &str, port: u16, limit: Instant) -> Result<TcpStream, (DialFailure, String)> {
+        let unresolved = |text| (DialFailure::Resolution, text);
+        let to = join_host_port(host, port);
+        let found = timeout_at(limit, self.look_up(host, port, resolve(host.to_owned(), port))).await;
+        let found = found.unwrap_or_else(|_| Err(not_connected(&to, "no answer from the name server")));
+        let addresses = found.map_err(unresolved)?;
+        let (address, error) = match race(&addresses, limit).await {
+            Ok(stream) => return Ok(stream),
+            Err(failed) => failed,
+        };
+        let text = match error.kind() {
+            io::ErrorKind::TimedOut => not_connected(&to, &format!("no answer from {}", address.ip())),
+            _ => format!("dial tcp {address}: connect: {}", io_text(&error)),
+        };
+        Err((DialFailure::of(&error), text))
+    }
+
+    /// Joins an earlier lookup of the host, or else runs `resolving`. If the first name server is down, the system asks
+    /// the second after 5 s. That is too late for this attempt, but the next one can use the result.
+    async fn look_up(
+        &self,
+        host: &str,
+        port: u16,
+        resolving: impl Future<Output = Result<Vec<SocketAddr>, String>> + Send + 'static,
+    ) -> Result<Vec<SocketAddr>, String> {
+        let key = (host.to_owned(), port);
+        let now = self.clock.monotonic();
+        let answer = {
+            let mut lookups = self.lookups();
+            lookups.retain(|_, look_up| now.saturating_duration_since(look_up.began) < LOOKUP_AGE_MAX);
+            let new = || Lookup { began: now, answer: resolving.boxed().shared() };
+            lookups.entry(key.clone()).or_insert_with(new).answer.clone()
+        };
+        let answer = answer.await;
+        self.lookups().remove(&key);
+        answer
+    }
+
+    fn lookups(&self) -> MutexGuard<'_, HashMap<(String, u16), Lookup>> {
+        self.lookups.lock()
+    }
+}
+
+/// The message for a connect timeout.
+pub(crate) fn not_connected(to: &str, why: &str) -> String {
+    format!("not connected to {to} within {} s: {why}", CONNECT_MAX.as_secs())
+}
+
+async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
+    let addresses: Vec<SocketAddr> = match lookup_host((host.as_str(), port)).await {
+        Ok(found) => interleave_families(found.collect()),
+        Err(error) => return Err(format!("dial tcp: lookup {host}: {}", lookup_text(&error))),
+    };
+    if addresses.is_empty() { Err(format!("dial tcp: lookup {host}: no such host")) } else { Ok(addresses) }
+}
+
+/// Alternates IPv6 and IPv4 addresses, since one family may be unreachable.
+fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let is_first_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
+    let (first, other): (Vec<_>, Vec<_>) = found.into_iter().partition(|address| address.is_ipv6() == is_first_v6);
+    let (mut first, mut other) = (first.into_iter(), other.into_iter());
+    let pairs = std::iter::from_fn(|| {
+        let pair = [first.next(), other.next()];
+        pair.iter().any(Option::is_some).then_some(pair)
+    });
+    pairs.flatten().flatten().take(ADDRESSES_MAX).collect()
+}
+
+/// The first address that answers; else the first error.
+async fn race(addresses: &[SocketAddr], limit: Instant) -> Result<TcpStream, (SocketAddr, io::Error)> {
+    let connect = |address| connect(address, limit);
+    let mut waiting = addresses.iter().copied();
+    let mut running = FuturesUnordered::new();
+    let mut first_error = None;
+    running.extend(waiting.next().map(connect));
+    loop {
+        let more = waiting.len() > 0;
+        tokio::select! {
+            biased;
+            done = running.next() => match done {
+                Some(Ok(stream)) => return Ok(stream),
+                Some(Err(failed)) => {
+                    first_error.get_or_insert(failed);
+                    running.extend(waiting.next().map(connect));
+                }
+                None => break,
+            },
+            () = tokio::time::sleep(NEXT_ADDRESS_AFTER), if more => running.extend(waiting.next().map(connect)),
+        }
+    }
+    let unspecified = SocketAddr::from(([0, 0, 0, 0], 0));
+    Err(first_error.unwrap_or_else(|| (unspecified, io::ErrorKind::AddrNotAvailable.into())))
+}
+
+async fn connect(address: SocketAddr, limit: Instant) -> Result<TcpStream, (SocketAddr, io::Error)> {
+    let attempt = async {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        socket.connect(address).await
+    };
+    let timed = timeout_at(limit, attempt).await;
+    let stream = timed.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| (address, error))?;
+    // The connection also works without these options.
+    let _ = stream.set_nodelay(true);
+    let keepalive = socket2::TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
+    let _ = socket2::SockRef::from(&stream).set_tcp_keepalive(&keepalive);
+    Ok(stream)
+}
+
+fn lookup_text(error: &io::Error) -> String {
+    if crate::base::host_port::is_no_such_host(error) { "no such host".to_owned() } else { io_text(error) }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use tokio::{
+        net::TcpListener,
+        time::{sleep, timeout},
+    };
+
+    use super::*;
+
+    fn dialer() -> Dialer {
+        Dialer::new(Clock::system())
+    }
+
+    async fn closed_port() -> SocketAddr {
+        TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_refused_address_is_followed_by_the_next() {
+        let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = [closed_port().await, open.local_addr().unwrap()];
+        let stream = race(&addresses, dialer().limit()).await.unwrap();
+        assert_eq!(stream.peer_addr().unwrap(), open.local_addr().unwrap());
+    }
+
+    #[test]
+    fn each_version_of_ip_is_tried_however_many_addresses_the_other_has() {
+        let v6 = |n: u16| SocketAddr::from(([0x2001, 0xdb8, 0, 0, 0, 0, 0, n], 25));
+        let v4 = |n: u8| SocketAddr::from(([192, 0, 2, n], 25));
+        let many: Vec<_> = (1..=9).map(v6).chain([v4(1), v4(2)]).collect();
+        assert_eq!(interleave_families(many), [v6(1), v4(1), v6(2), v4(2), v6(3), v6(4), v6(5), v6(6)]);
+        assert_eq!(interleave_families(vec![v4(1), v4(2)]), [v4(1), v4(2)]);
+        assert_eq!(interleave_families(Vec::new()), []);
+    }
+
+    #[tokio::test]
+    async fn refusal_names_the_address() {
+        let (dialer, closed) = (dialer(), closed_port().await);
+        let (reason, text) = dialer.dial("127.0.0.1", closed.port(), dialer.limit()).await.unwrap_err();
+        assert_eq!(reason, DialFailure::Refused);
+        assert_eq!(text, format!("dial tcp {closed}: connect: connection refused"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_name_that_was_found_too_late_is_known_to_the_next_attempt() {
+        let (dialer, found) = (dialer(), Ok(vec![SocketAddr::from(([192, 0, 2, 1], 80))]));
+        let answer = found.clone();
+        let slow = async {
+            sleep(Duration::from_secs(6)).await;
+            answer
+        };
+        timeout(CONNECT_MAX, dialer.look_up("a", 80, slow)).await.unwrap_err();
+        assert_eq!(timeout(CONNECT_MAX, dialer.look_up("a", 80, pending())).await.unwrap(), found);
+        // A result is used once, and an abandoned lookup expires.
+        timeout(CONNECT_MAX, dialer.look_up("a", 80, pending())).await.unwrap_err();
+        sleep(LOOKUP_AGE_MAX).await;
+        assert_eq!(dialer.look_up("a", 80, async { Err("new".to_owned()) }).await, Err("new".to_owned()));
+    }
+}

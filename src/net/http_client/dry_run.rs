@@ -1,0 +1,81 @@
+//! Dry runs: the client describes a request instead of sending it.
+//!
+//! The description is returned as an error, so that the integration redacts its secrets as in any other error. Of the
+//! client's own credentials only the header names are shown.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use http::{HeaderName, HeaderValue};
+
+use super::{Request, auth::is_sensitive};
+
+const HIDDEN: &str = "<secret>";
+/// Longer bodies are truncated.
+const BODY_BYTES_MAX: usize = 64 << 10;
+
+/// Puts clients into dry-run mode. Clones share their state.
+#[derive(Clone, Debug, Default)]
+pub struct DryRun(Arc<AtomicBool>);
+
+impl DryRun {
+    /// Whether anything would have been sent.
+    #[must_use]
+    pub fn happened(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Records that a request would have been sent.
+    pub fn note(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// The request as it would go out. `added` are headers whose values come from the client's own settings.
+pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
+    let mut text = format!("{} {}\n", request.method, request.url);
+    for (name, value) in &request.headers {
+        let hidden = is_sensitive(name) || value.is_sensitive();
+        let value = if hidden { HIDDEN } else { HeaderValue::to_str(value).unwrap_or(HIDDEN) };
+        text += &format!("{name}: {value}\n");
+    }
+    for name in added {
+        text += &format!("{name}: {HIDDEN}\n");
+    }
+    let body = request.body.get(..request.body.len().min(BODY_BYTES_MAX)).unwrap_or_default();
+    if !body.is_empty() {
+        text += &format!("\n{}", String::from_utf8_lossy(body));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::{
+        http_client::{Client, ClientOptions, ErrorKind, tests::support},
+        settings::{BasicAuth, HeaderValueSource, HttpConfig, Secret, SecretSource},
+    };
+
+    #[tokio::test]
+    async fn nothing_is_sent_and_no_credential_shown() {
+        let dry_run = DryRun::default();
+        let options = ClientOptions { dry_run: Some(dry_run.clone()), ..support::options() };
+        let password = Some(SecretSource::Inline(Secret("hush".into())));
+        let config = HttpConfig {
+            basic_auth: Some(BasicAuth { username: "u".into(), username_file: None, password }),
+            headers: vec![("X-Key".into(), vec![HeaderValueSource::Secret(Secret("hush".into()))])],
+            ..support::plain()
+        };
+        let client = Client::new(&config, "test", &options).unwrap();
+        assert!(!dry_run.happened());
+        let error = client.send(support::post("http://127.0.0.1:1/x".to_owned())).await.unwrap_err();
+        assert_eq!((error.kind, error.sent, dry_run.happened()), (ErrorKind::DryRun, false, true));
+        assert_eq!(
+            error.message,
+            "POST http://127.0.0.1:1/x\ncontent-type: application/json\nauthorization: <secret>\nx-key: <secret>\n\n{\"a\":1}"
+        );
+    }
+}

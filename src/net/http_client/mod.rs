@@ -1,0 +1,141 @@
+//! The HTTP client of all integrations, built from one `http_config` block.
+//!
+//! A [`Client`] authenticates, follows redirects, uses proxies, reuses connections and handles TLS as Alertmanager does
+//! (docs/alertmanager/http-client.md). A request ends with a [`Response`] of any status, or with an [`HttpError`],
+//! which says whether the server may have received it. Error texts never contain a URL or a secret.
+//!
+//! This module knows nothing of alerts or notifications.
+//!
+//! [`Client::send`] follows the redirects. For each hop `auth` adds headers, `proxy` selects the proxy, `tls` provides
+//! the current certificates, and `pool` provides an open connection or `connect` opens one.
+
+mod auth;
+mod channel;
+mod client;
+mod connect;
+mod dial;
+mod dry_run;
+mod error;
+mod jwt;
+mod lenient_heads;
+mod oauth2;
+mod pool;
+mod proxy;
+mod secret;
+mod socks;
+mod target;
+mod tls;
+
+#[cfg(test)]
+pub(crate) mod tests;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Method, header::CONTENT_TYPE};
+use prometheus::{IntCounterVec, Opts};
+
+pub use channel::Channel;
+pub use client::Client;
+pub(crate) use dial::{Dialer, not_connected};
+pub use dry_run::DryRun;
+pub use error::{ErrorKind, HttpConfigError, HttpError};
+pub(crate) use oauth2::TokenSource;
+pub use proxy::ProxyEnvironment;
+pub use secret::{SecretError, read_secret, read_secret_now, read_text_file};
+pub use tls::client_config;
+
+use crate::base::{clock::Clock, random::Random};
+
+/// What all clients of a process share.
+#[derive(Clone, Debug)]
+pub struct ClientOptions {
+    /// The default `User-Agent`, e.g. `Alertmanager/0.33.1`.
+    pub user_agent: String,
+    pub clock: Clock,
+    pub random: Random,
+    pub dials: DialMetrics,
+    /// For `proxy_from_environment`.
+    pub proxy_environment: ProxyEnvironment,
+    /// If set, clients describe each request instead of sending it.
+    pub dry_run: Option<DryRun>,
+}
+
+/// One request. Redirects may turn it into several.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub method: Method,
+    /// An absolute `http` or `https` URL. Only characters that are invalid in a request line are escaped.
+    pub url: String,
+    /// `User-Agent` and `Authorization` given here win over the client's own.
+    pub headers: HeaderMap,
+    pub body: Bytes,
+    /// Covers redirects and the response body.
+    pub timeout: Option<Duration>,
+    /// Whether to read the body of a 2xx response. Other bodies are always read, for the error text.
+    pub body_wanted: bool,
+}
+
+impl Request {
+    /// A `POST` of JSON. The body of a successful response is ignored.
+    #[must_use]
+    pub fn post_json(url: String, body: impl Into<Bytes>) -> Self {
+        let mut headers = HeaderMap::with_capacity(4);
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        Request { method: Method::POST, url, headers, body: body.into(), timeout: None, body_wanted: false }
+    }
+
+    /// A `GET` whose response body is read.
+    #[must_use]
+    pub fn get(url: String) -> Self {
+        Request {
+            method: Method::GET,
+            url,
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+            timeout: None,
+            body_wanted: true,
+        }
+    }
+}
+
+/// The final response, after redirects.
+#[derive(Clone, Debug)]
+pub struct Response {
+    pub status: u16,
+    pub headers: HeaderMap,
+    /// At most 64 KiB, or the limit given to [`Client::fetch`]; empty if the body was not wanted.
+    pub body: Bytes,
+    /// `false`: the body was longer, broke off, or was not waited for.
+    pub body_complete: bool,
+    /// The sensitive header values of the request, for redacting a response that repeats them.
+    pub sent_secrets: Vec<HeaderValue>,
+    /// The host that responded, if a redirect dropped the request body and led to another server or a login page. The
+    /// message then counts as not delivered.
+    pub lost_at: Option<String>,
+}
+
+/// `net_conntrack_dialer_conn_*_total`: label `dialer_name`, and `reason` on `failed`.
+#[derive(Clone, Debug)]
+pub struct DialMetrics {
+    pub attempted: IntCounterVec,
+    pub established: IntCounterVec,
+    pub closed: IntCounterVec,
+    pub failed: IntCounterVec,
+}
+
+impl DialMetrics {
+    /// Unregistered counters, for tools and tests.
+    ///
+    /// # Errors
+    /// None in practice: the names are constant and valid.
+    pub fn unregistered() -> Result<Self, prometheus::Error> {
+        let vec = |name: &str, labels: &[&str]| IntCounterVec::new(Opts::new(name, "Outgoing connections."), labels);
+        Ok(DialMetrics {
+            attempted: vec("attempted", &["dialer_name"])?,
+            established: vec("established", &["dialer_name"])?,
+            closed: vec("closed", &["dialer_name"])?,
+            failed: vec("failed", &["dialer_name", "reason"])?,
+        })
+    }
+}

@@ -1,0 +1,105 @@
+//! HTTP/2 servers that turn requests away.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
+
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    net::TcpListener,
+};
+use tokio_rustls::TlsAcceptor;
+
+use super::support::{Authority, client, plain, post, server_config};
+use crate::net::{
+    http_client::{HttpError, client::RESENDS_MAX},
+    settings::HttpConfig,
+};
+
+const HEADERS: u8 = 1;
+const RST_STREAM: u8 = 3;
+const SETTINGS: u8 = 4;
+const GOAWAY: u8 = 7;
+
+#[derive(Clone, Copy, Debug)]
+enum Reply {
+    Ok,
+    /// GOAWAY that names an earlier stream as the last.
+    Retire,
+    Refuse,
+    /// GOAWAY that names this stream as the last, and then no response.
+    AcceptAndClose,
+    InternalError,
+}
+
+fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    [&[0, 0, u8::try_from(payload.len()).unwrap(), kind, flags][..], &stream.to_be_bytes(), payload].concat()
+}
+
+async fn serve(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    mut next: impl FnMut() -> Reply,
+) -> std::io::Result<()> {
+    stream.read_exact(&mut [0; 24]).await?;
+    stream.write_all(&frame(SETTINGS, 0, 0, &[])).await?;
+    loop {
+        let (head, _flags, id) = (stream.read_u32().await?, stream.read_u8().await?, stream.read_u32().await?);
+        stream.read_exact(&mut vec![0; (head >> 8) as usize]).await?;
+        if head.to_be_bytes()[3] != HEADERS {
+            continue;
+        }
+        let reply = next();
+        let go_away = |last: u32| frame(GOAWAY, 0, 0, &[last.to_be_bytes(), [0; 4]].concat());
+        let bytes = match reply {
+            // END_STREAM and END_HEADERS; `:status: 200` is entry 8 of the static table.
+            Reply::Ok => frame(HEADERS, 5, id, &[0x88]),
+            Reply::Retire => go_away(id.saturating_sub(2)),
+            Reply::Refuse => frame(RST_STREAM, 0, id, &[0, 0, 0, 7]),
+            Reply::AcceptAndClose => go_away(id),
+            Reply::InternalError => frame(RST_STREAM, 0, id, &[0, 0, 0, 2]),
+        };
+        stream.write_all(&bytes).await?;
+        if matches!(reply, Reply::AcceptAndClose) {
+            stream.shutdown().await?;
+        }
+    }
+}
+
+/// Posts once to a server that gives these replies, the last one for ever. Also returns how many requests it saw.
+async fn outcome(replies: &'static [Reply]) -> (Result<u16, HttpError>, usize) {
+    let (authority, seen) = (Authority::new(), Arc::new(AtomicUsize::new(0)));
+    let acceptor = TlsAcceptor::from(server_config(&authority.identity("127.0.0.1"), None));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (url, count) = (format!("https://{}/", listener.local_addr().unwrap()), Arc::clone(&seen));
+    tokio::spawn(async move {
+        loop {
+            let stream = acceptor.accept(listener.accept().await.unwrap().0).await.unwrap();
+            let count = Arc::clone(&count);
+            tokio::spawn(serve(stream, move || replies[count.fetch_add(1, Ordering::SeqCst).min(replies.len() - 1)]));
+        }
+    });
+    let response = client(&HttpConfig { tls: authority.tls(), ..plain() }).send(post(url)).await;
+    (response.map(|response| response.status), seen.load(Ordering::SeqCst))
+}
+
+#[tokio::test]
+async fn a_request_that_the_server_has_not_processed_is_sent_again() {
+    assert_eq!(outcome(&[Reply::Retire, Reply::Refuse, Reply::Retire, Reply::Ok]).await, (Ok(200), 4));
+}
+
+#[tokio::test]
+async fn a_server_that_always_refuses_has_got_nothing() {
+    let (result, seen) = outcome(&[Reply::Refuse]).await;
+    let error = result.unwrap_err();
+    assert_eq!((&*error.message, error.sent), ("Post \"<redacted>\": http2: REFUSED_STREAM", false));
+    assert_eq!(seen, 1 + RESENDS_MAX);
+}
+
+#[tokio::test]
+async fn a_request_that_the_server_may_have_processed_is_not_sent_again() {
+    for replies in [&[Reply::AcceptAndClose, Reply::Ok], &[Reply::InternalError, Reply::Ok]] {
+        let (result, seen) = outcome(replies).await;
+        assert_eq!((result.unwrap_err().sent, seen), (true, 1), "{replies:?}");
+    }
+}

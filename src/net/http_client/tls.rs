@@ -1,0 +1,243 @@
+//! Builds a TLS client from `tls_config`, and rebuilds it when a certificate file changes
+//! (docs/alertmanager/http-client.md).
+//!
+//! A given CA replaces the system's. Without one, and without any other setting, all clients share one
+//! configuration, so that the system's roots are loaded once, and only when something speaks TLS.
+
+use std::{
+    fmt,
+    sync::{Arc, OnceLock},
+};
+
+use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
+
+use super::{
+    error::{ErrorKind, Failure, HttpConfigError},
+    secret::{read_key, read_pem},
+};
+use crate::net::{
+    settings::{SecretSource, TextSource, TlsConfig},
+    tls::{self, Identity, Roots, ServerName, Trust, Versions},
+};
+
+/// A configuration and its generation. Connections of other generations are not reused.
+#[derive(Clone, Debug)]
+pub(super) struct CurrentTls {
+    pub config: Arc<tls::Client>,
+    pub generation: u64,
+}
+
+/// The TLS side of one client.
+pub(super) struct TlsSetup {
+    settings: TlsConfig,
+    http2: bool,
+    server_name: Option<ServerName>,
+    /// The latest configuration, with the digest of the files it was built from.
+    built: Mutex<Option<([u8; 32], CurrentTls)>>,
+}
+
+impl fmt::Debug for TlsSetup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TlsSetup").field("server_name", &self.server_name).finish_non_exhaustive()
+    }
+}
+
+impl TlsSetup {
+    /// Reads and checks what is configured.
+    pub(super) fn new(settings: &TlsConfig, http2: bool) -> Result<Arc<Self>, HttpConfigError> {
+        let server_name = match settings.server_name.as_str() {
+            "" => None,
+            name => Some(ServerName::new(name).ok_or_else(|| tls_error(format!("invalid server_name {name:?}")))?),
+        };
+        let setup = TlsSetup { settings: settings.clone(), http2, server_name, built: Mutex::new(None) };
+        if !setup.is_default() {
+            setup.refresh()?;
+        }
+        Ok(Arc::new(setup))
+    }
+
+    /// The name to ask for and to verify: `server_name`, else the host.
+    pub(super) fn name_for(&self, host: &str) -> Result<ServerName, Failure> {
+        let fail = || Failure::new(ErrorKind::Tls, "tls: the host is no valid server name");
+        self.server_name.clone().or_else(|| ServerName::new(host)).ok_or_else(fail)
+    }
+
+    /// The configuration as the files are now.
+    pub(super) async fn current(self: &Arc<Self>) -> Result<CurrentTls, Failure> {
+        if let Some(ready) = self.ready_without_reading() {
+            return Ok(ready);
+        }
+        let setup = Arc::clone(self);
+        let refreshed = tokio::task::spawn_blocking(move || setup.refresh()).await;
+        match refreshed {
+            Ok(result) => result.map_err(|error| Failure::new(ErrorKind::Secret, error.to_string())),
+            Err(_) => Err(Failure::new(ErrorKind::Secret, "interrupted while certificates were read")),
+        }
+    }
+
+    fn ready_without_reading(&self) -> Option<CurrentTls> {
+        if self.is_default() {
+            return shared(self.http2).get().cloned();
+        }
+        if self.has_files() {
+            return None;
+        }
+        self.lock().as_ref().map(|(_, now)| now.clone())
+    }
+
+    /// Reads the files; builds only if something changed. Blocks.
+    fn refresh(&self) -> Result<CurrentTls, HttpConfigError> {
+        if self.is_default() {
+            if let Some(now) = shared(self.http2).get() {
+                return Ok(now.clone());
+            }
+            let config = Material::default().configure(&self.settings, alpn(self.http2))?;
+            return Ok(shared(self.http2).get_or_init(|| CurrentTls { config, generation: 0 }).clone());
+        }
+        let material = Material::read(&self.settings)?;
+        let digest = material.digest();
+        let previous = match self.lock().as_ref() {
+            Some((known, now)) if *known == digest => return Ok(now.clone()),
+            other => other.map_or(0, |(_, now)| now.generation),
+        };
+        let config = material.configure(&self.settings, alpn(self.http2))?;
+        let now = CurrentTls { config, generation: previous + 1 };
+        *self.lock() = Some((digest, now.clone()));
+        Ok(now)
+    }
+
+    fn lock(&self) -> parking_lot::MutexGuard<'_, Option<([u8; 32], CurrentTls)>> {
+        self.built.lock()
+    }
+
+    fn is_default(&self) -> bool {
+        self.settings == TlsConfig { server_name: self.settings.server_name.clone(), ..TlsConfig::default() }
+    }
+
+    fn has_files(&self) -> bool {
+        matches!(self.settings.ca, Some(TextSource::File(_)))
+            || matches!(self.settings.cert, Some(TextSource::File(_)))
+            || matches!(self.settings.key, Some(SecretSource::File(_)))
+    }
+}
+
+/// A TLS client from a `tls_config` block as its files are now, for protocols other than HTTP.
+/// The caller applies `server_name`. Reads files: call it where blocking is allowed.
+///
+/// # Errors
+/// Certificates, keys or versions that cannot be used.
+pub fn client_config(settings: &TlsConfig) -> Result<Arc<tls::Client>, HttpConfigError> {
+    Material::read(settings)?.configure(settings, tls::alpn::NONE)
+}
+
+fn shared(http2: bool) -> &'static OnceLock<CurrentTls> {
+    static WITH_HTTP2: OnceLock<CurrentTls> = OnceLock::new();
+    static WITHOUT: OnceLock<CurrentTls> = OnceLock::new();
+    if http2 { &WITH_HTTP2 } else { &WITHOUT }
+}
+
+fn alpn(http2: bool) -> &'static [u8] {
+    if http2 { tls::alpn::HTTP2_AND_1 } else { tls::alpn::NONE }
+}
+
+fn tls_error(text: impl Into<String>) -> HttpConfigError {
+    HttpConfigError::Tls(text.into())
+}
+
+/// The contents of the files. Dropped right after use.
+#[derive(Default)]
+struct Material {
+    /// PEM text and a description for errors.
+    ca: Option<(String, String)>,
+    cert: Option<(String, String)>,
+    key: Option<(String, String)>,
+}
+
+impl Material {
+    fn read(settings: &TlsConfig) -> Result<Self, HttpConfigError> {
+        let named = |(text, from): (Result<String, super::SecretError>, String), what: &str| {
+            let text = text.map_err(|error| tls_error(format!("unable to read {what}: {error}")))?;
+            Ok((text, from))
+        };
+        Ok(Material {
+            ca: settings.ca.as_ref().map(|ca| named(read_pem(ca), "CA cert")).transpose()?,
+            cert: settings.cert.as_ref().map(|cert| named(read_pem(cert), "specified client cert")).transpose()?,
+            key: settings.key.as_ref().map(|key| named(read_key(key), "specified client key")).transpose()?,
+        })
+    }
+
+    fn digest(&self) -> [u8; 32] {
+        let mut hash = Sha256::new();
+        for (text, _) in [&self.ca, &self.cert, &self.key].into_iter().flatten() {
+            hash.update((text.len() as u64).to_be_bytes());
+            hash.update(text);
+        }
+        hash.finalize().into()
+    }
+
+    fn trust(&self, settings: &TlsConfig) -> Result<Trust, HttpConfigError> {
+        let read = |(pem, from): &(String, String)| {
+            Roots::from_pem(pem.as_bytes()).ok_or_else(|| tls_error(format!("unable to use specified CA cert {from}")))
+        };
+        let roots = self.ca.as_ref().map(read).transpose()?;
+        Ok(if settings.insecure_skip_verify {
+            Trust::Anyone
+        } else {
+            Trust::Roots(roots.unwrap_or_else(Roots::system))
+        })
+    }
+
+    fn identity(&self) -> Result<Option<Identity>, HttpConfigError> {
+        let (Some((cert, cert_from)), Some((key, key_from))) = (&self.cert, &self.key) else { return Ok(None) };
+        Identity::from_pem(cert.as_bytes(), key.as_bytes()).map(Some).map_err(|why| {
+            tls_error(format!("unable to use specified client cert ({cert_from}) & key ({key_from}): tls: {why}"))
+        })
+    }
+
+    fn configure(&self, settings: &TlsConfig, alpn: &'static [u8]) -> Result<Arc<tls::Client>, HttpConfigError> {
+        let (trust, versions) = (self.trust(settings)?, versions(settings)?);
+        Ok(Arc::new(tls::Client { trust, identity: self.identity()?, versions, alpn }))
+    }
+}
+
+fn versions(settings: &TlsConfig) -> Result<Versions, HttpConfigError> {
+    Versions::new(settings.min_version, settings.max_version).map_err(|why| match settings.min_version {
+        Some(_) => tls_error(
+            "tls_config.max_version must be greater than or equal to tls_config.min_version if both are specified",
+        ),
+        None => tls_error(format!("tls_config.{why}")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::settings::TlsVersion;
+
+    #[test]
+    fn bounds_that_leave_no_version_are_refused() {
+        let error = |min_version, max| {
+            let settings = TlsConfig { min_version, max_version: Some(max), ..TlsConfig::default() };
+            versions(&settings).unwrap_err().to_string()
+        };
+        assert!(error(Some(TlsVersion::Tls13), TlsVersion::Tls12).contains("greater than"));
+        assert!(error(None, TlsVersion::Tls11).contains("set min_version too"));
+    }
+
+    #[test]
+    fn a_bad_inline_ca_is_refused_with_the_message_of_alertmanager() {
+        let settings = TlsConfig { ca: Some(TextSource::Inline("no pem".to_owned())), ..TlsConfig::default() };
+        let error = TlsSetup::new(&settings, true).unwrap_err();
+        assert_eq!(error.to_string(), "unable to use specified CA cert inline");
+    }
+
+    #[test]
+    fn a_missing_ca_file_is_refused_at_build() {
+        let settings = TlsConfig { ca: Some(TextSource::File("/no/ca".into())), ..TlsConfig::default() };
+        assert_eq!(
+            TlsSetup::new(&settings, true).unwrap_err().to_string(),
+            "unable to read CA cert: unable to read file /no/ca: open /no/ca: no such file or directory"
+        );
+    }
+}

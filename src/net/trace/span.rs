@@ -1,0 +1,246 @@
+//! Spans, and the current span of a task.
+//!
+//! [`Span::enter`] makes a span current for a future, and [`child`] opens a span under the current one. With tracing
+//! off, spans are empty and allocate nothing.
+
+use std::{borrow::Cow, sync::Arc};
+
+use futures_util::future::Either;
+use http::{HeaderMap, StatusCode};
+use parking_lot::Mutex;
+use tokio::{task::futures::TaskLocalFuture, time::Instant};
+
+use super::{
+    Inner,
+    context::Context,
+    wire::{self, KeyValue, Kind, Value},
+};
+use crate::base::clock::Time;
+
+/// Texts of errors and attributes are cut to this.
+const TEXT_BYTES_MAX: usize = 4096;
+/// Span flags: whether the parent's location is known, and whether it is another process.
+const KNOWS_REMOTE: u32 = 1 << 8;
+const IS_REMOTE: u32 = 1 << 9;
+/// OTLP's status code for errors.
+const ERROR: i32 = 2;
+
+tokio::task_local! {
+    static CURRENT: Span;
+}
+
+/// A timed unit of work. It ends when its last clone is dropped.
+#[derive(Clone, Default)]
+pub struct Span(State);
+
+#[derive(Clone, Default)]
+enum State {
+    /// Nothing is traced.
+    #[default]
+    None,
+    /// Not recorded, but the context is still propagated.
+    Unsampled(Context),
+    Recording(Arc<Recording>),
+}
+
+struct Recording {
+    tracer: Arc<Inner>,
+    context: Context,
+    parent: Option<Parent>,
+    name: Cow<'static, str>,
+    kind: Kind,
+    start: Time,
+    began: Instant,
+    details: Mutex<Details>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Parent {
+    pub span: [u8; 8],
+    pub remote: bool,
+}
+
+#[derive(Default)]
+struct Details {
+    attributes: Vec<KeyValue>,
+    events: Vec<wire::Event>,
+    failure: Option<String>,
+}
+
+/// The current span; an empty one if there is none.
+#[must_use]
+pub fn current() -> Span {
+    CURRENT.try_with(Clone::clone).unwrap_or_default()
+}
+
+/// Opens a child of the current span.
+#[must_use]
+pub fn child(name: &'static str) -> Span {
+    CURRENT.try_with(|span| span.child(name, Kind::Internal)).unwrap_or_default()
+}
+
+impl Span {
+    pub(super) fn unsampled(context: Context) -> Self {
+        Span(State::Unsampled(context))
+    }
+
+    pub(super) fn recording(
+        tracer: &Arc<Inner>,
+        context: Context,
+        parent: Option<Parent>,
+        name: impl Into<Cow<'static, str>>,
+        kind: Kind,
+        start: Time,
+    ) -> Self {
+        Span(State::Recording(Arc::new(Recording {
+            tracer: Arc::clone(tracer),
+            context,
+            parent,
+            name: name.into(),
+            kind,
+            start,
+            began: tracer.clock.monotonic(),
+            details: Mutex::default(),
+        })))
+    }
+
+    /// Nothing is traced here.
+    #[must_use]
+    pub fn is_none(&self) -> bool {
+        matches!(self.0, State::None)
+    }
+
+    #[must_use]
+    pub fn is_recording(&self) -> bool {
+        matches!(self.0, State::Recording(_))
+    }
+
+    /// `None` if tracing is off.
+    #[must_use]
+    pub fn context(&self) -> Option<&Context> {
+        match &self.0 {
+            State::None => None,
+            State::Unsampled(context) => Some(context),
+            State::Recording(recording) => Some(&recording.context),
+        }
+    }
+
+    /// Opens a child span.
+    #[must_use]
+    pub fn child(&self, name: impl Into<Cow<'static, str>>, kind: Kind) -> Span {
+        match &self.0 {
+            State::Recording(recording) => {
+                let tracer = &recording.tracer;
+                tracer.child_of(&recording.context, false, name, kind, tracer.clock.now())
+            }
+            // Unrecorded spans need no ids of their own.
+            other => Span(other.clone()),
+        }
+    }
+
+    /// Runs `work` within this span.
+    pub fn enter<F: Future>(&self, work: F) -> Either<F, TaskLocalFuture<Span, F>> {
+        match self.0 {
+            State::None => Either::Left(work),
+            _ => Either::Right(CURRENT.scope(self.clone(), work)),
+        }
+    }
+
+    /// Sets an attribute.
+    pub fn set<V: Into<Value>>(&self, key: &str, value: V) {
+        self.update(|_, details| details.attributes.push(attribute(key, value.into())));
+    }
+
+    /// Adds an event.
+    pub fn event(&self, name: &str) {
+        self.update(|recording, details| {
+            let time_unix_nano = recording.now();
+            details.events.push(wire::Event { time_unix_nano, name: name.to_owned(), attributes: Vec::new() });
+        });
+    }
+
+    /// Sets the error status, replacing an earlier one, and adds an exception event.
+    pub fn fail(&self, why: &str) {
+        self.update(|recording, details| {
+            let attributes = vec![attribute("exception.message", why.into())];
+            let time_unix_nano = recording.now();
+            details.events.push(wire::Event { time_unix_nano, name: "exception".to_owned(), attributes });
+            details.failure = Some(cut(why.to_owned()));
+        });
+    }
+
+    /// Sets the error status without an event, for failures that child spans have recorded.
+    pub fn set_error(&self, why: &str) {
+        self.update(|_, details| details.failure = Some(why.to_owned()));
+    }
+
+    /// Records an HTTP status. 5xx is an error; in a client span 4xx is too.
+    pub fn answered(&self, status: StatusCode) {
+        self.update(|recording, details| {
+            details.attributes.push(attribute("http.response.status_code", status.as_u16().into()));
+            let first_error = if recording.kind == Kind::Server { 500 } else { 400 };
+            if status.as_u16() >= first_error {
+                details.failure.get_or_insert_default();
+            }
+        });
+    }
+
+    /// Adds this span's context to the headers of an outgoing request.
+    pub fn inject(&self, headers: &mut HeaderMap) {
+        if let Some(context) = self.context() {
+            context.inject(headers);
+        }
+    }
+
+    fn update(&self, update: impl FnOnce(&Recording, &mut Details)) {
+        if let State::Recording(recording) = &self.0 {
+            update(recording, &mut recording.details.lock());
+        }
+    }
+}
+
+fn attribute(key: &str, value: Value) -> KeyValue {
+    let value = match value {
+        Value::Text(text) => Value::Text(cut(text)),
+        other => other,
+    };
+    KeyValue::new(key, value)
+}
+
+fn cut(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+    text
+}
+
+fn nanos(time: Time) -> u64 {
+    time.timestamp_nanos_opt().and_then(|nanos| u64::try_from(nanos).ok()).unwrap_or_default()
+}
+
+impl Recording {
+    /// Uses the monotonic clock, so that no span ends before it starts.
+    fn now(&self) -> u64 {
+        let took = self.tracer.clock.monotonic().saturating_duration_since(self.began);
+        nanos(self.start).saturating_add(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX))
+    }
+}
+
+impl Drop for Recording {
+    fn drop(&mut self) {
+        let details = std::mem::take(self.details.get_mut());
+        let is_remote = self.parent.is_some_and(|parent| parent.remote);
+        self.tracer.finish(wire::Span {
+            trace_id: self.context.trace.to_vec(),
+            span_id: self.context.span.to_vec(),
+            trace_state: self.context.state.as_deref().unwrap_or_default().to_owned(),
+            parent_span_id: self.parent.map(|parent| parent.span.to_vec()).unwrap_or_default(),
+            name: std::mem::take(&mut self.name).into_owned(),
+            kind: self.kind.into(),
+            start_time_unix_nano: nanos(self.start),
+            end_time_unix_nano: self.now(),
+            attributes: details.attributes,
+            events: details.events,
+            status: details.failure.map(|message| wire::Status { message, code: ERROR }),
+            flags: 1 | KNOWS_REMOTE | if is_remote { IS_REMOTE } else { 0 },
+        });
+    }
+}

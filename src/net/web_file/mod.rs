@@ -1,0 +1,128 @@
+//! The web configuration file (`--web.config.file`, docs/alertmanager/server.md): TLS, passwords, headers, rate.
+//!
+//! Changes take effect without a restart: the file's metadata is checked for each request and each new TLS connection,
+//! and the file is read again when they differ. While the file is unreadable or invalid, all requests are refused
+//! (500), because serving without the passwords it asks for would be unsafe. An empty file sets nothing.
+
+mod server_section;
+mod settings;
+mod tls;
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+
+pub(crate) use server_section::{ServerSection, ServerTls};
+pub(crate) use settings::{Settings, TlsSettings};
+pub(crate) use tls::Acceptor;
+
+use crate::net::settings::encoding;
+
+/// The web configuration file, or a file that it names, is unreadable or invalid.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum WebFileError {
+    #[error("{path}: {why}")]
+    Read { path: PathBuf, why: Arc<str> },
+    #[error("{path}: {why}")]
+    Yaml { path: PathBuf, why: Arc<str> },
+    #[error("{0}")]
+    Setting(Arc<str>),
+}
+
+impl WebFileError {
+    fn read(path: &Path, error: &io::Error) -> Self {
+        WebFileError::Read { path: path.to_owned(), why: error.to_string().into() }
+    }
+
+    fn setting(text: impl Into<Arc<str>>) -> Self {
+        WebFileError::Setting(text.into())
+    }
+}
+
+/// Metadata that changes whenever a file does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Stamp {
+    device: u64,
+    inode: u64,
+    size: u64,
+    modified: (i64, i64),
+    changed: (i64, i64),
+}
+
+impl Stamp {
+    fn of(path: &Path) -> Result<Self, WebFileError> {
+        use std::os::unix::fs::MetadataExt as _;
+        let data = fs::metadata(path).map_err(|error| WebFileError::read(path, &error))?;
+        Ok(Stamp {
+            device: data.dev(),
+            inode: data.ino(),
+            size: data.size(),
+            modified: (data.mtime(), data.mtime_nsec()),
+            changed: (data.ctime(), data.ctime_nsec()),
+        })
+    }
+}
+
+/// The file, with its settings as of the last read.
+#[derive(Debug)]
+pub(crate) struct WebFile {
+    path: PathBuf,
+    last: Mutex<Option<(Stamp, ReadResult)>>,
+}
+
+type ReadResult = Result<Arc<Settings>, WebFileError>;
+
+impl WebFile {
+    pub fn new(path: PathBuf) -> Self {
+        WebFile { path, last: Mutex::new(None) }
+    }
+
+    /// The current settings. An unchanged file costs one `stat`.
+    pub fn current(&self) -> ReadResult {
+        let stamp = Stamp::of(&self.path)?;
+        let mut last = self.last.lock();
+        match &*last {
+            Some((known, settings)) if *known == stamp => settings.clone(),
+            _ => {
+                let settings = self.read().map(Arc::new);
+                if let Err(error) = &settings {
+                    tracing::error!(err = %error, "Loading web configuration file failed");
+                }
+                *last = Some((stamp, settings.clone()));
+                settings
+            }
+        }
+    }
+
+    fn read(&self) -> Result<Settings, WebFileError> {
+        let bytes = fs::read(&self.path).map_err(|error| WebFileError::read(&self.path, &error))?;
+        let no_text = |at| WebFileError::setting(format!("{}: not UTF-8 at byte {at}", self.path.display()));
+        let text = encoding::text_of(bytes).map_err(no_text)?;
+        Settings::parse(&text, &self.path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_of_the_file_take_effect_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("web.yml");
+        fs::write(&path, "").unwrap();
+        let file = WebFile::new(path.clone());
+        let first = file.current().unwrap();
+        assert!(Arc::ptr_eq(&first, &file.current().unwrap()));
+        fs::write(&path, "http_server_config: {headers: {X-Frame-Options: deny}}").unwrap();
+        assert_eq!(file.current().unwrap().headers.len(), 1);
+        fs::write(&path, "nonsense: 1").unwrap();
+        assert!(file.current().is_err());
+        fs::remove_file(&path).unwrap();
+        assert!(matches!(file.current(), Err(WebFileError::Read { .. })));
+    }
+}

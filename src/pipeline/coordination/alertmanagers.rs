@@ -1,0 +1,189 @@
+//! Notifying beside Alertmanagers, which cannot be asked and know no claims (docs/mixed-cluster.md). This node waits
+//! for their positions, and reads their state before it sends.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use tokio::time::timeout;
+
+use super::{
+    membership::Membership,
+    message::{Asks, Request, Response},
+    records::Records,
+};
+use crate::{
+    cluster::{Program, ReadReason, View},
+    pipeline::notify::{
+        due,
+        peer::claims::{KeyId, Name, Roster},
+    },
+    state::{
+        nflog::{LogKey, Nflog, Writer},
+        outbox::Kind,
+    },
+};
+
+/// The time for a read in all, as for the question that runs beside it.
+const READ_LIMIT: Duration = Duration::from_secs(1);
+/// How long the reader waits for the Alertmanagers on behalf of a peer, and how long that peer waits for the reader.
+const READ_FOR_PEER_LIMIT: Duration = Duration::from_millis(500);
+const READER_LIMIT: Duration = Duration::from_millis(600);
+/// Beyond this, a group counts as theirs only while its last notification is.
+const THEIR_GROUPS_MAX: usize = 200_000;
+
+pub(super) struct Alertmanagers {
+    membership: Arc<Membership>,
+    nflog: Arc<Nflog>,
+    /// The keys that an Alertmanager has notified since their group opened.
+    their_groups: Mutex<BTreeSet<KeyId>>,
+}
+
+impl Alertmanagers {
+    pub fn new(membership: Arc<Membership>, nflog: Arc<Nflog>) -> Self {
+        Alertmanagers { membership, nflog, their_groups: Mutex::default() }
+    }
+
+    /// What to add to this node's delay among the Carillon nodes.
+    pub fn delay(&self, key: &LogKey, roster: &Roster) -> Duration {
+        self.view().map_or(Duration::ZERO, |view| delay(&view, roster, self.is_their_group(key)))
+    }
+
+    /// How much longer the delay is for a group of theirs than for another.
+    pub fn delay_to_go_last(&self, roster: &Roster) -> Duration {
+        self.view()
+            .map_or(Duration::ZERO, |view| delay(&view, roster, true).saturating_sub(delay(&view, roster, false)))
+    }
+
+    /// Whether there are live Alertmanagers, and the group is theirs.
+    pub fn go_first(&self, key: &LogKey) -> bool {
+        self.view().is_some_and(|view| view.live_alertmanagers().next().is_some()) && self.is_their_group(key)
+    }
+
+    /// For display: inserts the live Alertmanagers into the order of the Carillon nodes.
+    pub fn insert_into(&self, order: &mut Vec<Name>, key: &LogKey) {
+        let Some(view) = self.view() else { return };
+        let go_first = self.is_their_group(key);
+        for (index, member) in view.live_alertmanagers().enumerate() {
+            let by_name = order.iter().position(|name| **name > *member.name).unwrap_or(order.len());
+            order.insert(if go_first { index } else { by_name }, member.name.as_str().into());
+        }
+    }
+
+    /// Why to read before notifying these keys; `None` without a live Alertmanager.
+    pub fn read_reason<'a>(&self, mut keys: impl Iterator<Item = &'a LogKey>, roster: &Roster) -> Option<ReadReason> {
+        let is_behind = *self.view()?.live_alertmanagers().next()?.name < *roster.me;
+        let takes_over = is_behind || keys.any(|key| self.is_their_group(key));
+        Some(if takes_over { ReadReason::Takeover } else { ReadReason::Routine })
+    }
+
+    /// Merges what the Alertmanagers know about these questions. The first Carillon node reads for all, so that the
+    /// load on the Alertmanagers does not grow with their number. If it cannot, this node reads.
+    pub async fn read(&self, reason: ReadReason, asks: Asks, roster: &Roster, records: &Records) {
+        let read = async {
+            if let Some(reader) = roster.ready.first().filter(|reader| **reader != roster.me) {
+                let request = Request::ReadAlertmanagers(reason, asks);
+                if let Some(Response::Read { silences, log }) =
+                    self.membership.ask(reader, &request, READER_LIMIT).await
+                {
+                    silences.iter().for_each(|silence| _ = records.apply(Kind::Silence, &silence.0));
+                    log.iter().for_each(|entry| _ = records.apply(Kind::Log, &entry.0));
+                    return;
+                }
+            }
+            if let Some(cluster) = self.membership.cluster() {
+                cluster.read_alertmanagers(reason).await;
+            }
+        };
+        let limit = match reason {
+            // The notification has to be done before the next Alertmanager's turn.
+            ReadReason::Routine => READ_LIMIT.min(roster.patience / 4),
+            ReadReason::Takeover => READ_LIMIT,
+        };
+        let _ = timeout(limit, read).await;
+    }
+
+    /// Reads on behalf of a peer. Returns false if this node does not reach every Alertmanager in time.
+    pub async fn read_for_peer(&self, reason: ReadReason) -> bool {
+        let (Some(cluster), Some(view)) = (self.membership.cluster(), self.view()) else { return false };
+        view.live_alertmanagers().count() == view.alertmanagers.len()
+            && timeout(READ_FOR_PEER_LIMIT, cluster.read_alertmanagers(reason)).await.is_ok()
+    }
+
+    /// `None` unless the cluster has Alertmanagers.
+    fn view(&self) -> Option<Arc<View>> {
+        let view = self.membership.view().filter(|view| !view.alertmanagers.is_empty());
+        if view.is_none() {
+            self.their_groups.lock().clear();
+        }
+        view
+    }
+
+    /// Whether the Alertmanagers go first for this key, whatever their names. The flush times of such a group count from
+    /// their log entry, which is the very moment at which they send: a node that went first there would race them.
+    fn is_their_group(&self, key: &LogKey) -> bool {
+        let open = self.nflog.peek(key).filter(|entry| due::says_firing(entry));
+        let (id, mut groups) = (KeyId::of(key), self.their_groups.lock());
+        let Some(entry) = open else {
+            groups.remove(&id);
+            return false;
+        };
+        let is_last = entry.has_notification_by(Writer::UNKNOWN, entry.due_at);
+        if is_last && groups.len() < THEIR_GROUPS_MAX {
+            groups.insert(id);
+        }
+        is_last || groups.contains(&id)
+    }
+}
+
+/// An Alertmanager waits one peer timeout for each member before it, of either program. This node's turn comes one peer
+/// timeout after that of the last Alertmanager that goes before it.
+fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
+    let is_before = |name: &str| goes_last || *name < *roster.me;
+    let Some(last) = view.live_alertmanagers().filter(|member| is_before(&member.name)).last() else {
+        return Duration::ZERO;
+    };
+    // They may take longer than this node to find a member dead. Counting it does no harm if none of them comes later.
+    let none_follows = view.live_alertmanagers().all(|member| is_before(&member.name));
+    let (mut wait, mut counted) = (Duration::ZERO, Duration::ZERO);
+    for (member, program) in view.all().into_iter().filter(|(member, _)| member.name <= last.name) {
+        if member.is_live() || none_follows {
+            wait = wait.saturating_add(roster.patience);
+        }
+        if !goes_last && program == Program::Carillon && member.is_live() && member.settled {
+            counted += roster.step;
+        }
+    }
+    wait.saturating_sub(counted)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{Member, MemberState};
+
+    /// The whole wait in seconds. Members in order: `A` Alertmanager, `a` one that is down, `C` Carillon, `c` one that
+    /// is settling, `*` this node.
+    fn turn(members: &str, goes_last: bool) -> u64 {
+        let mut view = View::default();
+        for (index, kind) in members.char_indices() {
+            let member = Member {
+                state: if kind == 'a' { MemberState::Down } else { MemberState::Alive },
+                settled: kind != 'c',
+                is_self: kind == '*',
+                ..Member::new(index.to_string(), ([127, 0, 0, 1], 9094).into())
+            };
+            let list = if "Aa".contains(kind) { &mut view.alertmanagers } else { &mut view.members };
+            list.push(member);
+        }
+        let (me, step) = (members.find('*').unwrap().to_string().into(), Duration::from_secs(2));
+        let roster = Roster { me, live: vec![], ready: vec![], step, patience: Duration::from_secs(15) };
+        delay(&view, &roster, goes_last).as_secs() + 2 * view.ready().position(|member| member.is_self).unwrap() as u64
+    }
+
+    #[test]
+    fn a_turn_never_coincides_with_that_of_an_alertmanager() {
+        let cases = ["*AA", "A*A", "AA*", "C*A", "CA*", "cA*", "AC*", "a*A", "aA*"];
+        assert_eq!(cases.map(|members| turn(members, false)), [0, 15, 30, 2, 30, 30, 17, 0, 30]);
+        assert_eq!(["*AA", "C*A", "A*C", "*a"].map(|members| turn(members, true)), [45, 47, 15, 0]);
+    }
+}

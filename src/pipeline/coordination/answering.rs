@@ -1,0 +1,162 @@
+//! Answers peers' requests and receives their claims.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use super::{
+    alertmanagers::Alertmanagers,
+    claims::ClaimDriver,
+    decision_queries, expiring,
+    membership::Membership,
+    message::{self, Answer, Answers, Ask, Asks, Request, Response},
+    reachability,
+    records::{Records, Room},
+};
+use crate::{
+    base::clock::Clock,
+    cluster::{Handler, ReadReason, codec::Blob},
+    history::decision_log::{Reader, Subject},
+    pipeline::notify::peer::claims::{KeyId, Name, Roster},
+    state::nflog::LogKey,
+};
+
+/// Half of the asker's timeout, so that this node's answer still arrives in time.
+const FORWARD_LIMIT: Duration = Duration::from_millis(500);
+
+#[derive(Clone)]
+pub(super) struct Answerer {
+    pub clock: Clock,
+    pub decisions: Reader,
+    pub membership: Arc<Membership>,
+    pub claims: Arc<ClaimDriver>,
+    pub records: Arc<Records>,
+    pub alertmanagers: Arc<Alertmanagers>,
+}
+
+fn key_of(ask: &Ask) -> LogKey {
+    LogKey {
+        group_key: ask.group_key.as_str().into(),
+        receiver: ask.receiver.as_str().into(),
+        integration: ask.integration.as_str().into(),
+        index: ask.index,
+    }
+}
+
+impl Handler for Answerer {
+    fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        let response = match message::decode::<Request>(&payload) {
+            Some(Request::Asks(asks)) => {
+                let from = from.into();
+                let rivals = self.rivals(&from, &asks);
+                if !rivals.is_empty() {
+                    return Box::pin(self.clone().answer_after(rivals, from, asks));
+                }
+                Some(Response::Answers(self.answer_all(&from, &asks)))
+            }
+            Some(Request::Forwarded(asker, asks)) => Some(Response::Answers(self.answer_all(&asker.into(), &asks))),
+            Some(Request::Decisions(Blob(question))) => {
+                return decision_queries::answer(self.decisions.clone(), Subject::Decisions, question);
+            }
+            Some(Request::SilenceActivity(Blob(question))) => {
+                return decision_queries::answer(self.decisions.clone(), Subject::SilenceActivity, question);
+            }
+            Some(Request::Reachability) => self.membership.view().map(|view| reachability::answer(&view)),
+            Some(Request::Expiring(list)) => {
+                Some(Response::Expiring(expiring::answer(&self.records, &list, self.clock.now())))
+            }
+            Some(Request::ReadAlertmanagers(reason, asks)) => {
+                return Box::pin(self.clone().read_for_peer(reason, asks));
+            }
+            None => None,
+        };
+        Box::pin(std::future::ready(response.map(|response| message::encode(&response))))
+    }
+
+    fn notice(&self, from: &str, payload: Bytes) {
+        let Some(updates) = message::decode(&payload) else { return };
+        for key in self.claims.on_updates(from, updates) {
+            self.records.wake_group(&key);
+        }
+    }
+}
+
+impl Answerer {
+    /// The nodes whose conflicting claims this node has approved, each with the indexes of the questions concerned.
+    fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
+        let roster = self.membership.roster();
+        let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
+        for (index, ask) in asks.asks.iter().enumerate() {
+            let log_count = self.records.log_entry(&key_of(ask)).map_or(0, |entry| entry.log_count);
+            for rival in self.claims.rivals(from, &ask.claim, log_count, &roster) {
+                rivals.entry(rival).or_default().push(index);
+            }
+        }
+        rivals
+    }
+
+    /// Forwards the questions to the rivals, which the asker may be unable to reach, and then answers.
+    async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
+        let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
+        futures_util::future::join_all(forward).await;
+        Some(message::encode(&Response::Answers(self.answer_all(&from, &asks))))
+    }
+
+    async fn forward(&self, rival: Name, indexes: Vec<usize>, from: &Name, asks: &Asks) {
+        let forwarded: Vec<Ask> = indexes.iter().filter_map(|index| asks.asks.get(*index)).cloned().collect();
+        let keys: Vec<KeyId> = forwarded.iter().map(|ask| ask.claim.key).collect();
+        let request = Request::Forwarded(from.to_string(), Asks { silences: asks.silences, asks: forwarded });
+        if let Some(Response::Answers(answers)) = self.membership.ask(&rival, &request, FORWARD_LIMIT).await {
+            for (key, answer) in keys.iter().zip(answers.answers) {
+                self.records.apply_answer(&answer);
+                self.claims.on_forwarded_answer(&rival, *key, &answer);
+            }
+        }
+    }
+
+    async fn read_for_peer(self, reason: ReadReason, asks: Asks) -> Option<Bytes> {
+        if !self.alertmanagers.read_for_peer(reason).await {
+            return None;
+        }
+        let mut room = Room::new();
+        let log = asks.asks.iter().filter_map(|ask| {
+            let key = key_of(ask);
+            let entry = self.records.log_entry(&key).filter(|entry| entry.content_hash() != ask.log)?;
+            Records::share_entry(&key, &entry, &mut room)
+        });
+        Some(message::encode(&Response::Read { silences: self.silences_for(&asks), log: log.collect() }))
+    }
+
+    fn silences_for(&self, asks: &Asks) -> Vec<Blob> {
+        if asks.silences == self.records.silences_sum() {
+            return Vec::new();
+        }
+        let mut room = Room::new();
+        self.records.recent_silences().into_iter().filter_map(|silence| room.fit(Blob(silence))).collect()
+    }
+
+    fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
+        // Alerts have their own room, so that they crowd out no log entry.
+        let (roster, mut rooms) = (self.membership.roster(), (Room::new(), Room::new()));
+        Answers {
+            silences: self.silences_for(asks),
+            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut rooms)).collect(),
+        }
+    }
+
+    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>, (for_log, for_alerts): &mut (Room, Room)) -> Answer {
+        let key = key_of(ask);
+        let entry = self.records.log_entry(&key);
+        let log_count = entry.as_ref().map_or(0, |entry| entry.log_count);
+        let reply = self.claims.answer(from, &ask.claim, log_count, roster);
+        let entry = entry.filter(|entry| entry.content_hash() != ask.log);
+        Answer {
+            yes: reply.yes,
+            own: reply.own,
+            others: reply.others,
+            log: entry.and_then(|entry| Records::share_entry(&key, &entry, for_log)),
+            alerts: self.records.alerts_for(ask, &key, for_alerts),
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Asks the peers before a notification. Questions within a few milliseconds share one message, and the answers are
+//! merged before the pipeline decides.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use futures_util::future::{BoxFuture, OptionFuture, join};
+use parking_lot::Mutex;
+use tokio::{
+    sync::{Notify, oneshot},
+    time::Instant,
+};
+
+use super::{
+    alertmanagers::Alertmanagers,
+    claims::ClaimDriver,
+    membership::Membership,
+    message::{self, Alerts, Answer, Ask, Asks, Request, Response},
+    records::Records,
+};
+use crate::{
+    base::clock::Clock,
+    cluster::{self, Member, View},
+    pipeline::notify::peer::{
+        Answers, Question,
+        claims::{KeyId, Name, Roster},
+    },
+    state::{alert_store::HOLD, outbox::Kind},
+};
+
+/// Later answers are ignored.
+const ASK_LIMIT: Duration = Duration::from_secs(1);
+/// How long a question waits for others to share its message.
+const WINDOW: Duration = Duration::from_millis(2);
+/// Questions in one message.
+const BATCH_MAX: usize = 512;
+
+/// The questions that wait for the [`Asker`].
+#[derive(Default)]
+pub(super) struct Questions {
+    waiting: Mutex<Vec<Waiting>>,
+    queued: Notify,
+}
+
+pub(super) struct Asker {
+    pub clock: Clock,
+    pub membership: Arc<Membership>,
+    pub claims: Arc<ClaimDriver>,
+    pub records: Arc<Records>,
+    pub alertmanagers: Arc<Alertmanagers>,
+    pub questions: Arc<Questions>,
+}
+
+#[derive(Debug)]
+struct Waiting {
+    question: Question,
+    answers: oneshot::Sender<Answers>,
+}
+
+/// A question that has been sent.
+struct Asked {
+    key: KeyId,
+    log_count: u64,
+    answers: oneshot::Sender<Answers>,
+}
+
+impl Questions {
+    pub fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
+        let (answers, answered) = oneshot::channel();
+        self.waiting.lock().push(Waiting { question, answers });
+        self.queued.notify_one();
+        // Fails only at shutdown.
+        Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD }) })
+    }
+}
+
+impl Asker {
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            self.questions.queued.notified().await;
+            tokio::time::sleep(WINDOW).await;
+            let mut waiting = std::mem::take(&mut *self.questions.waiting.lock());
+            while !waiting.is_empty() {
+                let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
+                tokio::spawn(self.clone().ask_batch(std::mem::replace(&mut waiting, rest)));
+            }
+        }
+    }
+
+    /// Sends one message and merges the answers.
+    async fn ask_batch(self: Arc<Self>, batch: Vec<Waiting>) {
+        let roster = self.membership.roster();
+        let began = self.clock.monotonic();
+        let reason = self.alertmanagers.read_reason(batch.iter().map(|one| &one.question.key), &roster);
+        let (asked, asks, peers) = self.prepare(batch, &roster, began);
+        let Some(cluster) = self.membership.cluster() else { return };
+        let read = OptionFuture::from(
+            reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster, &self.records)),
+        );
+        let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), ASK_LIMIT);
+        let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
+        let now = self.clock.monotonic();
+        let hold = if self.membership.is_isolated(now) { HOLD } else { hold(&cluster.view(), &answered) };
+        for one in asked {
+            // The attempt may have been cancelled.
+            let _ = one.answers.send(Answers { hold });
+        }
+    }
+
+    fn prepare(&self, batch: Vec<Waiting>, roster: &Roster, now: Instant) -> (Vec<Asked>, Asks, BTreeSet<String>) {
+        let mut peers = BTreeSet::from_iter(self.membership.live_peers());
+        peers.extend(self.membership.recently_lost(now));
+        let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
+        for Waiting { question, answers } in batch {
+            let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
+            let log_count = seen.map_or(0, |entry| entry.log_count);
+            let (claim, holders) = self.claims.ask(key, log_count, question.limit, roster, now);
+            peers.extend(holders.iter().map(ToString::to_string));
+            tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), ?claim, ?peers, "asking");
+            asks.push(Ask {
+                claim,
+                group_key: question.key.group_key.to_string(),
+                receiver: question.key.receiver.to_string(),
+                integration: question.key.integration.to_string(),
+                index: question.key.index,
+                route: question.route as u64,
+                group: question.group.0,
+                log: seen.map_or(0, crate::state::nflog::LogEntry::content_hash),
+                alerts: Alerts::of(&question.alerts),
+            });
+            asked.push(Asked { key, log_count, answers });
+        }
+        (asked, Asks { silences: self.records.silences_sum(), asks }, peers)
+    }
+
+    /// Merges the answers as they arrive. Returns who has answered.
+    async fn collect(&self, mut answers: cluster::Answers, asked: &[Asked], roster: &Roster) -> BTreeSet<String> {
+        let mut answered = BTreeSet::new();
+        while let Some((from, bytes)) = answers.next().await {
+            if let Some(Response::Answers(answers)) = message::decode::<Response>(&bytes) {
+                self.apply_answers(&from, answers, asked, roster);
+                answered.insert(from);
+            }
+        }
+        answered
+    }
+
+    fn apply_answers(&self, from: &str, answers: message::Answers, asked: &[Asked], roster: &Roster) {
+        for silence in &answers.silences {
+            self.records.apply(Kind::Silence, &silence.0);
+        }
+        let from = Name::from(from);
+        for (one, answer) in asked.iter().zip(answers.answers) {
+            self.apply_answer(&from, answer, one, roster);
+        }
+    }
+
+    fn apply_answer(&self, from: &Name, answer: Answer, one: &Asked, roster: &Roster) {
+        self.records.apply_answer(&answer);
+        tracing::trace!(
+            component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?one.key, %from, yes = answer.yes,
+            own = ?answer.own, others = ?answer.others, "got answer"
+        );
+        if !answer.yes {
+            tracing::debug!(component = "cluster", %from, log_count = one.log_count, "another node goes first");
+        }
+        self.claims.on_answer(from, one.key, answer, roster);
+    }
+}
+
+/// How long to hold back "resolved" for alerts that merely expired. A peer that has not answered may be receiving posts
+/// that this side of a partition is not.
+fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
+    let is_silent = |member: &Member| !member.is_self && !answered.contains(&member.name);
+    if view.members.iter().any(is_silent) { HOLD } else { Duration::ZERO }
+}

@@ -1,0 +1,216 @@
+//! Drives the claim protocol (`notify::peer::claims`): gives it the time, the members, the log and the peers' messages, and
+//! sends what it returns. Nothing else touches it.
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use prometheus::IntCounter;
+use tokio::{sync::Notify, time::Instant};
+
+use super::{
+    membership::Membership,
+    message::{self, Answer, ClaimUpdates},
+};
+use crate::{
+    base::{
+        clock::{self, Clock, delta},
+        metrics::Metrics,
+        pauses::Pauses,
+    },
+    cluster::Notice,
+    pipeline::notify::peer::{
+        End, Order, Others, Outlook, Step,
+        claims::{Claim, Claims, KeyId, Name, Reply, Roster},
+    },
+    state::{
+        nflog::{LogKey, Nflog, Writer},
+        replication::Replica,
+    },
+};
+
+const RENEWALS_PER_PACKET: usize = 16;
+/// How long a changed claim waits for others to share its message.
+const BATCH_WINDOW: Duration = Duration::from_millis(2);
+
+pub(super) struct ClaimDriver {
+    clock: Clock,
+    membership: Arc<Membership>,
+    nflog: Arc<Nflog>,
+    pauses: Pauses,
+    protocol: Mutex<Claims>,
+    unsent: Mutex<Vec<Claim>>,
+    queued: Notify,
+    limit_reached: IntCounter,
+}
+
+/// This node's attempts.
+impl ClaimDriver {
+    pub fn new(clock: Clock, membership: Arc<Membership>, replica: &Replica, metrics: &Metrics) -> Self {
+        // From the clock, so that sequence numbers keep rising across restarts.
+        let first_seq = clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
+        ClaimDriver {
+            clock,
+            membership,
+            nflog: Arc::clone(&replica.nflog),
+            pauses: replica.alerts.pauses().clone(),
+            protocol: Mutex::new(Claims::new(first_seq)),
+            unsent: Mutex::default(),
+            queued: Notify::new(),
+            limit_reached: metrics.limit_reached_total.with_label_values(&["claims"]),
+        }
+    }
+
+    pub fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
+        self.protocol.lock().outlook(KeyId::of(key), log_count, &self.membership.roster(), self.clock.monotonic())
+    }
+
+    /// `delay` is the wait behind Alertmanagers. As they do, a node waits once, and not before each retry.
+    pub fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
+        let (roster, mut protocol) = (self.membership.roster(), self.protocol.lock());
+        let base = if delay.is_zero() || protocol.has_failed(KeyId::of(key)) { base } else { base + delay };
+        protocol.others(key, log_count, base, &roster, self.clock.monotonic())
+    }
+
+    pub fn order(&self, key: &LogKey, log_count: u64) -> Order {
+        let (key, roster, protocol) = (KeyId::of(key), self.membership.roster(), self.protocol.lock());
+        Order {
+            nodes: protocol.order(key, log_count, &roster),
+            holder: protocol.holder(key, log_count, self.clock.monotonic()),
+        }
+    }
+
+    /// The claim that goes with a question, and the unreachable peers that are asked too, because they may be sending.
+    pub fn ask(
+        &self,
+        key: KeyId,
+        log_count: u64,
+        limit: Duration,
+        roster: &Roster,
+        now: Instant,
+    ) -> (Claim, Vec<Name>) {
+        let mut protocol = self.protocol.lock();
+        let holders = protocol.unreachable_holders(key, log_count, roster, now);
+        (protocol.ask(key, log_count, limit, now), holders)
+    }
+
+    pub fn on_answer(&self, from: &Name, key: KeyId, answer: Answer, roster: &Roster) {
+        let (now, mut protocol) = (self.clock.monotonic(), self.protocol.lock());
+        if let Some(claim) = answer.own.filter(|claim| claim.key == key) {
+            protocol.receive(from, &claim, Duration::ZERO, now);
+        }
+        for (holder, claim, age) in answer.others.into_iter().filter(|(_, claim, _)| claim.key == key) {
+            let age = Duration::from_millis(age.min(86_400_000));
+            protocol.receive_relayed(&holder.as_str().into(), &roster.me, &claim, age, now);
+        }
+        if !answer.yes {
+            protocol.refused(key, now);
+        }
+    }
+
+    pub fn step(&self, key: &LogKey, step: Step) -> bool {
+        let (id, roster) = (KeyId::of(key), self.membership.roster());
+        if matches!(step, Step::Begin { .. }) {
+            // A claim relayed in an answer can arrive after the log entry that releases it.
+            self.on_log_entry(key);
+            if let Some(woke_at) = self.pauses.woke_at() {
+                self.protocol.lock().invalidate_question(id, woke_at);
+            }
+        }
+        let (is_allowed, claim) = self.protocol.lock().step(id, step, &roster, self.clock.monotonic());
+        tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?id, ?step, is_allowed, "claim");
+        if step == Step::End(End::Notified) {
+            self.on_log_entry(key);
+        }
+        if let Some(claim) = claim {
+            self.unsent.lock().push(claim);
+            self.queued.notify_one();
+        }
+        is_allowed
+    }
+}
+
+/// The peers' questions and claims, and what happens to the peers.
+impl ClaimDriver {
+    /// The nodes that a question has to be forwarded to before it is answered.
+    pub fn rivals(&self, from: &Name, claim: &Claim, log_count: u64, roster: &Roster) -> Vec<Name> {
+        self.protocol.lock().rivals(from, claim, log_count, roster, self.clock.monotonic())
+    }
+
+    pub fn on_forwarded_answer(&self, rival: &Name, key: KeyId, answer: &Answer) {
+        self.protocol.lock().consulted(rival, key, answer.own.as_ref(), self.clock.monotonic());
+    }
+
+    pub fn answer(&self, from: &Name, claim: &Claim, log_count: u64, roster: &Roster) -> Reply {
+        self.protocol.lock().answer(from, claim, log_count, roster, self.clock.monotonic())
+    }
+
+    /// Returns the keys that this node should decide again.
+    pub fn on_updates(&self, from: &str, updates: ClaimUpdates) -> Vec<LogKey> {
+        let (now, roster, mut protocol) = (self.clock.monotonic(), self.membership.roster(), self.protocol.lock());
+        let mut released = Vec::new();
+        for (holder, claim) in updates.claims {
+            let holder: Name = holder.as_deref().unwrap_or(from).into();
+            if holder != roster.me {
+                released.extend(protocol.receive(&holder, &claim, Duration::ZERO, now));
+            }
+        }
+        released
+    }
+
+    /// Releases the claims whose notification the log records.
+    pub fn on_log_entry(&self, key: &LogKey) {
+        let Some(entry) = self.nflog.peek(key) else { return };
+        let (now, monotonic) = (self.clock.now(), self.clock.monotonic());
+        self.protocol.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
+            let began = self.pauses.earliest_sent(began);
+            // Both clocks may be off, and the claim took time to get here.
+            let began = now - delta(monotonic.saturating_duration_since(began)) - clock::TOLERANCE * 4;
+            entry.has_notification_by(Writer::named(holder), began)
+        });
+    }
+
+    pub fn on_peer_lost(&self, name: &Name, now: Instant) {
+        self.protocol.lock().peer_lost(name, now);
+    }
+
+    /// Returns the keys that this node should decide again.
+    pub fn on_new_order(&self) -> Vec<LogKey> {
+        self.protocol.lock().waiting()
+    }
+}
+
+/// Sending.
+impl ClaimDriver {
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            self.queued.notified().await;
+            tokio::time::sleep(BATCH_WINDOW).await;
+            self.flush();
+        }
+    }
+
+    pub fn flush(&self) {
+        let claims = std::mem::take(&mut *self.unsent.lock());
+        if !claims.is_empty() {
+            self.send(claims, Notice::Once);
+        }
+    }
+
+    /// Renews the claims on notifications in flight, and drops expired ones.
+    pub fn renew(&self, now: Instant) {
+        let claims = self.protocol.lock().renewals(now);
+        for part in claims.chunks(RENEWALS_PER_PACKET) {
+            self.send(part.to_vec(), Notice::Periodic);
+        }
+        let mut protocol = self.protocol.lock();
+        protocol.sweep(now);
+        self.limit_reached.inc_by(protocol.take_ignored());
+    }
+
+    fn send(&self, claims: Vec<Claim>, notice: Notice) {
+        let claims = claims.into_iter().map(|claim| (None, claim)).collect();
+        if let Some(cluster) = self.membership.cluster() {
+            cluster.announce(message::encode(&ClaimUpdates { claims }), notice);
+        }
+    }
+}

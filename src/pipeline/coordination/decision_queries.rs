@@ -1,0 +1,48 @@
+//! Carries the decision log's queries between nodes, as opaque bytes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use super::{
+    membership::Membership,
+    message::{self, Request, Response},
+};
+use crate::{
+    cluster::codec::Blob,
+    history::decision_log::{AskPeers, Reader, Subject},
+};
+
+pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
+    Arc::new(move |subject, question, limit| {
+        let membership = Arc::clone(&membership);
+        Box::pin(async move {
+            let request = |name: &str| match subject {
+                Subject::Decisions => Request::Decisions(Blob(question(name))),
+                Subject::SilenceActivity => Request::SilenceActivity(Blob(question(name))),
+            };
+            let answers = membership.ask_all(request, limit).await.into_iter();
+            answers.map(|(node, response)| (node, response.and_then(|response| about(subject, response)))).collect()
+        })
+    })
+}
+
+/// The payload, if the response matches the subject.
+fn about(subject: Subject, response: Response) -> Option<Bytes> {
+    match (subject, response) {
+        (Subject::Decisions, Response::Decisions(Blob(answer)))
+        | (Subject::SilenceActivity, Response::SilenceActivity(Blob(answer))) => Some(answer),
+        _ => None,
+    }
+}
+
+pub(super) fn answer(reader: Reader, subject: Subject, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+    Box::pin(async move {
+        let answer = Blob(reader.answer(subject, question).await?);
+        Some(message::encode(&match subject {
+            Subject::Decisions => Response::Decisions(answer),
+            Subject::SilenceActivity => Response::SilenceActivity(answer),
+        }))
+    })
+}

@@ -1,0 +1,88 @@
+//! Shortly before an alert expires, asks the peers for a later end. Behind a load balancer, where each refresh reaches
+//! only one node, this keeps the alert firing on the others.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{
+    membership::Membership,
+    message::{self, Request, Response},
+    records::{Records, Room, mark_of},
+};
+use crate::{
+    alert::Fingerprint,
+    base::clock::{self, Clock, Time, delta},
+    cluster::codec::Blob,
+    pipeline::notify::peer::Life,
+    state::outbox::Kind,
+};
+
+/// How long before its end an alert is asked for.
+const MARGIN: Duration = Duration::from_secs(5);
+/// Time between scans of all alerts.
+const SCAN_MIN: Duration = Duration::from_secs(1);
+const SCAN_MAX: Duration = Duration::from_secs(10);
+const ASK_LIMIT: Duration = Duration::from_secs(1);
+/// Alerts per request.
+const ASKED_MAX: usize = 4096;
+
+pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<Records>) {
+    let mut wait = SCAN_MIN;
+    loop {
+        tokio::time::sleep(wait).await;
+        let (ending, next) = ending(&records, clock.now());
+        // Those that got no later end are asked for again, in case the answer was lost or a post comes just in time.
+        wait = if ending.is_empty() { next.clamp(SCAN_MIN, SCAN_MAX) } else { SCAN_MIN };
+        futures_util::future::join_all(ending.chunks(ASKED_MAX).map(|part| ask(&membership, &records, part.to_vec())))
+            .await;
+    }
+}
+
+/// Firing alerts that are about to expire, and the time until the next one is.
+fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
+    let margin = now + delta(MARGIN);
+    let mut next = SCAN_MAX;
+    let mut ending = Vec::new();
+    for entry in records.alerts().snapshot() {
+        let alert = entry.lock();
+        let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
+        if end > margin {
+            next = next.min((end - margin).to_std().unwrap_or_default());
+        } else {
+            ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
+        }
+    }
+    (ending, next)
+}
+
+async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, i64)>) {
+    let Some(cluster) = membership.cluster() else { return };
+    let peers = membership.live_peers();
+    if peers.is_empty() {
+        return;
+    }
+    let payload = message::encode(&Request::Expiring(ending));
+    let mut answers = cluster.call(peers, payload, ASK_LIMIT);
+    while let Some((_, bytes)) = answers.next().await {
+        if let Some(Response::Expiring(alerts)) = message::decode(&bytes) {
+            for alert in alerts {
+                records.apply(Kind::Alert, &alert.0);
+            }
+        }
+    }
+}
+
+/// The records of the listed alerts for which this node has newer information.
+pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
+    let later_by = 2 * clock::TOLERANCE.num_milliseconds();
+    let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {
+        let entry = records.alerts().get(Fingerprint(*alert))?;
+        let mark = mark_of(&entry, now);
+        let ends_at = entry.lock().ends_at;
+        let is_later = ends_at.is_none_or(|mine| mine.timestamp_millis() > end.saturating_add(later_by));
+        let is_better = mark.period > *period
+            || (mark.period == *period && (mark.state == Life::Ended || (mark.state == Life::Firing && is_later)));
+        is_better.then(|| records.share(&entry))
+    });
+    let mut room = Room::new();
+    better.map_while(|record| room.fit(record)).collect()
+}

@@ -1,0 +1,61 @@
+//! Holds notifications back until the node has settled, and again after the process was paused.
+
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use tokio::{sync::Notify, time::Instant};
+
+use super::membership::Membership;
+use crate::{
+    base::{clock::Clock, pauses::Pauses},
+    cluster::ClusterConfig,
+};
+
+/// Time for the cluster's task to notice the pause too and become unsettled.
+const AFTER_PAUSE: Duration = Duration::from_millis(500);
+/// Waiters also poll, because a wake-up can fall between their check and their wait.
+const POLL: Duration = Duration::from_millis(250);
+/// How long a node without `--cluster.peer` waits for others to dial it: in gossip intervals, and at most.
+const SEED_INTERVALS: u32 = 10;
+const SEED_WAIT_MAX: Duration = Duration::from_secs(3);
+
+pub(super) struct Gate {
+    clock: Clock,
+    membership: Arc<Membership>,
+    pauses: Pauses,
+    closed_until: OnceLock<Instant>,
+    opened: Notify,
+}
+
+impl Gate {
+    pub fn new(clock: Clock, membership: Arc<Membership>, pauses: Pauses) -> Self {
+        Gate { clock, membership, pauses, closed_until: OnceLock::new(), opened: Notify::new() }
+    }
+
+    pub fn on_join(&self, config: &ClusterConfig) {
+        if config.peers.is_empty() {
+            let wait = (config.gossip_interval * SEED_INTERVALS).min(SEED_WAIT_MAX).min(config.settle_timeout);
+            self.closed_until.get_or_init(|| self.clock.monotonic() + wait);
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        let closed_until = self.pauses.woke_at().map(|at| at + AFTER_PAUSE).max(self.closed_until.get().copied());
+        let is_settled = self.membership.view().is_some_and(|view| view.settled);
+        is_settled && closed_until <= Some(self.clock.monotonic())
+    }
+
+    pub async fn opened(&self) {
+        while !self.is_open() {
+            let _ = tokio::time::timeout(POLL, self.opened.notified()).await;
+        }
+    }
+
+    pub fn wake_if_open(&self) {
+        if self.is_open() {
+            self.opened.notify_waiters();
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! The cluster handle, and what coordination derives from its view: the order of the nodes and which are missing.
+
+use std::{sync::Arc, time::Duration};
+
+use arc_swap::{ArcSwap, ArcSwapOption};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{
+    message::{self, Request, Response},
+    restart_state::SavedPeers,
+};
+use crate::{
+    cluster::{Cluster, Member, View},
+    pipeline::notify::peer::{
+        Position,
+        claims::{Name, Roster},
+    },
+};
+
+/// How long a peer is still asked after it was declared down.
+const RECENTLY_LOST: Duration = Duration::from_secs(2);
+/// The longest wait per position. It can be short because the question, not the wait, prevents duplicates.
+const STEP_MAX: Duration = Duration::from_secs(2);
+
+pub(super) struct Membership {
+    /// Empty before joining and after stopping.
+    cluster: ArcSwapOption<Cluster>,
+    peer_timeout: Duration,
+    roster: ArcSwap<Roster>,
+    /// The live ones.
+    alertmanagers: Mutex<Vec<Name>>,
+    /// Name and generation of the live members.
+    processes: Mutex<Vec<(Name, u64)>>,
+    lost: Mutex<Vec<(Name, Instant)>>,
+    saved: Mutex<Option<SavedPeers>>,
+}
+
+impl Membership {
+    pub fn new(peer_timeout: Duration) -> Self {
+        Membership {
+            cluster: ArcSwapOption::empty(),
+            peer_timeout,
+            roster: ArcSwap::from_pointee(roster("".into(), Vec::new(), Vec::new(), peer_timeout)),
+            alertmanagers: Mutex::default(),
+            processes: Mutex::default(),
+            lost: Mutex::default(),
+            saved: Mutex::default(),
+        }
+    }
+
+    pub fn set_cluster(&self, cluster: Option<Cluster>) {
+        self.cluster.store(cluster.map(Arc::new));
+    }
+
+    pub fn set_saved_peers(&self, saved: SavedPeers) {
+        *self.saved.lock() = Some(saved);
+    }
+
+    pub fn cluster(&self) -> Option<Arc<Cluster>> {
+        self.cluster.load_full()
+    }
+
+    pub fn view(&self) -> Option<Arc<View>> {
+        self.cluster.load().as_ref().map(|cluster| cluster.view())
+    }
+
+    pub fn roster(&self) -> Arc<Roster> {
+        self.roster.load_full()
+    }
+
+    /// Beside Alertmanagers this node may have to go last (docs/mixed-cluster.md).
+    pub fn position(&self) -> Position {
+        let (roster, alertmanagers) = (self.roster.load(), self.alertmanagers.lock().len());
+        let before = roster.live.iter().filter(|name| **name < roster.me).count();
+        let others = roster.live.len().saturating_sub(1) + alertmanagers;
+        let down = || self.view().map_or(0, |view| view.all().iter().filter(|(member, _)| !member.is_live()).count());
+        let place = if alertmanagers > 0 { others + 1 + down() } else { before };
+        let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+        Position {
+            wait: self.peer_timeout.saturating_mul(count(place)),
+            peer_timeout: self.peer_timeout,
+            others: count(others),
+            clock_lead: self.view().map(|view| view.clock_lead()).unwrap_or_default(),
+            ..Position::default()
+        }
+    }
+
+    pub fn live_peers(&self) -> Vec<String> {
+        let roster = self.roster.load();
+        roster.live.iter().filter(|name| **name != roster.me).map(ToString::to_string).collect()
+    }
+
+    /// Returns whether the order of the nodes has changed.
+    pub fn update_order(&self, own_name: &str, view: &View) -> bool {
+        let (live, ready): (Vec<_>, Vec<_>) = (view.live().map(name_of).collect(), view.ready().map(name_of).collect());
+        let before = self.roster.load();
+        let changed = before.live != live || before.ready != ready;
+        if changed {
+            self.roster.store(Arc::new(roster(own_name.into(), live, ready, self.peer_timeout)));
+        }
+        let alertmanagers: Vec<_> = view.live_alertmanagers().map(name_of).collect();
+        let mut known = self.alertmanagers.lock();
+        let changed = changed || *known != alertmanagers;
+        *known = alertmanagers;
+        changed
+    }
+
+    pub fn save_peers(&self, view: &View) {
+        if let Some(saved) = &mut *self.saved.lock() {
+            saved.on_view(view);
+        }
+    }
+
+    /// The members that went down, left or restarted since the last call.
+    pub fn take_lost(&self, view: &View, now: Instant) -> Vec<Name> {
+        let is_live =
+            |(name, generation): &(Name, u64)| view.live().any(|m| *m.name == **name && m.generation == *generation);
+        let mut known = self.processes.lock();
+        let gone: Vec<_> = known.iter().filter(|process| !is_live(process)).map(|(name, _)| name.clone()).collect();
+        if !gone.is_empty() || known.len() != view.live().count() {
+            *known = view.live().map(|member| (name_of(member), member.generation)).collect();
+        }
+        drop(known);
+        let mut lost = self.lost.lock();
+        lost.retain(|(_, since)| now < *since + RECENTLY_LOST);
+        lost.extend(gone.iter().map(|name| (name.clone(), now)));
+        gone
+    }
+
+    /// Peers that were declared down a moment ago. When a partition heals, every node is briefly declared down, and
+    /// each would otherwise act as if it were alone.
+    pub fn recently_lost(&self, now: Instant) -> Vec<String> {
+        let down = self.down();
+        let lost = self.lost.lock();
+        let recent = lost.iter().filter(|(name, since)| now < *since + RECENTLY_LOST && down.contains(name));
+        recent.map(|(name, _)| name.to_string()).collect()
+    }
+
+    /// Whether this node had peers before it restarted and has reached none since.
+    pub fn is_isolated(&self, now: Instant) -> bool {
+        self.saved.lock().as_ref().is_some_and(|saved| saved.are_missing(now))
+    }
+
+    /// Peers that are down or were not seen since the restart, sorted.
+    pub fn unreachable(&self, now: Instant) -> Vec<Name> {
+        if self.cluster.load().is_none() {
+            return Vec::new();
+        }
+        let mut names = self.down();
+        names.extend(self.saved.lock().iter().flat_map(|saved| saved.missing(now)));
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
+    fn down(&self) -> Vec<Name> {
+        self.view().iter().flat_map(|view| &view.members).filter(|member| !member.is_live()).map(name_of).collect()
+    }
+
+    /// Sends each peer its own request. A peer that is down, too slow or too old for the request yields `None`.
+    pub async fn ask_all(&self, request: impl Fn(&str) -> Request, limit: Duration) -> Vec<(Name, Option<Response>)> {
+        let Some(view) = self.view() else { return Vec::new() };
+        let asked = view.members.iter().filter(|member| !member.is_self).map(|member| {
+            let request = member.is_live().then(|| request(&member.name));
+            async move {
+                let response = match request {
+                    Some(request) => self.ask(&member.name, &request, limit).await,
+                    None => None,
+                };
+                (name_of(member), response)
+            }
+        });
+        join_all(asked).await
+    }
+
+    pub async fn ask(&self, peer: &str, request: &Request, limit: Duration) -> Option<Response> {
+        let mut answers = self.cluster()?.call([peer.to_owned()], message::encode(request), limit);
+        message::decode(&answers.next().await?.1)
+    }
+}
+
+fn name_of(member: &Member) -> Name {
+    member.name.as_str().into()
+}
+
+fn roster(me: Name, live: Vec<Name>, ready: Vec<Name>, patience: Duration) -> Roster {
+    Roster { me, live, ready, step: patience.min(STEP_MAX), patience }
+}

@@ -1,0 +1,245 @@
+//! Connects the cluster, which only moves bytes, with a node's state and notification pipeline, which know nothing of
+//! the network. This file builds the parts and starts their tasks. A part uses only parts above it:
+//!
+//! | part | job |
+//! |---|---|
+//! | `membership` | the cluster handle, the order of the nodes, missing peers |
+//! | `gate` | whether this node may notify yet |
+//! | `publish` | sends local changes |
+//! | `claims` | drives the claim protocol |
+//! | `foreign` | peers with another configuration |
+//! | `records` | merges peers' records and finds those that peers lack; the cluster's `State` |
+//! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
+//! | `asking` | the question before each notification (docs/notifying.md) |
+//! | `expiring`, `reachability`, `decision_queries` | the other requests to peers |
+//! | `answering` | answers all requests; the cluster's `Handler` |
+//! | `monitor` | follows the view and the clock |
+//! | `peer` | the pipeline's interface to all this |
+//!
+//! What the pipeline calls is built first. What calls the pipeline is built at [`Coordinator::join`], when that exists.
+
+mod alertmanagers;
+mod answering;
+mod asking;
+mod claims;
+mod decision_queries;
+mod expiring;
+mod foreign;
+mod gate;
+mod membership;
+mod message;
+mod monitor;
+mod peer;
+mod publish;
+mod reachability;
+mod records;
+mod restart_state;
+
+#[cfg(test)]
+mod tests;
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use tokio::task::JoinHandle;
+
+use self::{
+    alertmanagers::Alertmanagers,
+    answering::Answerer,
+    asking::{Asker, Questions},
+    claims::ClaimDriver,
+    foreign::Foreign,
+    gate::Gate,
+    membership::Membership,
+    monitor::Monitor,
+    peer::ClusterPeer,
+    publish::Publisher,
+    records::Records,
+    restart_state::SavedPeers,
+};
+pub use self::{
+    reachability::{Reachability, SeenMember},
+    restart_state::{recall_addresses, recall_correction},
+};
+use crate::{
+    base::{
+        clock::{Clock, Correction},
+        metrics::Metrics,
+        storage::SmallFiles,
+    },
+    cluster::{Cluster, ClusterConfig, ClusterError, ClusterParts, View},
+    history::decision_log::{AskPeers, Reader},
+    pipeline::{intake::Intake, notify::Peer},
+    state::{outbox::Outbox, replication::Replica},
+};
+
+/// What a [`Coordinator`] is built from.
+pub struct CoordinatorParts {
+    /// The corrected clock that the rest of the node uses.
+    pub clock: Clock,
+    pub correction: Correction,
+    pub metrics: Arc<Metrics>,
+    pub replica: Replica,
+    /// Receives the replica's local changes.
+    pub outbox: Outbox,
+    /// Answers peers' queries of the decision log.
+    pub decisions: Reader,
+    /// `--cluster.peer-timeout`.
+    pub peer_timeout: Duration,
+}
+
+/// This node's side of the cluster. Clones share it.
+#[derive(Clone)]
+pub struct Coordinator {
+    clock: Clock,
+    membership: Arc<Membership>,
+    gate: Arc<Gate>,
+    publisher: Arc<Publisher>,
+    claims: Arc<ClaimDriver>,
+    alertmanagers: Arc<Alertmanagers>,
+    questions: Arc<Questions>,
+    replica: Arc<Replica>,
+    foreign: Arc<Foreign>,
+    correction: Correction,
+    decisions: Reader,
+    tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
+}
+
+impl Coordinator {
+    /// Starts nothing until [`Coordinator::join`].
+    #[must_use]
+    pub fn new(parts: CoordinatorParts) -> Self {
+        let clock = parts.clock;
+        let membership = Arc::new(Membership::new(parts.peer_timeout));
+        let gate = Arc::new(Gate::new(clock.clone(), membership.clone(), parts.replica.alerts.pauses().clone()));
+        let (replica, foreign) =
+            (Arc::new(parts.replica), Arc::new(Foreign::new(clock.clone(), parts.metrics.clone())));
+        let publisher = Arc::new(Publisher::new(
+            clock.clone(),
+            parts.metrics.clone(),
+            parts.outbox,
+            replica.clone(),
+            membership.clone(),
+        ));
+        Coordinator {
+            claims: Arc::new(ClaimDriver::new(clock.clone(), membership.clone(), &replica, &parts.metrics)),
+            alertmanagers: Arc::new(Alertmanagers::new(membership.clone(), replica.nflog.clone())),
+            questions: Arc::default(),
+            correction: parts.correction,
+            decisions: parts.decisions,
+            tasks: Arc::default(),
+            clock,
+            membership,
+            gate,
+            publisher,
+            replica,
+            foreign,
+        }
+    }
+
+    /// Loads the peers known before the restart, and saves them from now on. Call before [`Coordinator::join`].
+    pub fn remember_peers(&self, disk: Arc<dyn SmallFiles>) {
+        self.membership.set_saved_peers(SavedPeers::load(disk, self.clock.monotonic()));
+    }
+
+    /// The handle for the notification pipeline.
+    #[must_use]
+    pub fn peer(&self) -> Peer {
+        let Coordinator { clock, membership, claims, gate, alertmanagers, questions, .. } = self.clone();
+        Peer::among(Arc::new(ClusterPeer { clock, membership, claims, gate, alertmanagers, questions }))
+    }
+
+    /// Joins the cluster. Peers' alerts reach the dispatcher from now on; it may be started afterwards.
+    ///
+    /// # Errors
+    /// Those of [`Cluster::start`].
+    pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
+        let Coordinator { clock, publisher, claims, replica, foreign, .. } = self.clone();
+        let records = Arc::new(Records { clock, replica, foreign, claims, publisher, intake: intake.clone() });
+        let Coordinator { clock, decisions, membership, claims, alertmanagers, .. } = self.clone();
+        let answerer = Answerer { clock, decisions, membership, claims, alertmanagers, records: records.clone() };
+        let Coordinator { clock, membership, claims, alertmanagers, questions, .. } = self.clone();
+        let asker = Arc::new(Asker { clock, membership, claims, alertmanagers, questions, records: records.clone() });
+        let Coordinator { clock, correction, membership, claims, gate, .. } = self.clone();
+        let monitor = Arc::new(Monitor { clock, correction, membership, claims, gate, records: records.clone() });
+
+        self.gate.on_join(&config);
+        let cluster = Cluster::start(config, parts, records.clone(), Arc::new(answerer)).await?;
+        self.membership.set_cluster(Some(cluster));
+        monitor.apply_view();
+        *self.tasks.lock() = vec![
+            tokio::spawn(monitor.clone().watch_members()),
+            tokio::spawn(monitor.run_ticks()),
+            tokio::spawn(self.claims.clone().run()),
+            tokio::spawn(asker.run()),
+            tokio::spawn(self.publisher.clone().run()),
+            tokio::spawn(expiring::run(self.clock.clone(), self.membership.clone(), records)),
+        ];
+        Ok(())
+    }
+
+    /// The cluster as this node sees it; `None` before [`Coordinator::join`].
+    #[must_use]
+    pub fn view(&self) -> Option<Arc<View>> {
+        self.membership.view()
+    }
+
+    /// This node's name and address; `None` before [`Coordinator::join`].
+    #[must_use]
+    pub fn own(&self) -> Option<(String, SocketAddr)> {
+        self.membership.cluster().map(|cluster| (cluster.name().to_owned(), cluster.address()))
+    }
+
+    /// Counts of rejected packets and streams, by reason.
+    #[must_use]
+    pub fn strangers(&self) -> Vec<(&'static str, u64)> {
+        self.membership.cluster().map_or_else(Vec::new, |cluster| cluster.strangers().into())
+    }
+
+    /// The peers whose alerts this node does not take, because they have another configuration.
+    #[must_use]
+    pub fn foreign_peers(&self) -> Vec<String> {
+        self.foreign.peers()
+    }
+
+    /// Whether this node may notify.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.gate.is_open()
+    }
+
+    /// Which peers each known node reaches, sorted by name and including this node. Takes at most a second.
+    pub async fn reachability(&self) -> Vec<Reachability> {
+        reachability::collect(&self.membership).await
+    }
+
+    /// Lets the decision log query the peers' logs.
+    #[must_use]
+    pub fn ask_peers(&self) -> AskPeers {
+        decision_queries::ask_peers(self.membership.clone())
+    }
+
+    /// Sends pending changes and leaves the cluster. Call after the dispatcher has stopped.
+    pub async fn leave(&self) {
+        self.publisher.hand_over();
+        self.claims.flush();
+        if let Some(cluster) = self.membership.cluster() {
+            cluster.leave().await;
+        }
+        self.stop();
+    }
+
+    /// Stops without informing the peers.
+    pub fn stop(&self) {
+        self.tasks.lock().drain(..).for_each(|task| task.abort());
+        self.membership.set_cluster(None);
+    }
+
+    /// Pauses the cluster's task, as SIGSTOP would. For simulations.
+    #[doc(hidden)]
+    pub fn stall(&self, time: Duration) {
+        if let Some(cluster) = self.membership.cluster() {
+            cluster.stall(time);
+        }
+    }
+}

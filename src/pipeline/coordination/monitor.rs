@@ -1,0 +1,85 @@
+//! Reacts to changes of membership and to the passing of time: positions, claim renewals, pauses, clock correction.
+
+use std::{sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+
+use super::{claims::ClaimDriver, gate::Gate, membership::Membership, records::Records};
+use crate::{
+    base::{
+        clock::{self, Clock, Correction},
+        pauses,
+    },
+    cluster::View,
+};
+
+const RENEWAL: Duration = Duration::from_secs(1);
+
+pub(super) struct Monitor {
+    pub clock: Clock,
+    pub correction: Correction,
+    pub membership: Arc<Membership>,
+    pub claims: Arc<ClaimDriver>,
+    pub records: Arc<Records>,
+    pub gate: Arc<Gate>,
+}
+
+impl Monitor {
+    pub async fn watch_members(self: Arc<Self>) {
+        let Some(mut changed) = self.membership.cluster().map(|cluster| cluster.watch()) else { return };
+        self.apply_view();
+        while changed.changed().await.is_ok() {
+            self.apply_view();
+        }
+    }
+
+    pub async fn run_ticks(self: Arc<Self>) {
+        let mut renewed = self.clock.monotonic();
+        while let Some(cluster) = self.membership.cluster() {
+            let _ = tokio::time::timeout(pauses::BEAT, cluster.tick()).await;
+            let now = self.clock.monotonic();
+            self.records.alerts().pauses().beat();
+            if now.saturating_duration_since(renewed) >= RENEWAL {
+                renewed = now;
+                self.claims.renew(now);
+            }
+            self.apply_view();
+        }
+    }
+
+    pub fn apply_view(&self) {
+        let Some(cluster) = self.membership.cluster() else { return };
+        let (view, now) = (cluster.view(), self.clock.monotonic());
+        for name in self.membership.take_lost(&view, now) {
+            self.claims.on_peer_lost(&name, now);
+        }
+        if self.membership.update_order(cluster.name(), &view) {
+            self.claims.on_new_order().iter().for_each(|key| self.records.wake_group(key));
+        }
+        self.correct_clock(&view);
+        self.membership.save_peers(&view);
+        self.gate.wake_if_open();
+    }
+
+    /// Follows the median of the members' clocks.
+    fn correct_clock(&self, view: &View) {
+        // The correction from before the restart holds while the peers that it came from are looked for.
+        let is_measured = view.members.iter().any(|member| member.clock_offset.is_some());
+        if !is_measured
+            && (!view.settled || view.members.len() > 1 || self.membership.is_isolated(self.clock.monotonic()))
+        {
+            return;
+        }
+        let (wanted, current) = (view.clock_correction(), self.correction.get());
+        let wanted = if wanted.abs() < clock::TOLERANCE { TimeDelta::zero() } else { wanted };
+        if wanted == current || ((wanted - current).abs() < clock::TOLERANCE && !wanted.is_zero()) {
+            return;
+        }
+        tracing::warn!(
+            component = "cluster",
+            correction_ms = wanted.num_milliseconds(),
+            "this node's clock differs from the cluster's median; using the median for deadlines"
+        );
+        self.correction.set(wanted);
+    }
+}

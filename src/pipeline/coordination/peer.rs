@@ -1,0 +1,69 @@
+//! The cluster as the notification pipeline sees it.
+
+use std::{fmt, sync::Arc};
+
+use futures_util::{FutureExt as _, future::BoxFuture};
+use tokio::time::Instant;
+
+use super::{alertmanagers::Alertmanagers, asking::Questions, claims::ClaimDriver, gate::Gate, membership::Membership};
+use crate::{
+    base::clock::Clock,
+    pipeline::notify::peer::{Answers, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+    state::nflog::LogKey,
+};
+
+pub(super) struct ClusterPeer {
+    pub clock: Clock,
+    pub membership: Arc<Membership>,
+    pub claims: Arc<ClaimDriver>,
+    pub gate: Arc<Gate>,
+    pub alertmanagers: Arc<Alertmanagers>,
+    pub questions: Arc<Questions>,
+}
+
+impl fmt::Debug for ClusterPeer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("ClusterPeer").field(&self.membership.roster()).finish()
+    }
+}
+
+impl Neighbours for ClusterPeer {
+    fn settling(&self) -> Option<BoxFuture<'_, ()>> {
+        (!self.gate.is_open()).then(|| self.gate.opened().boxed())
+    }
+
+    fn position(&self) -> Position {
+        let delay_to_go_last = self.alertmanagers.delay_to_go_last(&self.membership.roster());
+        Position { delay_to_go_last, ..self.membership.position() }
+    }
+
+    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
+        Outlook { follows_alertmanagers: self.alertmanagers.go_first(key), ..self.claims.outlook(key, log_count) }
+    }
+
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
+        self.claims.others(key, log_count, base, self.alertmanagers.delay(key, &self.membership.roster()))
+    }
+
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
+        self.questions.ask(question)
+    }
+
+    fn step(&self, key: &LogKey, step: Step) -> bool {
+        self.claims.step(key, step)
+    }
+
+    fn order(&self, key: &LogKey, log_count: u64) -> Order {
+        let mut order = self.claims.order(key, log_count);
+        self.alertmanagers.insert_into(&mut order.nodes, key);
+        order
+    }
+
+    fn members(&self) -> Members {
+        let view = self.membership.view();
+        Members {
+            known: view.iter().flat_map(|view| &view.members).map(|member| member.name.as_str().into()).collect(),
+            unreachable: self.membership.unreachable(self.clock.monotonic()),
+        }
+    }
+}

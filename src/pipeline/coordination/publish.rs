@@ -1,0 +1,181 @@
+//! Sends local changes to the peers. Silences and log entries go immediately. Alerts are usually posted to every node,
+//! so only the first node by name sends them immediately; the others wait briefly and skip those that a peer has sent.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{membership::Membership, message::kind_number};
+use crate::{
+    alert::{Entry, Fingerprint},
+    base::{clock::Clock, metrics::Metrics, shrink::shrink},
+    cluster::Urgency,
+    state::{
+        nflog::AlertHash,
+        outbox::{Delta, Kind, Outbox},
+        replication::Replica,
+    },
+};
+
+/// Changes taken out of the outbox in one go.
+const DRAIN_MAX: usize = 1024;
+/// The delay per position.
+const WAIT_STEP: Duration = Duration::from_millis(40);
+const WAIT_MAX: Duration = Duration::from_millis(200);
+
+pub(super) struct Publisher {
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    outbox: Outbox,
+    replica: Arc<Replica>,
+    membership: Arc<Membership>,
+    waiting: Mutex<Waiting>,
+}
+
+#[derive(Debug, Default)]
+struct Waiting {
+    order: VecDeque<(Instant, Arc<Entry>)>,
+    /// Delayed alerts that still have to be sent.
+    alerts: HashMap<Fingerprint, Summary>,
+}
+
+/// The fields in which two nodes' copies of an alert must agree. Expiry and acceptance times may differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Summary {
+    period: u64,
+    explicit: bool,
+    ended_at: Option<i64>,
+    text: u64,
+}
+
+impl Summary {
+    fn of(entry: &Entry) -> Self {
+        let alert = entry.lock();
+        Summary {
+            period: alert.period,
+            explicit: alert.explicit,
+            ended_at: alert.ends_at.filter(|_| alert.explicit).map(|end| end.timestamp_micros()),
+            text: AlertHash::of(&alert.annotations).0,
+        }
+    }
+}
+
+impl Publisher {
+    pub fn new(
+        clock: Clock,
+        metrics: Arc<Metrics>,
+        outbox: Outbox,
+        replica: Arc<Replica>,
+        membership: Arc<Membership>,
+    ) -> Self {
+        Publisher { clock, metrics, outbox, replica, membership, waiting: Mutex::default() }
+    }
+
+    pub async fn run(self: Arc<Self>) {
+        let mut next = None;
+        loop {
+            let due = async {
+                match next {
+                    Some(at) => tokio::time::sleep_until(at).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                () = self.outbox.filled() => {}
+                () = due => {}
+            }
+            next = self.publish(false);
+        }
+    }
+
+    /// Before this node leaves: sends everything that waits, and the ends that only refreshes have moved.
+    pub fn hand_over(&self) {
+        self.publish(true);
+        let (now, has_peers) = (self.clock.now(), !self.membership.live_peers().is_empty());
+        let is_refreshed = |entry: &&Arc<Entry>| {
+            let alert = entry.lock();
+            has_peers && !alert.resolved_at(now) && alert.updated_at > alert.accepted_at
+        };
+        self.replica.alerts.snapshot().iter().filter(is_refreshed).for_each(|entry| self.broadcast_alert(entry));
+    }
+
+    /// Cancels the delayed send of an alert that a peer has sent in the same state.
+    pub fn on_received(&self, entry: &Entry) {
+        let mut waiting = self.waiting.lock();
+        let is_same = |known: &Summary| *known == Summary::of(entry);
+        if waiting.alerts.get(&entry.fingerprint()).is_some_and(is_same) {
+            waiting.alerts.remove(&entry.fingerprint());
+        }
+    }
+
+    fn wait(&self, entry: Arc<Entry>, until: Instant) {
+        let mut waiting = self.waiting.lock();
+        let is_new = waiting.alerts.insert(entry.fingerprint(), Summary::of(&entry)).is_none();
+        if is_new {
+            waiting.order.push_back((until, entry));
+        }
+    }
+
+    /// The delayed alerts that are due, and when the next one is.
+    fn take_due(&self, now: Instant, all: bool) -> (Vec<Arc<Entry>>, Option<Instant>) {
+        let mut waiting = self.waiting.lock();
+        let mut due = Vec::new();
+        while let Some((_, entry)) = waiting.order.pop_front_if(|(at, _)| all || *at <= now) {
+            if waiting.alerts.remove(&entry.fingerprint()).is_some() {
+                due.push(entry);
+            }
+        }
+        shrink!(waiting.order);
+        shrink!(waiting.alerts);
+        (due, waiting.order.front().map(|(at, _)| *at))
+    }
+
+    /// Sends what is due, or everything. Returns when to call again.
+    fn publish(&self, all: bool) -> Option<Instant> {
+        let now = self.clock.monotonic();
+        loop {
+            let (deltas, dropped) = self.outbox.drain(DRAIN_MAX);
+            if dropped {
+                // Anti-entropy repairs the loss.
+                self.metrics.limit_reached_total.with_label_values(&["outbox"]).inc();
+            }
+            if deltas.is_empty() {
+                break;
+            }
+            let wait = self.alert_wait();
+            for delta in deltas {
+                match delta {
+                    Delta::Record { kind, key, bytes } => self.broadcast(kind, &key, bytes),
+                    Delta::Alert(entry) if wait.is_zero() => self.broadcast_alert(&entry),
+                    Delta::Alert(entry) => self.wait(entry, now + wait),
+                }
+            }
+        }
+        let (due, next) = self.take_due(now, all);
+        due.iter().for_each(|entry| self.broadcast_alert(entry));
+        next
+    }
+
+    fn alert_wait(&self) -> Duration {
+        let roster = self.membership.roster();
+        let position = roster.live.iter().position(|name| *name == roster.me).unwrap_or(0);
+        (WAIT_STEP * u32::try_from(position).unwrap_or(u32::MAX)).min(WAIT_MAX)
+    }
+
+    fn broadcast_alert(&self, entry: &Entry) {
+        self.broadcast(Kind::Alert, &entry.fingerprint().0.to_be_bytes(), self.replica.share(entry));
+    }
+
+    fn broadcast(&self, kind: Kind, key: &[u8], record: Vec<u8>) {
+        let Some(cluster) = self.membership.cluster() else { return };
+        // A log entry releases a claim, so peers are waiting for it.
+        let urgency = if kind == Kind::Log { Urgency::AtOnce } else { Urgency::Normal };
+        let version = self.clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
+        cluster.broadcast(kind_number(kind), key, version, record.into(), urgency);
+    }
+}

@@ -1,0 +1,212 @@
+//! The replicated state as peers see it: digests, the records that they lack, and the effects of merging theirs.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+
+use super::{
+    claims::ClaimDriver,
+    foreign::Foreign,
+    message::{self, Answer, Ask, kind, kind_number},
+    publish::Publisher,
+};
+use crate::{
+    alert::{Entry, Fingerprint},
+    base::clock::{Clock, Time, delta},
+    cluster::{self, Digest, Merge, Missing, codec::Blob},
+    pipeline::{
+        intake::{Intake, Origin},
+        notify::peer::{Life, Mark},
+    },
+    state::{
+        alert_store::Alerts,
+        nflog::{LogEntry, LogKey, Nflog},
+        outbox::Kind,
+        replication::{Merged, Replica},
+        silence::Silences,
+    },
+};
+
+/// Silences changed within this time may not have reached all peers.
+const RECENT_SILENCE: Duration = Duration::from_secs(60);
+/// The most silences in one answer.
+const SILENCES_MAX: usize = 256;
+
+/// The bytes that are left for records in one answer, which has to fit into a message. What is left out arrives as a delta,
+/// or with the next exchange.
+pub(super) struct Room(usize);
+
+impl Room {
+    pub fn new() -> Self {
+        Room(cluster::RECORD_BYTES_MAX / 2)
+    }
+
+    pub fn fit(&mut self, record: Blob) -> Option<Blob> {
+        self.0 = self.0.checked_sub(record.0.len())?;
+        Some(record)
+    }
+}
+
+pub(super) struct Records {
+    pub clock: Clock,
+    pub replica: Arc<Replica>,
+    pub foreign: Arc<Foreign>,
+    pub claims: Arc<ClaimDriver>,
+    pub publisher: Arc<Publisher>,
+    pub intake: Intake,
+}
+
+impl cluster::State for Records {
+    fn kinds(&self) -> Vec<cluster::Kind> {
+        [Kind::Silence, Kind::Log, Kind::Alert].map(kind_number).to_vec()
+    }
+
+    fn name(&self, number: cluster::Kind) -> &'static str {
+        match kind(number) {
+            Some(Kind::Silence) => "sil",
+            Some(Kind::Log) => "nfl",
+            Some(Kind::Alert) => "alr",
+            None => "unknown",
+        }
+    }
+
+    fn digest(&self, number: cluster::Kind) -> Digest {
+        kind(number).map_or_else(Digest::default, |kind| self.digest_of(kind))
+    }
+
+    fn missing(&self, number: cluster::Kind, theirs: &Digest) -> Missing<'_> {
+        let Some(kind) = kind(number) else { return Box::new(std::iter::empty()) };
+        self.replica.missing(kind, theirs, self.clock.now())
+    }
+
+    fn merge(&self, number: cluster::Kind, record: &[u8], from: &str) -> Merge {
+        let Some(kind) = kind(number) else { return Merge::Unreadable };
+        match self.apply(kind, record) {
+            Some(Merged::Known) => Merge::Known,
+            Some(Merged::Foreign) => {
+                self.foreign.note(from);
+                Merge::Known
+            }
+            Some(_) => Merge::Changed,
+            None => {
+                tracing::warn!(component = "cluster", from, ?kind, "cannot decode a peer's record");
+                Merge::Unreadable
+            }
+        }
+    }
+
+    fn for_alertmanager(&self, number: cluster::Kind, record: Bytes) -> Bytes {
+        match kind(number) {
+            Some(Kind::Log) => Nflog::without_old_resolutions(&record).map_or(record, Bytes::from),
+            _ => record,
+        }
+    }
+}
+
+impl Records {
+    /// Makes the group of this key decide again.
+    pub fn wake_group(&self, key: &LogKey) {
+        self.intake.dispatcher.reconsider(key);
+    }
+
+    pub fn alerts(&self) -> &Alerts {
+        &self.replica.alerts
+    }
+
+    pub fn log_entry(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
+        self.replica.nflog.peek(key)
+    }
+
+    /// The record of an alert, for peers.
+    pub fn share(&self, entry: &Entry) -> Blob {
+        Blob(self.replica.share(entry).into())
+    }
+
+    /// The record of a log entry, if there is room.
+    pub fn share_entry(key: &LogKey, entry: &LogEntry, room: &mut Room) -> Option<Blob> {
+        Nflog::is_one_record(entry).then(|| room.fit(Blob(Nflog::encode(key, entry).into())))?
+    }
+
+    /// Merges the records that came with an answer.
+    pub fn apply_answer(&self, answer: &Answer) {
+        if let Some(entry) = &answer.log {
+            self.apply(Kind::Log, &entry.0);
+        }
+        for alert in &answer.alerts {
+            self.apply(Kind::Alert, &alert.0);
+        }
+    }
+
+    /// Merges a peer's record and informs the parts concerned. `None` if it is malformed.
+    pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
+        let merged = self.replica.merge(kind, record, self.clock.now()).ok()?;
+        match &merged {
+            Merged::Known | Merged::Silence | Merged::Foreign => {}
+            Merged::Log(key) => self.on_log_entry(key),
+            Merged::Alert(entry, change) => {
+                self.publisher.on_received(entry);
+                self.intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());
+            }
+        }
+        Some(merged)
+    }
+
+    fn on_log_entry(&self, key: &LogKey) {
+        self.claims.on_log_entry(key);
+        if let Some(entry) = self.replica.nflog.peek(key) {
+            self.intake.dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
+        }
+        self.wake_group(key);
+    }
+
+    fn digest_of(&self, kind: Kind) -> Digest {
+        self.replica.digest(kind, self.clock.now())
+    }
+
+    /// A hash of all silences.
+    pub fn silences_sum(&self) -> u64 {
+        self.digest_of(Kind::Silence).number()
+    }
+
+    /// The silences to send to a peer whose hash differs.
+    pub fn recent_silences(&self) -> Vec<Bytes> {
+        let horizon = self.clock.now() - delta(RECENT_SILENCE);
+        let mut recent = self.replica.silences.all();
+        recent.retain(|silence| silence.updated_at > horizon);
+        recent.sort_unstable_by_key(|silence| std::cmp::Reverse(silence.updated_at));
+        recent.iter().take(SILENCES_MAX).map(|silence| Silences::encode(silence).into()).collect()
+    }
+
+    /// The alerts of the group that the asker lacks, or has wrong.
+    pub fn alerts_for(&self, ask: &Ask, key: &LogKey, room: &mut Room) -> Vec<Blob> {
+        let now = self.clock.now();
+        let entries = self.entries_for(ask, key);
+        let marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
+        let lacking = ask.alerts.lacking(&marks);
+        let sent = marks.iter().zip(&entries).filter(|(mark, _)| mark.state != Life::Expired && lacking(mark));
+        sent.map_while(|(_, entry)| room.fit(self.share(entry))).collect()
+    }
+
+    /// The group's local alerts, and those that the asker lists.
+    fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
+        let group = Fingerprint(ask.group);
+        let route = usize::try_from(ask.route).unwrap_or(usize::MAX);
+        let members = self.intake.dispatcher.members_of(route, group, key);
+        let mut entries = members.unwrap_or_default();
+        if let message::Alerts::Listed(list) = &ask.alerts {
+            let known = entries.len();
+            for (alert, _) in list {
+                let is_member = entries.iter().take(known).any(|entry| entry.fingerprint().0 == *alert);
+                if !is_member {
+                    entries.extend(self.replica.alerts.get(Fingerprint(*alert)));
+                }
+            }
+        }
+        entries
+    }
+}
+
+pub(super) fn mark_of(entry: &Entry, now: Time) -> Mark {
+    let alert = entry.lock();
+    Mark { alert: entry.fingerprint(), period: alert.period, state: Life::of(alert.explicit, alert.ends_at, now) }
+}

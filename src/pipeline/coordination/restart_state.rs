@@ -1,0 +1,238 @@
+//! State that survives a restart, for the time until a peer is reached.
+//!
+//! *The clock correction.* A node whose clock is ahead would treat firing alerts as expired. Only a backward correction
+//! of minutes is restored: if the clock was fixed meanwhile, deadlines are late, but no firing alert is reported as resolved.
+//!
+//! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
+//! refreshes (docs/notifying.md).
+//!
+//! *The peers' addresses*, for a start while DNS is down.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+use tokio::time::Instant;
+
+use crate::{
+    base::{
+        clock::{self, Correction},
+        storage::SmallFiles,
+    },
+    cluster::{Found, View},
+};
+
+/// Where the data directory keeps the correction, in milliseconds.
+const FILE: &str = "carillon.clock";
+/// Where it keeps the names, a line each.
+const PEERS_FILE: &str = "carillon.peers";
+/// Where it keeps the addresses: lines of host name, address and node name.
+const ADDRESSES_FILE: &str = "carillon.addresses";
+/// More names are not read.
+const PEERS_MAX: usize = 1000;
+/// Saved peers are given up after this time (the default of `--cluster.reconnect-timeout`).
+const GONE_AFTER: Duration = Duration::from_secs(6 * 3600);
+
+/// Restores the saved clock correction and saves future changes. An unreadable file means no correction.
+pub fn recall_correction(correction: &Correction, disk: Arc<dyn SmallFiles>) {
+    let saved = disk.read(FILE).ok().flatten().and_then(|bytes| parse(&bytes)).unwrap_or_default();
+    if !saved.is_zero() {
+        let correction_ms = saved.num_milliseconds();
+        tracing::info!(component = "cluster", correction_ms, "restored the clock correction");
+        correction.set(saved);
+    }
+    correction.keep_with(move |wanted| save(&*disk, wanted.min(TimeDelta::zero())));
+}
+
+fn parse(bytes: &[u8]) -> Option<TimeDelta> {
+    let millis: i64 = std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()?;
+    let saved = TimeDelta::try_milliseconds(millis)?;
+    (saved <= TimeDelta::zero() && saved >= -clock::WRONG).then_some(saved)
+}
+
+fn save(disk: &dyn SmallFiles, correction: TimeDelta) {
+    write(disk, FILE, &format!("{}\n", correction.num_milliseconds()));
+}
+
+fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
+    if let Err(error) = disk.replace(file, &mut |out| out.write_all(text.as_bytes())) {
+        tracing::warn!(component = "cluster", err = %error, path = disk.path_of(file),
+            "cannot save cluster state for the next start");
+    }
+}
+
+/// Skips lines that cannot be read.
+pub fn recall_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
+    let found = |line: &str| {
+        let (host, rest) = line.split_once(' ')?;
+        let (address, name) = rest.split_once(' ')?;
+        Some(Found { host: host.to_owned(), address: address.parse().ok()?, name: name.to_owned() })
+    };
+    let bytes = disk.read(ADDRESSES_FILE).ok().flatten().unwrap_or_default();
+    String::from_utf8_lossy(&bytes).lines().filter_map(found).take(PEERS_MAX).collect()
+}
+
+/// The peers' names and addresses on disk.
+pub(super) struct SavedPeers {
+    disk: Arc<dyn SmallFiles>,
+    saved: BTreeSet<String>,
+    addresses: Vec<Found>,
+    missing: BTreeSet<String>,
+    since: Instant,
+}
+
+impl SavedPeers {
+    pub fn load(disk: Arc<dyn SmallFiles>, now: Instant) -> Self {
+        let bytes = disk.read(PEERS_FILE).ok().flatten().unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let saved: BTreeSet<String> =
+            text.lines().filter(|name| !name.is_empty()).take(PEERS_MAX).map(str::to_owned).collect();
+        SavedPeers { addresses: recall_addresses(&*disk), disk, missing: saved.clone(), saved, since: now }
+    }
+
+    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names. They
+    /// are also given up when `--cluster.peer` leads only to this node and to Alertmanagers.
+    pub fn on_view(&mut self, view: &View) {
+        // Before the first lookup there are none, and the saved ones may be needed yet.
+        if !view.found.is_empty() && view.found != self.addresses {
+            let whole = view.found.iter().filter(|found| !found.name.contains('\n'));
+            let line = |Found { host, address, name }: &Found| format!("{host} {address} {name}\n");
+            write(&*self.disk, ADDRESSES_FILE, &whole.map(line).collect::<String>());
+            self.addresses.clone_from(&view.found);
+        }
+        if (view.settled && !view.expects_peers) || view.live().any(|member| !member.is_self) {
+            self.missing.clear();
+        } else if !self.missing.is_empty() {
+            return;
+        }
+        let others = view.members.iter().filter(|member| !member.is_self && !member.name.contains('\n'));
+        let wanted: BTreeSet<String> = others.map(|member| member.name.clone()).collect();
+        if wanted != self.saved {
+            let text: String = wanted.iter().flat_map(|name| [name, "\n"]).collect();
+            write(&*self.disk, PEERS_FILE, &text);
+            self.saved = wanted;
+        }
+    }
+
+    /// The peers from before the restart, until any peer is reached.
+    pub fn missing(&self, now: Instant) -> Vec<Arc<str>> {
+        if self.are_missing(now) { self.missing.iter().map(|name| name.as_str().into()).collect() } else { Vec::new() }
+    }
+
+    /// Whether this node had peers before the restart and has reached none since.
+    pub fn are_missing(&self, now: Instant) -> bool {
+        !self.missing.is_empty() && now.saturating_duration_since(self.since) < GONE_AFTER
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        base::{
+            clock::{Clock, Time},
+            storage::MemoryDisk,
+        },
+        cluster::{Member, MemberState},
+    };
+
+    fn view(others: &[(&str, MemberState)]) -> View {
+        let member = |name: &str, state, is_self| Member {
+            generation: 1,
+            state,
+            is_self,
+            ..Member::new(name.to_owned(), ([127, 0, 0, 1], 9094).into())
+        };
+        let mut members = vec![member("me", MemberState::Alive, true)];
+        members.extend(others.iter().map(|(name, state)| member(name, *state, false)));
+        View { members, expects_peers: true, ..View::default() }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_restarts_alone_reports_its_saved_peers_missing() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        let load = || SavedPeers::load(Arc::clone(&disk), now);
+        let mut first = load();
+        assert!(!first.are_missing(now), "a new node knows nobody");
+        first.on_view(&view(&[("a", MemberState::Alive), ("b", MemberState::Down)]));
+        assert!(!first.are_missing(now));
+
+        let mut again = load();
+        again.on_view(&view(&[]));
+        assert!(again.are_missing(now));
+        assert!(load().are_missing(now), "a second start forgets nothing");
+        again.on_view(&view(&[("a", MemberState::Alive)]));
+        assert!(!again.are_missing(now), "the view has taken over");
+        again.on_view(&view(&[]));
+        assert!(!load().are_missing(now), "all have left");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn peers_that_are_not_met_for_hours_are_gone() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
+        let again = SavedPeers::load(disk, now);
+        assert!(again.are_missing(now) && !again.are_missing(now + GONE_AFTER));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_whose_flags_name_no_peer_misses_none() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
+        let mut again = SavedPeers::load(disk, now);
+        again.on_view(&View { settled: true, ..view(&[]) });
+        assert!(again.are_missing(now));
+        again.on_view(&View { settled: true, expects_peers: false, ..view(&[]) });
+        assert!(!again.are_missing(now));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn addresses_are_read_back_and_outlast_a_start_without_any() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        let found =
+            vec![Found { host: "am.svc".into(), address: "[fd00::1]:9094".parse().unwrap(), name: "a b".into() }];
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: found.clone(), ..view(&[]) });
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[]));
+        assert_eq!(recall_addresses(&*disk), found);
+        write(&*disk, ADDRESSES_FILE, "am.svc 10.0.0\nam.svc nowhere a\n\nam.svc [fd00::1]:9094 a b\r\n");
+        assert_eq!(recall_addresses(&*disk), found);
+    }
+
+    #[test]
+    fn a_clock_that_is_ahead_is_corrected_after_a_restart_too() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let before = Correction::default();
+        recall_correction(&before, Arc::clone(&disk));
+        assert!(before.get().is_zero(), "nothing is known");
+        before.set(TimeDelta::seconds(-84));
+        let after = Correction::default();
+        recall_correction(&after, Arc::clone(&disk));
+        assert_eq!(after.get(), TimeDelta::seconds(-84));
+        after.set(TimeDelta::zero());
+        let healthy = Correction::default();
+        recall_correction(&healthy, Arc::clone(&disk));
+        assert!(healthy.get().is_zero());
+    }
+
+    #[test]
+    fn a_clock_that_is_behind_is_not_put_forward_before_a_peer_is_seen() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let before = Correction::default();
+        recall_correction(&before, Arc::clone(&disk));
+        before.set(TimeDelta::seconds(84));
+        let after = Correction::default();
+        recall_correction(&after, Arc::clone(&disk));
+        assert!(after.get().is_zero());
+    }
+
+    #[test]
+    fn a_corrupt_correction_is_ignored() {
+        for damaged in ["", "x", "84000", "-99999999999999999999", "-9223372036854775808", "-31622400001"] {
+            assert_eq!(parse(damaged.as_bytes()), None, "{damaged}");
+        }
+        assert_eq!(parse(b"-84000\n"), Some(TimeDelta::seconds(-84)));
+    }
+}

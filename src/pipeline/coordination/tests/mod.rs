@@ -1,0 +1,280 @@
+//! Three whole nodes and one receiver, on a simulated network in virtual time.
+
+mod alertmanagers;
+mod faults;
+mod queries;
+mod upgrade;
+
+use std::{
+    borrow::Cow,
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use tokio::time::Instant;
+
+use super::Coordinator;
+use crate::{
+    alert::{Posted, fingerprint_of, sort_pairs},
+    app::{self, Machine},
+    base::{
+        clock::{Clock, Time, delta},
+        storage::MemoryDisk,
+    },
+    cluster::sim::SimNet,
+    config::server_flags::Options,
+    history::decision_log::Reader,
+    pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
+    state::{
+        alert_store::Alerts,
+        silence::{Draft, MatcherText, Silences},
+    },
+};
+
+const CONFIG: &str = "
+route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 30s, repeat_interval: 4h}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+/// Unix seconds.
+const START: i64 = 1_800_000_000;
+const PORT: u16 = 9094;
+
+/// What the receiver does with requests.
+#[derive(Clone, Copy, Debug)]
+enum Behaviour {
+    Take,
+    TakeAfter(f64),
+    Refuse,
+}
+
+/// The receiver that all nodes notify.
+struct Pager {
+    began: Instant,
+    clock: Clock,
+    behaviour: Mutex<Behaviour>,
+    received: Mutex<Vec<String>>,
+    attempts: Mutex<usize>,
+}
+
+/// One node's integration.
+struct PagerClient {
+    node: usize,
+    pager: Arc<Pager>,
+}
+
+impl Notifier for PagerClient {
+    fn notify<'a>(&'a self, n: &'a Notification) -> NotifyFuture<'a> {
+        let names = |resolved: bool| {
+            let names = n.alerts.iter().filter(|alert| alert.resolved_at(n.now) == resolved);
+            names.map(|alert| alert.name().to_owned()).collect::<Vec<_>>().join(" ")
+        };
+        let at = self.pager.clock.monotonic().duration_since(self.pager.began).as_secs_f64();
+        let line = format!("{at:.0} n{}: {}/{}", self.node, names(false), names(true));
+        let behaviour = *self.pager.behaviour.lock().unwrap();
+        *self.pager.attempts.lock().unwrap() += 1;
+        Box::pin(async move {
+            if let Behaviour::TakeAfter(seconds) = behaviour {
+                tokio::time::sleep(secs(seconds)).await;
+            }
+            if matches!(behaviour, Behaviour::Refuse) {
+                return Err(NotifyError {
+                    message: "503".to_owned(),
+                    retry: true,
+                    reason: FailureReason::ServerError,
+                    progress: Progress::Refused,
+                    retry_after: None,
+                    counts_at_once: false,
+                    may_be_content: false,
+                });
+            }
+            self.pager.received.lock().unwrap().push(line);
+            Ok(Receipt::default())
+        })
+    }
+}
+
+fn secs(seconds: f64) -> Duration {
+    Duration::from_secs_f64(seconds)
+}
+
+struct Node {
+    clock: Clock,
+    alerts: Arc<Alerts>,
+    silences: Arc<Silences>,
+    coordinator: Coordinator,
+    reader: Reader,
+    whole: app::Node,
+}
+
+struct World {
+    net: SimNet,
+    clock: Clock,
+    began: Instant,
+    pager: Arc<Pager>,
+    nodes: Vec<Option<Node>>,
+    disks: Vec<MemoryDisk>,
+    skews: Vec<i64>,
+}
+
+fn ip(node: usize) -> IpAddr {
+    IpAddr::V4(Ipv4Addr::new(10, 0, 0, u8::try_from(node + 1).unwrap()))
+}
+
+impl World {
+    /// Three nodes that are one cluster; `group_wait` 10 s, `group_interval` 30 s, one alert a group.
+    async fn new(skews: [i64; 3]) -> Self {
+        let clock = Clock::simulated(Time::from_timestamp(START, 0).unwrap());
+        let began = clock.monotonic();
+        let pager = Arc::new(Pager {
+            began,
+            clock: clock.clone(),
+            behaviour: Mutex::new(Behaviour::Take),
+            received: Mutex::default(),
+            attempts: Mutex::default(),
+        });
+        let mut world = World {
+            net: SimNet::new(7),
+            clock,
+            began,
+            pager,
+            nodes: Vec::new(),
+            disks: (0..3).map(|_| MemoryDisk::new()).collect(),
+            skews: skews.to_vec(),
+        };
+        world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
+        world.pass(10.0).await;
+        for node in world.alive() {
+            assert!(node.coordinator.is_settled() && node.coordinator.view().unwrap().live().count() == 3);
+        }
+        world
+    }
+
+    async fn boot(&self, index: usize) -> Option<Node> {
+        let clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[index]));
+        let pager = self.pager.clone();
+        let machine = Machine {
+            network: self.net.host(ip(index)),
+            notifiers: Arc::new(move |_, _, _| Ok(Arc::new(PagerClient { node: index, pager: pager.clone() }))),
+            ..Machine::in_memory(clock, index as u64 + 1, self.disks[index].clone(), || CONFIG.to_owned())
+        };
+        let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
+        let peers: String = peers.collect();
+        let flags = format!("--cluster.peer-name=n{index} --cluster.listen-address={}:{PORT}{peers}", ip(index));
+        let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
+        let whole = whole.start().await.unwrap();
+        let api = &whole.api;
+        Some(Node {
+            clock: api.clock.clone(),
+            alerts: api.alerts.clone(),
+            silences: api.silences.clone(),
+            coordinator: whole.opened.coordinator.clone().unwrap(),
+            reader: api.decisions.clone(),
+            whole,
+        })
+    }
+
+    fn alive(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().flatten()
+    }
+
+    fn node(&self, index: usize) -> &Node {
+        self.nodes[index].as_ref().unwrap()
+    }
+
+    /// `kill -9`.
+    async fn kill(&mut self, index: usize) {
+        let node = self.nodes[index].take().unwrap();
+        node.coordinator.stop();
+        self.net.kill(ip(index));
+        node.whole.api.dispatcher.shutdown(Duration::ZERO).await;
+        node.whole.opened.close().await;
+    }
+
+    async fn restart(&mut self, index: usize) {
+        self.nodes[index] = self.boot(index).await;
+    }
+
+    /// SIGTERM.
+    async fn end(&mut self, index: usize, grace: Duration) {
+        let node = self.nodes[index].take().unwrap();
+        node.whole.api.dispatcher.shutdown(grace).await;
+        node.whole.stop().await;
+        self.net.kill(ip(index));
+    }
+
+    async fn pass(&self, seconds: f64) {
+        tokio::time::sleep(secs(seconds)).await;
+    }
+
+    /// Silences the alert for an hour, on one node.
+    async fn silence(&self, index: usize, name: &str) {
+        let draft = Draft {
+            id: None,
+            matchers: vec![MatcherText {
+                op: crate::alert::matcher::MatchOp::Equal,
+                name: "alertname".to_owned(),
+                value: name.to_owned(),
+            }],
+            starts_at: None,
+            ends_at: Some(self.clock.now() + delta(secs(3600.0))),
+            created_by: String::new(),
+            comment: String::new(),
+            annotations: BTreeMap::default(),
+        };
+        self.node(index).silences.set(draft).await.unwrap();
+    }
+
+    /// Posts to these nodes that the alert fires, for a minute unless it is posted again.
+    fn fire(&self, indexes: &[usize], name: &str) {
+        let now = self.clock.now();
+        self.post(indexes, name, now, now + delta(secs(60.0)));
+    }
+
+    fn resolve(&self, indexes: &[usize], name: &str) {
+        let now = self.clock.now();
+        self.post(indexes, name, now - delta(secs(20.0)), now);
+    }
+
+    fn post(&self, indexes: &[usize], name: &str, starts_at: Time, ends_at: Time) {
+        let mut labels: Vec<(Cow<'_, str>, Cow<'_, str>)> = vec![("alertname".into(), name.into())];
+        sort_pairs(&mut labels);
+        let posted = Posted {
+            fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
+            labels,
+            annotations: vec![],
+            generator_url: "".into(),
+            starts_at,
+            ends_at,
+            timeout: false,
+            start_given: true,
+            zones: Default::default(),
+        };
+        for index in indexes {
+            let Some(node) = &self.nodes[*index] else { continue };
+            node.alerts.note_post();
+            node.whole.api.intake.accept(std::slice::from_ref(&posted), node.clock.now());
+        }
+    }
+
+    fn set(&self, behaviour: Behaviour) {
+        *self.pager.behaviour.lock().unwrap() = behaviour;
+    }
+
+    fn received(&self) -> Vec<String> {
+        self.pager.received.lock().unwrap().clone()
+    }
+
+    /// The notifications as `firing/resolved`, without time and node.
+    fn messages(&self) -> Vec<String> {
+        self.received()
+            .iter()
+            .filter_map(|line| line.split_once(": ").map(|(_, messages)| messages.to_owned()))
+            .collect()
+    }
+
+    fn elapsed(&self) -> f64 {
+        self.clock.monotonic().duration_since(self.began).as_secs_f64()
+    }
+}

@@ -1,0 +1,315 @@
+//! The way of one notification from due to sent ("Order" in docs/notifying.md): settle, wait for this node's turn, ask the
+//! peers, claim. The floor ends all of that when an Alertmanager would have sent. Without a cluster nothing here waits.
+
+use std::{sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+use tokio::time::{Instant, timeout_at};
+
+use super::{
+    DispatcherParts,
+    attempt::{Attempt, NotDue, Target, Wait, WaitReason},
+    content::{Batch, Content, Holds},
+    delivery::Deliveries,
+    flush_times, log_notes, report,
+    views::HeldEnds,
+};
+use crate::{
+    base::clock::{Clock, Time, delta},
+    pipeline::notify::{
+        Peer, Reason,
+        decide::{Decision, Situation, decide},
+        peer::{End, Outlook, Question, Step, claims::OVERDUE},
+        retry::ATTEMPT_LIMIT,
+    },
+    state::{
+        alert_store::{Alerts, HOLD},
+        nflog::{LogKey, Nflog},
+        silence::Silences,
+    },
+};
+
+/// After this many rounds of asking without getting the claim, the attempt waits for [`PAUSE`].
+const ROUNDS_MAX: u32 = 3;
+const PAUSE: Duration = Duration::from_secs(1);
+/// A flush that runs this much after its time still counts as on time.
+const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
+
+pub(super) struct Arbiter {
+    clock: Clock,
+    started_at: Time,
+    peer: Peer,
+    alerts: Arc<Alerts>,
+    nflog: Arc<Nflog>,
+    silences: Arc<Silences>,
+    external_url: Arc<str>,
+    deliveries: Arc<Deliveries>,
+}
+
+#[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
+pub(super) enum Verdict {
+    /// This node holds the claim until [`Deliveries::finish`]. The content includes what the peers knew.
+    Go(Content, Permit),
+    NotDue(NotDue),
+    Wait(Wait),
+}
+
+/// The right to send one request.
+pub(super) struct Permit {
+    peer: Peer,
+    limit: Duration,
+}
+
+impl Arbiter {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
+        Arbiter {
+            clock: parts.clock.clone(),
+            started_at: parts.clock.now(),
+            peer: parts.peer.clone(),
+            alerts: parts.alerts.clone(),
+            nflog: parts.nflog.clone(),
+            silences: parts.silences.clone(),
+            external_url: parts.external_url.clone(),
+            deliveries,
+        }
+    }
+
+    /// Whether to send now, and what: by agreement with the peers, or else by the floor.
+    pub async fn may_notify(&self, attempt: &mut Attempt) -> Verdict {
+        if self.peer.is_alone() {
+            return self.agree(attempt).await;
+        }
+        loop {
+            self.raise_floor(attempt);
+            let floor = attempt.floor.at();
+            // An attempt that begins at its floor, such as one that slept until then, may still ask once.
+            let agreed = timeout_at(floor.max(self.clock.monotonic() + 2 * PAUSE), self.agree(attempt)).await;
+            self.raise_floor(attempt);
+            let (floor, now) = (attempt.floor.at(), self.clock.monotonic());
+            match agreed {
+                Ok(Verdict::Wait(wait)) if now < floor => {
+                    return Verdict::Wait(Wait { until: wait.until.min(floor), ..wait });
+                }
+                Err(_) if now < floor => self.peer.end(&attempt.target.key, End::SteppedBack),
+                Ok(Verdict::Wait(_)) | Err(_) => return self.force(attempt).await,
+                Ok(verdict) => return verdict,
+            }
+        }
+    }
+
+    fn outlook(&self, key: &LogKey) -> Outlook {
+        if self.peer.is_alone() {
+            return Outlook::default();
+        }
+        self.peer.outlook(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count))
+    }
+
+    /// Tells the floor of the few things that come before it.
+    fn raise_floor(&self, attempt: &mut Attempt) {
+        if let Some(until) = self.outlook(&attempt.target.key).in_flight_until {
+            attempt.floor.in_flight(until);
+        }
+        if let Some(at) = self.alerts.pauses().woke_at() {
+            attempt.floor.woke(at, self.alerts.pauses().is_starved());
+        }
+    }
+
+    /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so those are held.
+    async fn force(&self, attempt: &mut Attempt) -> Verdict {
+        let Some(content) = self.content_now(attempt, HOLD) else { return Verdict::NotDue(NotDue::default()) };
+        if content.reason.is_none() {
+            return self.nothing_to_send(attempt, content);
+        }
+        if let Err(wait) = self.admit(attempt, &content).await {
+            return Verdict::Wait(wait);
+        }
+        let (log_count, limit) = (content.log_count(), self.believed(attempt, &content));
+        self.peer.step(&attempt.target.key, Step::Force { log_count, limit });
+        attempt.is_forced = true;
+        Verdict::Go(content, self.permit(attempt))
+    }
+
+    /// Asks the peers, merges what they know, and claims the key if a notification is still due.
+    async fn agree(&self, attempt: &mut Attempt) -> Verdict {
+        let (prepared, settling) = (attempt.prepared.take(), self.peer.settling());
+        let has_waited = settling.is_some();
+        if let Some(settling) = settling {
+            prepared.iter().for_each(|content| self.deliveries.postpone(&attempt.target.key, content));
+            // A starved node never settles for long, and can still ask.
+            attempt.is_forced |= timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), settling).await.is_err();
+        }
+        let Attempt { since, retry_at, .. } = *attempt;
+        let prepared = prepared.filter(|_| !has_waited);
+        let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Duration::ZERO)) else {
+            return Verdict::NotDue(NotDue::default());
+        };
+        let (mut asked, mut rounds) = (false, 0);
+        let wait = loop {
+            let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, since));
+            if base > since && retry_at.is_none() {
+                attempt.floor.not_before(base + self.peer.position().wait);
+            }
+            let key = &attempt.target.key;
+            let mut others = self.peer.others(key, content.log_count(), base);
+            others.turn = others.turn.min(attempt.floor.moment());
+            let now = self.clock.monotonic();
+            let wait = |until, reason| Wait { until, reason };
+            match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {
+                Decision::Skip => return self.nothing_to_send(attempt, content),
+                Decision::Wait(until) if others.claim_until == Some(until) => break wait(until, WaitReason::Claimed),
+                Decision::Wait(until) if retry_at == Some(until) => break wait(until, WaitReason::BackOff),
+                Decision::Wait(until) => break wait(until, WaitReason::Position),
+                Decision::Send if self.peer.step(key, Step::Begin { log_count: content.log_count() }) => {
+                    return Verdict::Go(content, self.permit(attempt));
+                }
+                // A peer got there first. The next pass finds its claim, or asks again.
+                Decision::Send if rounds < ROUNDS_MAX => {
+                    self.peer.end(key, End::SteppedBack);
+                    asked = false;
+                }
+                Decision::Send => break wait(now + PAUSE, WaitReason::Claimed),
+                Decision::Ask => {
+                    if rounds == 0
+                        && let Err(wait) = self.admit(attempt, &content).await
+                    {
+                        break wait;
+                    }
+                    (asked, rounds) = (true, rounds + 1);
+                    if self.peer.is_alone() {
+                        continue;
+                    }
+                    let answers = report::asking_span().enter(self.peer.ask(self.question(attempt, &content))).await;
+                    match self.content_now(attempt, answers.hold) {
+                        Some(merged) => content = merged,
+                        None => return Verdict::NotDue(NotDue::default()),
+                    }
+                }
+            }
+        };
+        self.deliveries.postpone(&attempt.target.key, &content);
+        Verdict::Wait(wait)
+    }
+
+    /// Asks a paced integration for room in its next message.
+    async fn admit(&self, attempt: &mut Attempt, content: &Content) -> Result<(), Wait> {
+        let Target { integration, key, .. } = &attempt.target;
+        if !integration.notifier.is_paced() || content.log_only {
+            return Ok(());
+        }
+        // Unreachable peers keep their share of the rate: they may be sending behind a partition.
+        let nodes =
+            self.peer.order(key, content.log_count()).nodes.len().max(1) + self.peer.members().unreachable.len();
+        let Err(until) = integration.notifier.admit(&content.notification, nodes, attempt.failures > 0).await else {
+            return Ok(());
+        };
+        // The wait may take minutes. Alerts that resolve meanwhile have to stay due, also after a restart.
+        log_notes::missed(&self.nflog, key, content.firing(), self.clock.now());
+        attempt.floor.not_before(until);
+        Err(Wait { until, reason: WaitReason::BackOff })
+    }
+
+    /// The instant from which positions count. A node that has just started lacks some alerts, so it may start a group
+    /// over that the Alertmanagers continue. Their positions count from their next flush.
+    fn first_base(&self, target: &Target, content: &Content, since: Instant) -> Instant {
+        let Some(entry) = content.seen.as_ref().filter(|_| self.outlook(&target.key).follows_alertmanagers) else {
+            // The Alertmanagers got these alerts first, so their turns have begun already.
+            let is_late = content.reason == Some(Reason::FirstNotification)
+                && content.notification.alerts.iter().any(|alert| alert.starts_at < self.started_at);
+            return if is_late { since + self.peer.position().delay_to_go_last } else { since };
+        };
+        let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
+        let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);
+        let flush = flush_times::next_after(entry.due_at, after, target.route.route.group_interval);
+        since + (flush - due_at).to_std().unwrap_or_default()
+    }
+
+    fn nothing_to_send(&self, attempt: &mut Attempt, content: Content) -> Verdict {
+        if let Some(until) = content.ends_wait_until {
+            attempt.floor.in_flight(until);
+            return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
+        }
+        let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.members().unreachable });
+        Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
+    }
+
+    fn question(&self, attempt: &Attempt, content: &Content) -> Question {
+        let Target { group, route, key, .. } = &attempt.target;
+        Question {
+            key: key.clone(),
+            route: route.index.0 as usize,
+            group: group.fingerprint,
+            seen: content.seen.clone(),
+            alerts: group.lock().marks(content.seen.as_deref(), self.clock.now()),
+            limit: self.believed(attempt, content),
+        }
+    }
+
+    /// After how long this node cuts its request off. The limit doubles with each such attempt, for a receiver that is merely
+    /// slow; one that is known to be faster gets no longer than Alertmanager would give it.
+    fn permit(&self, attempt: &Attempt) -> Permit {
+        let Target { integration, route, key, .. } = &attempt.target;
+        let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
+        let plausible = integration.pace.lock().plausible();
+        let limit =
+            plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
+        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + PAUSE) }
+    }
+
+    /// The limit of the claim, which peers believe for [`OVERDUE`] longer. They take a new firing over when the receiver has
+    /// had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a duplicate.
+    fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
+        let (integration, limit) = (&attempt.target.integration, self.permit(attempt).limit);
+        let is_page = matches!(content.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded));
+        let plausible = integration.pace.lock().plausible().filter(|_| is_page && !integration.notifier.is_paced());
+        let least = self.peer.position().peer_timeout.max(integration.timeout);
+        plausible.map_or(limit, |time| time.max(least).saturating_sub(OVERDUE).min(limit))
+    }
+
+    /// `None` if the group was removed. An expired alert is held for `hold` after its end.
+    fn content_now(&self, attempt: &Attempt, hold: Duration) -> Option<Content> {
+        let target = &attempt.target;
+        let (key, own) = (&target.key, self.alerts.doubts());
+        let (now, instant) = (self.clock.now(), self.clock.monotonic());
+        // A time interval that begins while this node waits for a peer's request does not take the page away.
+        let waited =
+            Some(instant - attempt.since).filter(|waited| attempt.failures == 0 && *waited <= ATTEMPT_LIMIT + OVERDUE);
+        let due_at = now - delta(waited.unwrap_or_default());
+        let mut batch = Batch::fresh(
+            &target.group,
+            &self.silences,
+            (due_at, now),
+            Holds { own, for_peers: hold, clock_lead: self.peer.position().clock_lead },
+        )?;
+        if self.alerts.pauses().woke_at().is_some() {
+            for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
+                let handled = instant.checked_sub((now - fact.updated_at).to_std().unwrap_or_default());
+                fact.updated_at -=
+                    handled.map(|at| delta(at - self.alerts.pauses().earliest_sent(at))).unwrap_or_default();
+            }
+        }
+        let seen = self.nflog.peek(key);
+        self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.log_count));
+        let wait = self.outlook(key).ends_wait_until;
+        let left_out = if wait.is_some() { batch.leave_out_ends(seen.as_deref()) } else { Vec::new() };
+        let wait = wait.filter(|_| !left_out.is_empty());
+        self.deliveries.set_holds_ends(key, wait.is_some());
+        // Whatever fires after these ends is another firing, also after a restart.
+        log_notes::ends(&self.nflog, key, seen.as_deref(), &[left_out, batch.ends_held_for_peers(own)].concat());
+        let mut content = batch.content(&target.integration, seen, &self.silences, &self.external_url);
+        content.ends_wait_until = wait;
+        Some(content)
+    }
+}
+
+impl Permit {
+    /// How long the request may take in all.
+    pub fn limit(&self) -> Duration {
+        self.limit
+    }
+
+    /// The receiver has the whole message: raises the limit, so that the peers wait longer too.
+    pub fn extend(&mut self, target: &Target, limit: Duration) {
+        self.limit = self.limit.max(limit);
+        self.peer.step(&target.key, Step::Extend(limit));
+    }
+}

@@ -1,0 +1,156 @@
+//! The aggregation groups that exist, and their flush timers.
+
+use std::{collections::HashMap, mem, sync::Arc};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{
+    DispatcherParts,
+    finished::Finished,
+    group::{Group, GroupState},
+    members::AlertState,
+    timers::{Timer, Timers},
+    tree::RouteIndex,
+};
+use crate::{
+    alert::Fingerprint,
+    base::{
+        clock::{Clock, Time, delta},
+        metrics::Metrics,
+        shrink::shrink,
+    },
+};
+
+/// The route, and the fingerprint of the group labels.
+pub(super) type GroupId = (RouteIndex, Fingerprint);
+
+/// What a group takes beside its alerts: with its timer, its log entry, and a delivery and a claim while it is notified.
+const GROUP_BYTES: usize = 2048;
+
+pub(super) struct Groups {
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    timers: Arc<Timers>,
+    start_at: Instant,
+    by_id: Mutex<HashMap<GroupId, Arc<Group>>>,
+    pub finished: Finished,
+}
+
+impl Groups {
+    pub fn new(parts: &DispatcherParts, timers: Arc<Timers>) -> Self {
+        let (clock, metrics) = (parts.clock.clone(), parts.metrics.clone());
+        Groups {
+            clock,
+            metrics,
+            timers,
+            start_at: parts.start_at,
+            by_id: Mutex::default(),
+            finished: Finished::default(),
+        }
+    }
+
+    pub fn get(&self, id: GroupId) -> Option<Arc<Group>> {
+        self.by_id.lock().get(&id).cloned()
+    }
+
+    /// In no particular order.
+    pub fn all(&self) -> Vec<Arc<Group>> {
+        self.by_id.lock().values().cloned().collect()
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.by_id.lock().len() * GROUP_BYTES
+    }
+
+    /// Returns `false`, and changes nothing, if there is a group with this id already.
+    pub fn insert(&self, id: GroupId, group: &Arc<Group>) -> bool {
+        let mut by_id = self.by_id.lock();
+        if by_id.contains_key(&id) {
+            return false;
+        }
+        by_id.insert(id, group.clone());
+        self.set_gauge(by_id.len());
+        true
+    }
+
+    pub fn remove(&self, group: &Arc<Group>, state: &mut GroupState) {
+        state.removed = true;
+        let id = (state.route.index, group.fingerprint);
+        let mut by_id = self.by_id.lock();
+        if by_id.get(&id).is_some_and(|known| Arc::ptr_eq(known, group)) {
+            by_id.remove(&id);
+        }
+        self.set_gauge(by_id.len());
+    }
+
+    /// For a reload: `update` gives a group its new route, or returns `false` to remove it. Returns the groups that stay.
+    pub fn reroute(&self, mut update: impl FnMut(&Arc<Group>, &mut GroupState) -> bool) -> Vec<Arc<Group>> {
+        let mut groups: Vec<Arc<Group>> = mem::take(&mut *self.by_id.lock()).into_values().collect();
+        groups.retain(|group| {
+            let mut state = group.lock();
+            let stays = !state.removed && update(group, &mut state);
+            state.removed = !stays;
+            if stays {
+                self.by_id.lock().insert((state.route.index, group.fingerprint), group.clone());
+            }
+            stays
+        });
+        self.set_gauge(self.by_id.lock().len());
+        groups
+    }
+
+    /// Sets the group's next flush to `tick`, or to the end of `--dispatch.start-delay` if that is later.
+    pub fn schedule(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time) {
+        (state.tick, state.wake) = (tick, self.clock.instant_of(tick));
+        if state.wake < self.start_at {
+            state.wake = self.start_at;
+            state.tick = tick.max(self.clock.now() + delta(self.start_at - self.clock.monotonic()));
+        }
+        self.timers.set(state.wake, Timer::Flush(group.clone()));
+    }
+
+    /// Frees the capacity that an alert storm has left behind.
+    pub fn shrink(&self) {
+        shrink!(*self.by_id.lock());
+    }
+
+    /// Sets `alertmanager_alerts`, once the start delay is over.
+    pub fn count_alerts(&self) {
+        if self.clock.monotonic() < self.start_at {
+            return;
+        }
+        let (now, gauge) = (self.clock.now(), &self.metrics.alerts);
+        if self.metrics.options().group_key {
+            gauge.reset();
+            for group in self.all() {
+                let counts = count(group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)).map(|m| m.state));
+                for (state, count) in counts {
+                    gauge.with_label_values(&[&*group.key, state]).set(count);
+                }
+            }
+            return;
+        }
+        // An alert may be in several groups: the greatest state counts.
+        let mut by_alert: HashMap<Fingerprint, AlertState> = HashMap::new();
+        for group in self.all() {
+            for member in group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)) {
+                let known = by_alert.entry(member.entry.fingerprint()).or_insert(member.state);
+                *known = (*known).max(member.state);
+            }
+        }
+        for (state, count) in count(by_alert.into_values()) {
+            gauge.with_label_values(&[state]).set(count);
+        }
+    }
+
+    fn set_gauge(&self, groups: usize) {
+        self.metrics.dispatcher_aggregation_groups.set(i64::try_from(groups).unwrap_or(i64::MAX));
+    }
+}
+
+fn count(states: impl Iterator<Item = AlertState>) -> [(&'static str, i64); 3] {
+    let mut counts = [("unprocessed", 0), ("active", 0), ("suppressed", 0)];
+    states.for_each(|state| counts[state as usize].1 += 1);
+    counts
+}

@@ -1,0 +1,368 @@
+//! Routes alerts into groups, flushes the groups, and delivers what is due. The rules are in `notify`; nothing here
+//! knows HTTP, disks or gossip.
+//!
+//! [`Dispatcher`] is the interface. Behind it, in the order in which an alert passes them:
+//!
+//! | part | job | state that it owns |
+//! |---|---|---|
+//! | `tree::Router` | finds an alert's routes | the routes of each known alert |
+//! | `placement::Placer` | adds the alert to one group for each route | |
+//! | `groups::Groups` | finds groups, and sets their timers | the map of groups |
+//! | `finished::Finished` | finds resolved alerts that a peer has notified as firing | the alerts that have left their groups |
+//! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
+//! | `flush::Flusher` | compares a group with the notification log | |
+//! | `delivery::Deliveries` | decides when what is due gets an `attempt::Attempt` | deliveries, lanes, back-offs |
+//! | `arbiter::Arbiter` | asks the peers whether this node may send | |
+//! | `send::Sender` | calls the integration, and writes the notification log | |
+//! | `report::Reporter` | log lines, metrics, spans, events and the decision log | what it logged last |
+//!
+//! `runner::Runner` has the tasks that drive them. A refresh of an alert passes none of them: groups share the alert's
+//! [`Entry`] with the store and read it when they flush.
+//!
+//! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
+//! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
+
+mod arbiter;
+mod attempt;
+mod content;
+mod delivery;
+mod finished;
+mod flush;
+mod flush_times;
+mod group;
+mod groups;
+mod log_notes;
+mod members;
+mod placement;
+mod plan;
+mod report;
+mod runner;
+mod send;
+mod timers;
+mod tree;
+mod views;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::RwLock;
+use tokio::time::Instant;
+
+use self::{
+    delivery::Deliveries, groups::Groups, placement::Placer, plan::Epoch, report::Reporter, runner::Runner,
+    timers::Timers, views::Inspector,
+};
+pub use self::{
+    members::AlertState,
+    plan::Plan,
+    views::{DeliveryStatus, GroupSnapshot, GroupView, HeldEnds, IntegrationLog, IntegrationStatus, Selection},
+};
+use crate::{
+    alert::{Change, Entry, Fingerprint, Labels},
+    base::{
+        blocking,
+        clock::{Clock, Time},
+        metrics::Metrics,
+        random::Random,
+    },
+    config::Receiver,
+    history::{decision_log::Decisions, event_recorder::Events},
+    net::trace::{self, Tracer},
+    pipeline::{inhibit::Inhibitor, notify::Peer},
+    state::{
+        alert_store::Alerts,
+        nflog::{LogEntry, LogKey, Nflog},
+        silence::Silences,
+    },
+};
+
+/// The dispatcher's dependencies that a reload does not change.
+pub struct DispatcherParts {
+    pub clock: Clock,
+    pub random: Random,
+    pub metrics: Arc<Metrics>,
+    pub nflog: Arc<Nflog>,
+    pub silences: Arc<Silences>,
+    pub peer: Peer,
+    pub alerts: Arc<Alerts>,
+    /// The limit of file descriptors; `None`: there is none.
+    pub open_files_max: Option<u64>,
+    pub decisions: Decisions,
+    pub events: Events,
+    pub tracer: Tracer,
+    /// `--web.external-url` without a trailing slash.
+    pub external_url: Arc<str>,
+    /// Process start plus `--dispatch.start-delay`: no group is flushed earlier.
+    pub start_at: Instant,
+}
+
+/// Groups alerts and notifies their receivers. Cheap to clone; all clones are one dispatcher.
+#[derive(Clone)]
+pub struct Dispatcher(Arc<Inner>);
+
+struct Inner {
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    peer: Peer,
+    epoch: Arc<RwLock<Epoch>>,
+    placer: Placer,
+    groups: Arc<Groups>,
+    deliveries: Arc<Deliveries>,
+    reporter: Arc<Reporter>,
+    inspector: Inspector,
+    runner: Arc<Runner>,
+    started: AtomicBool,
+    change_count: AtomicU64,
+}
+
+impl Dispatcher {
+    /// Nothing is dispatched before [`Dispatcher::start`], but the configuration's series and gauges exist.
+    #[must_use]
+    pub fn new(parts: DispatcherParts, plan: &Plan) -> Self {
+        let epoch = Arc::new(RwLock::new(Epoch::new(plan, 1, &parts.metrics)));
+        let timers = Arc::new(Timers::default());
+        let groups = Arc::new(Groups::new(&parts, timers.clone()));
+        let deliveries = Arc::new(Deliveries::new(&parts, timers.clone()));
+        let reporter = Arc::new(Reporter::new(&parts));
+        Dispatcher(Arc::new(Inner {
+            placer: Placer::new(&parts, groups.clone(), reporter.clone()),
+            inspector: Inspector::new(&parts, deliveries.clone()),
+            runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
+            clock: parts.clock,
+            metrics: parts.metrics,
+            peer: parts.peer,
+            epoch,
+            groups,
+            deliveries,
+            reporter,
+            started: AtomicBool::new(false),
+            change_count: AtomicU64::new(0),
+        }))
+    }
+
+    /// Passes the alerts restored from disk to the inhibitor, routes them, and starts flushing groups on the current
+    /// tokio runtime.
+    pub fn start(&self, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
+        let epoch = self.0.epoch.write();
+        self.0.placer.load(&epoch, &alerts(), true);
+        drop(epoch);
+        if !self.0.started.swap(true, Ordering::Relaxed) {
+            tokio::spawn(self.0.runner.clone().run(self.0.epoch.clone()));
+        }
+    }
+
+    /// Handles alerts that a post or a peer has changed in the store: passes them to the inhibitor, then adds them to
+    /// their groups. Refreshes change no group.
+    pub fn observe(&self, changes: &[(Arc<Entry>, Change)]) {
+        let began = self.0.clock.monotonic();
+        let epoch = blocking::read(&self.0.epoch);
+        for (entry, _) in changes {
+            epoch.inhibitor.observe(entry);
+        }
+        let mut placed = 0u64;
+        let mut span = trace::Span::default();
+        for (entry, change) in
+            changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended))
+        {
+            if placed == 0 {
+                span = trace::child("dispatch.Dispatcher.routeAlert");
+            }
+            self.0.placer.place(&epoch, entry, *change);
+            placed += 1;
+        }
+        if placed > 0 {
+            self.0.change_count.fetch_add(placed, Ordering::Relaxed);
+            span.set("alerting.alerts.count", usize::try_from(placed).unwrap_or(usize::MAX));
+            let took = self.0.clock.monotonic().saturating_duration_since(began);
+            self.0.metrics.dispatcher_alert_processing_duration_seconds.observe_many(placed, took);
+        }
+    }
+
+    /// Applies a new configuration. `alerts` lists the store; it is called under the configuration's lock, so that no
+    /// alert is missed. Groups whose route did not change keep their schedule and their deliveries.
+    pub fn reload(&self, plan: &Plan, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
+        let mut epoch = self.0.epoch.write();
+        *epoch = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
+        self.0.placer.load(&epoch, &alerts(), false);
+        self.0.deliveries.move_to_successors(&self.0.groups);
+        drop(epoch);
+        // The new configuration may have fixed what failed.
+        self.0.deliveries.retry_all();
+    }
+
+    /// These alerts were dropped from the store. `current` looks one up there: an alert that was posted again meanwhile
+    /// has a new entry, which is not forgotten.
+    pub fn forget(&self, fingerprints: &[Fingerprint], current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
+        let epoch = blocking::read(&self.0.epoch);
+        epoch.router.forget(fingerprints);
+        self.0.groups.finished.forget(fingerprints);
+        for fingerprint in fingerprints {
+            epoch.inhibitor.forget(*fingerprint);
+            if let Some(entry) = current(*fingerprint) {
+                epoch.inhibitor.observe(&entry);
+            }
+        }
+    }
+
+    /// Takes alerts out of their groups that gave way in the store, whatever is due for them.
+    pub fn evict(&self, entries: &[Arc<Entry>]) {
+        self.0.placer.evict(&blocking::read(&self.0.epoch), entries);
+        self.0.change_count.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// What the groups take of the memory budget.
+    #[must_use]
+    pub fn groups_bytes(&self) -> usize {
+        self.0.groups.bytes()
+    }
+
+    /// The inhibition rules in force, with the alerts that they know. Waits while a configuration is loaded.
+    #[must_use]
+    pub fn inhibitor(&self) -> Arc<Inhibitor> {
+        Arc::clone(&blocking::read(&self.0.epoch).inhibitor)
+    }
+
+    /// Whether a group still holds the alert. A group holds a resolved alert until it has been notified.
+    #[must_use]
+    pub fn holds(&self, entry: &Entry) -> bool {
+        !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
+    }
+
+    /// Records an event for each group that has this posted alert already. To be called before [`Self::observe`].
+    pub fn report_repost(&self, entry: &Entry) {
+        self.0.placer.report_repost(&blocking::read(&self.0.epoch), entry);
+    }
+
+    /// The alerts of the group that a peer asks about. `None` if there is no such group, or it has another key here.
+    #[must_use]
+    pub fn members_of(&self, route: usize, group: Fingerprint, key: &LogKey) -> Option<Vec<Arc<Entry>>> {
+        let index = tree::RouteIndex(u32::try_from(route).ok()?);
+        let group = self.0.groups.get((index, group))?;
+        if group.key != key.group_key {
+            return None;
+        }
+        let state = group.lock();
+        Some(state.members.iter().map(|member| member.entry.clone()).collect())
+    }
+
+    /// Puts alerts back into their groups that a sender has resolved, and that a peer's log entry has as firing.
+    /// `current` looks one up in the store.
+    pub fn reopen(&self, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
+        let open = self.0.groups.finished.open_in(logged).into_iter().filter_map(current);
+        for entry in open.filter(|entry| entry.lock().explicit) {
+            self.0.placer.place_if_due(&blocking::read(&self.0.epoch), &entry);
+        }
+    }
+
+    /// Makes a delivery that waits for peers decide again.
+    pub fn reconsider(&self, key: &LogKey) {
+        self.0.deliveries.wake(key);
+    }
+
+    /// Loads the routes of these alerts into the CPU cache, for calls of [`Dispatcher::receivers_of`] that follow.
+    pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
+        blocking::read(&self.0.epoch).router.prefetch(alerts);
+    }
+
+    /// The receivers of the alert's routes in tree order, repetitions included.
+    #[must_use]
+    pub fn receivers_of(&self, fingerprint: Fingerprint, labels: &Labels) -> Arc<[Arc<str>]> {
+        blocking::read(&self.0.epoch).router.paths_of(fingerprint, labels).receivers.clone()
+    }
+
+    /// Groups with their alerts, sorted by labels, then by receiver. `select` is asked once for each group, by its
+    /// labels and its receiver. Groups without any alert that is wanted are left out. Waits while a configuration is
+    /// loaded.
+    #[must_use]
+    pub fn groups<W: Fn(&Labels) -> bool>(
+        &self,
+        select: impl Fn(&Labels, &Receiver) -> Selection<W>,
+    ) -> Vec<GroupView> {
+        let _no_reload = blocking::read(&self.0.epoch);
+        let now = self.0.clock.now();
+        GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &select))
+    }
+
+    /// Ends that are held back at the moment.
+    #[must_use]
+    pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
+        let mut held = self.0.reporter.held_ends().filter(|held| held.until > now)?;
+        let unreachable = self.0.peer.members().unreachable;
+        held.peers.retain(|peer| unreachable.contains(peer));
+        (!held.peers.is_empty()).then_some(held)
+    }
+
+    /// All groups, in no order. Waits while a configuration is loaded.
+    #[must_use]
+    pub fn group_snapshots(&self, now: Time) -> Vec<GroupSnapshot> {
+        let epoch = blocking::read(&self.0.epoch);
+        let groups = self.0.groups.all();
+        drop(epoch);
+        groups.into_iter().filter_map(|group| GroupSnapshot::of(group, now)).collect()
+    }
+
+    /// Grows when an alert is added, changed or resolved by a post or a peer. A refresh does not count.
+    #[must_use]
+    pub fn change_count(&self) -> u64 {
+        self.0.change_count.load(Ordering::Relaxed)
+    }
+
+    /// Notifications whose last attempt on this node failed, and those that are queued behind them.
+    #[must_use]
+    pub fn failing_deliveries(&self) -> Vec<(LogKey, DeliveryStatus)> {
+        self.0.deliveries.failing()
+    }
+
+    /// The log entry of each integration of the group's receiver.
+    #[must_use]
+    pub fn log_entries(&self, group: &GroupSnapshot) -> Vec<IntegrationLog> {
+        self.0.inspector.log_entries(group)
+    }
+
+    /// The status of each integration of the group's receiver, in the order of the configuration.
+    #[must_use]
+    pub fn integration_statuses(&self, group: &GroupSnapshot) -> Vec<IntegrationStatus> {
+        self.integration_statuses_for(group, None)
+    }
+
+    /// The same, including when `alert` was last notified.
+    #[must_use]
+    pub fn integration_statuses_for(&self, group: &GroupSnapshot, alert: Option<&Labels>) -> Vec<IntegrationStatus> {
+        self.0.inspector.statuses(group, alert)
+    }
+
+    /// The routes that match these labels, as indices in the depth-first order of the tree.
+    #[must_use]
+    pub fn routes_of(&self, labels: &Labels) -> Vec<usize> {
+        blocking::read(&self.0.epoch).router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
+    }
+
+    /// Frees unused capacity; call it every `--dispatch.maintenance-interval`. Empty groups are removed without it.
+    pub fn maintain(&self) {
+        blocking::read(&self.0.epoch).router.shrink();
+        self.0.groups.shrink();
+        self.0.deliveries.shrink();
+        self.0.reporter.sweep();
+    }
+
+    /// Sets `alertmanager_alerts`, once groups run: to be called before a scrape.
+    pub fn count_alerts(&self) {
+        if self.0.started.load(Ordering::Relaxed) {
+            self.0.groups.count_alerts();
+        }
+    }
+
+    /// Stops flushes and new attempts. Returns when the running attempts have ended; those still running after `grace`
+    /// are abandoned and logged.
+    pub async fn shutdown(&self, grace: Duration) {
+        self.0.runner.shutdown(grace).await;
+    }
+}
+
+#[cfg(test)]
+mod tests;

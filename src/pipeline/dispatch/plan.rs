@@ -1,0 +1,194 @@
+//! One configuration, made ready for dispatch: the router, and for each route its receiver's integrations,
+//! its time intervals, and what else a flush needs. Replaced as a whole by a reload.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+use super::tree::{RouteIndex, Router};
+use crate::{
+    alert::timeinterval::TimeInterval,
+    base::metrics::Metrics,
+    config::model::{Config, Receiver, Route},
+    pipeline::{
+        inhibit::Inhibitor,
+        notify::{Integration, Notifier, integration::Counters, lanes::Lane, mute::Intervals, retry::Pace},
+    },
+    state::nflog::LogKey,
+    template::Templates,
+};
+
+/// What dispatch needs of one configuration, and what the application built from it.
+pub struct Plan {
+    pub route: Arc<Route>,
+    /// In the order of the file, unused ones included.
+    pub receivers: Vec<Arc<Receiver>>,
+    pub time_intervals: BTreeMap<String, Arc<TimeInterval>>,
+    pub inhibitor: Arc<Inhibitor>,
+    pub templates: Arc<Templates>,
+    /// By receiver name, in the order of the configuration. A receiver that is not here delivers nothing.
+    pub integrations: HashMap<Arc<str>, Vec<Integration>>,
+}
+
+impl Plan {
+    #[must_use]
+    pub fn new(
+        config: &Config,
+        inhibitor: Arc<Inhibitor>,
+        templates: Arc<Templates>,
+        integrations: HashMap<Arc<str>, Vec<Integration>>,
+    ) -> Self {
+        Plan {
+            route: config.route.clone(),
+            receivers: config.receivers.clone(),
+            time_intervals: config.time_intervals.clone(),
+            inhibitor,
+            templates,
+            integrations,
+        }
+    }
+}
+
+/// One configuration in force. `number` rises with each reload.
+pub(super) struct Epoch {
+    pub number: u64,
+    pub router: Router,
+    /// In the order of [`RouteIndex`].
+    pub routes: Vec<Arc<RouteInfo>>,
+    pub inhibitor: Arc<Inhibitor>,
+}
+
+/// One route with all that a flush of its groups needs.
+pub(super) struct RouteInfo {
+    pub index: RouteIndex,
+    pub route: Arc<Route>,
+    pub receiver: Arc<Receiver>,
+    pub integrations: Arc<[Arc<IntegrationInfo>]>,
+    /// Another route has the same key and receiver, so their groups share log entries.
+    pub shares_name: bool,
+    pub intervals: Intervals,
+    pub inhibitor: Arc<Inhibitor>,
+    pub templates: Arc<Templates>,
+}
+
+/// An integration with its metrics and its lane.
+pub(super) struct IntegrationInfo {
+    pub notifier: Arc<dyn Notifier>,
+    pub send_resolved: bool,
+    /// Zero if it has none.
+    pub timeout: Duration,
+    pub pace: Mutex<Pace>,
+    pub counters: Counters,
+    pub lane: Lane,
+    kind: Arc<str>,
+}
+
+impl Epoch {
+    /// Also sets the gauges that count receivers and integrations in use.
+    pub fn new(plan: &Plan, number: u64, metrics: &Metrics) -> Self {
+        let router = Router::new(&plan.route);
+        let used = used_receivers(plan, &router);
+        count(plan, &used, metrics);
+        let mut by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> = HashMap::new();
+        for receiver in &used {
+            let integrations = plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
+            let made = integrations.iter().map(|i| Arc::new(IntegrationInfo::new(i, receiver, metrics)));
+            by_receiver.insert(receiver.name.clone(), made.collect());
+        }
+        let by_name: HashMap<&str, &Arc<Receiver>> = used.iter().map(|r| (&*r.name, r)).collect();
+        let mut names: HashMap<(&str, &str), usize> = HashMap::new();
+        for route in router.routes() {
+            *names.entry((&route.key, &route.receiver)).or_default() += 1;
+        }
+        let info = |(index, route): (usize, &Arc<Route>)| {
+            // The configuration was checked: every route has a receiver that exists.
+            let receiver =
+                by_name.get(&*route.receiver).map_or_else(|| empty_receiver(&route.receiver), |r| (*r).clone());
+            Arc::new(RouteInfo {
+                index: RouteIndex(u32::try_from(index).unwrap_or(u32::MAX)),
+                route: route.clone(),
+                integrations: by_receiver.get(&route.receiver).cloned().unwrap_or_else(|| Arc::from([])),
+                receiver,
+                shares_name: names.get(&(&*route.key, &*route.receiver)).is_some_and(|count| *count > 1),
+                intervals: Intervals::of(route, &plan.time_intervals),
+                inhibitor: plan.inhibitor.clone(),
+                templates: plan.templates.clone(),
+            })
+        };
+        let routes = router.routes().iter().enumerate().map(info).collect();
+        Epoch { number, router, routes, inhibitor: plan.inhibitor.clone() }
+    }
+
+    /// The route at `index`.
+    pub fn route(&self, index: RouteIndex) -> Option<&Arc<RouteInfo>> {
+        self.routes.get(index.0 as usize)
+    }
+
+    /// The route that replaces `old`: same id, receiver and grouping.
+    pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
+        self.routes.iter().find(|new| {
+            let (new, old) = (&new.route, &old.route);
+            new.id == old.id
+                && new.receiver == old.receiver
+                && new.group_by_all == old.group_by_all
+                && new.group_by == old.group_by
+        })
+    }
+}
+
+fn used_receivers(plan: &Plan, router: &Router) -> Vec<Arc<Receiver>> {
+    let is_used = |receiver: &&Arc<Receiver>| router.routes().iter().any(|route| route.receiver == receiver.name);
+    plan.receivers.iter().filter(is_used).cloned().collect()
+}
+
+fn count(plan: &Plan, used: &[Arc<Receiver>], metrics: &Metrics) {
+    let of = |receiver: &Arc<Receiver>| plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
+    let integrations: usize = used.iter().map(|receiver| of(receiver).len()).sum();
+    metrics.receivers.set(i64::try_from(used.len()).unwrap_or(i64::MAX));
+    metrics.integrations.set(i64::try_from(integrations).unwrap_or(i64::MAX));
+    metrics.reset_notifications(used.iter().flat_map(|r| of(r).iter().map(|i| (i.kind, &*r.name))));
+}
+
+fn empty_receiver(name: &Arc<str>) -> Arc<Receiver> {
+    let labels = [("name", &**name)].into_iter().collect();
+    Arc::new(Receiver { name: name.clone(), labels, integrations: Vec::new() })
+}
+
+impl IntegrationInfo {
+    fn new(integration: &Integration, receiver: &Receiver, metrics: &Metrics) -> Self {
+        let (kind, index) = (integration.kind, integration.index);
+        IntegrationInfo {
+            counters: Counters::new(metrics, kind, &receiver.name),
+            lane: Lane { receiver: receiver.name.clone(), kind, index },
+            kind: Arc::from(kind),
+            notifier: integration.notifier.clone(),
+            send_resolved: integration.send_resolved,
+            timeout: integration.timeout.unwrap_or_default(),
+            pace: Mutex::default(),
+        }
+    }
+
+    /// The key of the notification log for a group and this integration.
+    pub fn log_key(&self, group_key: &Arc<str>) -> LogKey {
+        LogKey {
+            group_key: group_key.clone(),
+            receiver: self.lane.receiver.clone(),
+            integration: self.kind.clone(),
+            index: u32::try_from(self.lane.index).unwrap_or(u32::MAX),
+        }
+    }
+
+    /// For example `webhook`.
+    pub fn kind(&self) -> &Arc<str> {
+        &self.kind
+    }
+
+    /// As in log lines, beside the receiver: `webhook[0]`.
+    pub fn name(&self) -> String {
+        format!("{}[{}]", self.lane.kind, self.lane.index)
+    }
+}

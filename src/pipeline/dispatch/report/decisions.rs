@@ -1,0 +1,368 @@
+//! Turns flushes and attempts into entries of the decision log.
+
+use std::{mem, sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+use tokio::time::Instant;
+
+use crate::{
+    base::clock::{Clock, Time, delta},
+    history::decision_log::{
+        ALERTS_MAX, Alert, Attempt, Claim, Decision, Decisions, Group as Named, Logged, Muted, Outcome, Phase,
+        Signature, Slot, Status, Totals, Why,
+    },
+    pipeline::{
+        dispatch::{
+            DispatcherParts,
+            attempt::{self, Record, Request, Target, WaitReason},
+            content::Evaluation,
+            group::{Group, GroupState},
+            plan::{IntegrationInfo, RouteInfo},
+            views::last_writer,
+        },
+        notify::{
+            Peer, Reason,
+            mute::{Mute, Stages, Suppression},
+            peer::claims,
+        },
+    },
+    state::{
+        nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
+        silence::Silences,
+    },
+};
+
+/// This many failures of a delivery get an entry each. After that, failures with the same error are only counted.
+const FAILURES_LISTED: u32 = 10;
+
+/// A peer's notification that is dated up to this much before a flush still belongs to that flush.
+const CLOCK_NOISE: TimeDelta = TimeDelta::seconds(1);
+
+pub(super) struct DecisionWriter {
+    decisions: Decisions,
+    clock: Clock,
+    nflog: Arc<Nflog>,
+    silences: Arc<Silences>,
+    peer: Peer,
+}
+
+impl DecisionWriter {
+    pub fn new(parts: &DispatcherParts) -> Self {
+        DecisionWriter {
+            decisions: parts.decisions.clone(),
+            clock: parts.clock.clone(),
+            nflog: parts.nflog.clone(),
+            silences: parts.silences.clone(),
+            peer: parts.peer.clone(),
+        }
+    }
+
+    /// Records that the whole group is muted, or else one entry for each integration for which nothing is due.
+    pub fn flush<'a>(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        found: &Evaluation,
+        tick: Time,
+        not_due: impl Iterator<Item = (&'a Arc<IntegrationInfo>, Option<&'a LogEntry>)>,
+    ) {
+        let Evaluation { now, ref facts, .. } = *found;
+        if !self.decisions.is_on() || facts.is_empty() {
+            return;
+        }
+        let is_muted = facts.iter().all(|fact| fact.muted);
+        let mut not_due = not_due.peekable();
+        if !is_muted && not_due.peek().is_none() {
+            return;
+        }
+        let signature = signature_of(found);
+        let route = state.route.clone();
+        if is_muted {
+            let mut run = mem::take(state.run(None));
+            self.decisions.note(&mut run, signature, now, || {
+                let mut decision = decision(Outcome::Muted, Why::Muted, group, &route, None);
+                decision.tick = Some(tick);
+                self.with_alerts(decision, state, now, &|_| false)
+            });
+            *state.run(None) = run;
+            return;
+        }
+        for (integration, entry) in not_due {
+            let place = place_of(&route, integration);
+            let mut run = mem::take(state.run(place));
+            self.decisions.note(&mut run, signature, now, || {
+                let mut decision = decision(Outcome::NotDue, Why::NothingNew, group, &route, Some(integration));
+                let repeat_interval = delta(route.route.repeat_interval);
+                decision.until = entry.and_then(|entry| entry.due_at.checked_add_signed(repeat_interval));
+                decision.tick = Some(tick);
+                self.with_alerts(decision, state, now, &|_| false)
+            });
+            *state.run(place) = run;
+        }
+    }
+
+    pub fn attempt(&self, record: &Record<'_>) {
+        if !self.decisions.is_on() {
+            return;
+        }
+        let moment = Moment { now: self.clock.now(), instant: self.clock.monotonic() };
+        let mut decision = self.decision_of(record, moment);
+        let request = record.attempt.request.as_ref();
+        if let Some(request) = request {
+            decision.silence_ended = request.silence_ended.as_ref().map(|id| id.as_str().into());
+            decision.attempt = Some(describe_request(record, request, moment));
+        }
+        let sent = request.map_or(&[][..], |request| &request.alerts);
+        let signature = repeatable(record, &decision, sent);
+
+        let Target { group, route, integration, .. } = &record.attempt.target;
+        let place = place_of(route, integration);
+        let mut state = group.lock();
+        let mut run = mem::take(state.run(place));
+        let make = || self.with_alerts(decision, &state, moment.now, &|hash| sent.binary_search(&hash).is_ok());
+        match signature {
+            Some(signature) => self.decisions.note(&mut run, signature, moment.now, make),
+            None => self.decisions.record(&mut run, make),
+        }
+        *state.run(place) = run;
+    }
+
+    /// The part of the entry that follows from the attempt's outcome.
+    fn decision_of(&self, record: &Record<'_>, moment: Moment) -> Box<Decision> {
+        let Target { group, route, integration, key } = &record.attempt.target;
+        let (request, tick) = (record.attempt.request.as_ref(), moment.time_of(record.attempt.since));
+        let why_due = request.and_then(|request| request.reason).map_or(Why::NothingNew, why);
+        let (mut until, mut claim, mut log, mut order) = (None, None, None, Vec::new());
+        let (outcome, why) = match &record.outcome {
+            attempt::Outcome::Notified { entry, .. } => {
+                log = Some(Logged { notifications: entry.log_count, at: entry.notified_at });
+                let log_only = request.is_some_and(|request| request.log_only);
+                (if log_only { Outcome::LoggedOnly } else { Outcome::Notified }, why_due)
+            }
+            attempt::Outcome::Failed(_) => {
+                until = record.follow_up.failing.map(|failing| moment.time_of(failing.retry_at));
+                (Outcome::Failed, why_due)
+            }
+            attempt::Outcome::Abandoned => (Outcome::Stopped, Why::ProgramEnds),
+            attempt::Outcome::Wait(wait) => {
+                until = Some(moment.time_of(wait.until));
+                match wait.reason {
+                    WaitReason::BackOff => (Outcome::Deferred, Why::BackOff),
+                    WaitReason::Claimed => {
+                        claim = self.holder(key);
+                        (Outcome::Deferred, Why::Claimed)
+                    }
+                    WaitReason::Position => {
+                        order = self.peer.order(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count)).nodes;
+                        (Outcome::Deferred, Why::EarlierPosition)
+                    }
+                }
+            }
+            attempt::Outcome::NotDue(not_due) => {
+                until = not_due.held_ends.as_ref().map(|held| held.until);
+                let sender = self.notified_by_peer(not_due.entry.as_deref(), tick);
+                claim = sender.map(|holder| Claim { holder, phase: Phase::Notified });
+                match (&claim, until) {
+                    (Some(_), _) => (Outcome::Deferred, Why::NotifiedElsewhere),
+                    (None, Some(_)) => (Outcome::Deferred, Why::PeersUnreachable),
+                    (None, None) => (Outcome::NotDue, Why::NoLongerDue),
+                }
+            }
+        };
+        let mut decision = decision(outcome, why, group, route, Some(integration));
+        (decision.tick, decision.until) = (Some(tick), until);
+        (decision.claim, decision.log, decision.order) = (claim, log, order);
+        decision
+    }
+
+    fn with_alerts(
+        &self,
+        mut decision: Box<Decision>,
+        state: &GroupState,
+        now: Time,
+        is_sent: &dyn Fn(AlertHash) -> bool,
+    ) -> Box<Decision> {
+        let route = &state.route;
+        let interval = route.intervals.muting(now);
+        let stage = interval.as_ref().map(|(stage, _)| *stage);
+        let stages = Stages { inhibitor: &route.inhibitor, silences: &self.silences, interval: stage, now };
+        let names = interval.map(|(_, names)| names).unwrap_or_default();
+        let mut last: Option<(Mute, Arc<Muted>)> = None;
+        decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
+        for member in state.members.iter() {
+            let entry = &member.entry;
+            let status = if entry.resolved_at(now) { Status::Resolved } else { Status::Firing };
+            count(&mut decision.totals, status, member.muted);
+            if decision.alerts.len() == ALERTS_MAX {
+                continue;
+            }
+            let mute = if member.muted { stages.mute(entry.fingerprint(), entry.labels()) } else { None };
+            let muted = mute.map(|mute| match &last {
+                Some((same, muted)) if *same == mute => muted.clone(),
+                _ => {
+                    let muted = Arc::new(describe_mute(&mute, &names, route));
+                    last = Some((mute, muted.clone()));
+                    muted
+                }
+            });
+            decision.alerts.push(Alert {
+                fingerprint: entry.fingerprint(),
+                labels: Some(entry.labels().clone()),
+                status,
+                notified: is_sent(member.hash),
+                muted,
+            });
+        }
+        decision
+    }
+
+    /// The peer that holds a valid claim.
+    fn holder(&self, key: &LogKey) -> Option<Claim> {
+        let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
+        let (holder, phase) = self.peer.order(key, log_count).holder?;
+        let phase = match phase {
+            claims::Phase::Sending => Phase::Sending,
+            claims::Phase::Failing => Phase::Failing,
+            claims::Phase::Asking | claims::Phase::None => Phase::Asking,
+        };
+        Some(Claim { holder, phase })
+    }
+
+    /// The peer that has notified since `tick`, if any.
+    fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
+        let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_NOISE)?;
+        let writer = last_writer(entry);
+        let own = self.decisions.node().map(Writer::named);
+        let name = || self.peer.members().known.into_iter().find(|name| Writer::named(name) == writer);
+        (own != Some(writer)).then(|| name().unwrap_or_else(|| "another node".into()))
+    }
+}
+
+/// One moment by both clocks.
+#[derive(Clone, Copy)]
+struct Moment {
+    now: Time,
+    instant: Instant,
+}
+
+impl Moment {
+    fn time_of(self, at: Instant) -> Time {
+        if at >= self.instant {
+            self.now + delta(at.saturating_duration_since(self.instant))
+        } else {
+            self.now - delta(self.since(at))
+        }
+    }
+
+    fn since(self, at: Instant) -> Duration {
+        self.instant.saturating_duration_since(at)
+    }
+}
+
+fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> Attempt {
+    let (error, kind) = match &record.outcome {
+        attempt::Outcome::Failed(failure) => {
+            (Some(failure.error.message.clone()), Some(failure.error.reason.as_str().into()))
+        }
+        attempt::Outcome::Notified { faults, .. } => (faults.clone(), None),
+        _ => (None, None),
+    };
+    Attempt {
+        number: record.follow_up.earlier_failures.saturating_add(1),
+        sent: request.sent,
+        took: moment.since(request.began),
+        error,
+        kind,
+        handed_over: record.follow_up.failing.is_some_and(|failing| failing.hand_over),
+    }
+}
+
+/// Consecutive decisions with the same signature are only counted. `None` if this one always gets an entry.
+fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> Option<Signature> {
+    let holder = decision.claim.as_ref().map_or("", |claim| &claim.holder);
+    let signature = Signature::new().with_text(decision.why.as_str()).with_text(holder);
+    match &record.outcome {
+        attempt::Outcome::Notified { .. } | attempt::Outcome::Abandoned => None,
+        attempt::Outcome::Failed(failure) => (record.follow_up.earlier_failures >= FAILURES_LISTED)
+            .then(|| sent.iter().fold(signature.with_text(&failure.error.message), |s, hash| s.with(hash.0))),
+        attempt::Outcome::NotDue(_) | attempt::Outcome::Wait(_) => Some(signature),
+    }
+}
+
+/// A hash of everything that a flush's entry shows. Consecutive flushes with the same one are only counted.
+fn signature_of(found: &Evaluation) -> Signature {
+    let mut signature = Signature::new().with(found.suppressed.marks());
+    for name in &found.muted_by {
+        signature = signature.with_text(name);
+    }
+    found.facts.iter().fold(signature, |signature, fact| {
+        let flags = fact.period << 2 | u64::from(fact.resolved) << 1 | u64::from(fact.muted);
+        signature.with(fact.hash.0.wrapping_add(flags))
+    })
+}
+
+/// The index among the receiver's integrations.
+fn place_of(route: &RouteInfo, integration: &Arc<IntegrationInfo>) -> Option<usize> {
+    route.integrations.iter().position(|other| Arc::ptr_eq(other, integration))
+}
+
+fn decision(
+    outcome: Outcome,
+    why: Why,
+    group: &Group,
+    route: &RouteInfo,
+    integration: Option<&Arc<IntegrationInfo>>,
+) -> Box<Decision> {
+    let slot = |integration: &Arc<IntegrationInfo>| Slot {
+        kind: integration.kind().clone(),
+        index: u32::try_from(integration.lane.index).unwrap_or(u32::MAX),
+    };
+    let mut decision = Box::new(Decision::new(outcome, why, route.receiver.name.clone(), named(group, route)));
+    decision.integration = integration.map(slot);
+    decision
+}
+
+/// Made once for a group, and again when a reload has changed the name of its route.
+fn named(group: &Group, route: &RouteInfo) -> Arc<Named> {
+    let mut named = group.named.lock();
+    match &*named {
+        Some(named) if Arc::ptr_eq(&named.route, &route.route.id) => Arc::clone(named),
+        _ => {
+            let fresh = Named { key: group.key.clone(), labels: group.labels.clone(), route: route.route.id.clone() };
+            Arc::clone(named.insert(Arc::new(fresh)))
+        }
+    }
+}
+
+fn count(totals: &mut Totals, status: Status, is_muted: bool) {
+    let one = match (is_muted, status) {
+        (true, _) => &mut totals.muted,
+        (false, Status::Firing) => &mut totals.firing,
+        (false, Status::Resolved) => &mut totals.resolved,
+    };
+    *one = one.saturating_add(1);
+}
+
+fn describe_mute(mute: &Mute, intervals: &[Arc<str>], route: &RouteInfo) -> Muted {
+    match mute {
+        Mute::Inhibited { source, rule } => Muted::Inhibited {
+            source: *source,
+            labels: route.inhibitor.source(*source).map(|entry| entry.labels().clone()),
+            rule: u32::try_from(*rule).unwrap_or(u32::MAX),
+        },
+        Mute::Interval(Suppression::ActiveTimeInterval) => Muted::OutsideActiveIntervals(intervals.to_vec()),
+        Mute::Interval(_) => Muted::MuteIntervals(intervals.to_vec()),
+        Mute::Silenced(ids) => Muted::Silences(ids.iter().map(|id| id.as_str().into()).collect()),
+    }
+}
+
+fn why(reason: Reason) -> Why {
+    match reason {
+        Reason::FirstNotification => Why::FirstNotification,
+        Reason::NewAlertsAdded => Why::NewAlertsAdded,
+        Reason::SomeAlertsResolved => Why::SomeAlertsResolved,
+        Reason::AllAlertsResolved => Why::AllAlertsResolved,
+        Reason::RepeatIntervalElapsed => Why::RepeatIntervalElapsed,
+        Reason::Unknown | Reason::None => Why::NothingNew,
+    }
+}

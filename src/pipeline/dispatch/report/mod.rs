@@ -1,0 +1,168 @@
+//! Describes flushes and attempts: log lines, metrics, spans, the event recorder and the decision log.
+//!
+//! The rest of `dispatch` says what happened, and does not know where it is written. Nothing here affects what is sent.
+//! An attempt is reported from its [`Record`]. Only its request is observed while it runs, because a request that hangs
+//! has to show in the metrics, and because its span is passed on to the receiver.
+
+mod decisions;
+mod events;
+mod log;
+mod spans;
+mod throttle;
+
+use std::sync::Arc;
+
+pub(super) use self::spans::{asking_span, log_write_span};
+use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter};
+use super::{
+    DispatcherParts,
+    attempt::{Attempt, Record, Request, Response, Target},
+    content::{Content, Evaluation},
+    group::{Group, GroupState},
+    plan::{IntegrationInfo, RouteInfo},
+    views::HeldEnds,
+};
+use crate::{
+    alert::Entry,
+    base::{
+        clock::{Clock, Time},
+        metrics::Metrics,
+    },
+    net::trace::{Span, Tracer},
+    state::nflog::LogEntry,
+};
+
+pub(super) struct Reporter {
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    tracer: Tracer,
+    log: LogWriter,
+    events: EventWriter,
+    decisions: DecisionWriter,
+}
+
+impl Reporter {
+    pub fn new(parts: &DispatcherParts) -> Self {
+        Reporter {
+            clock: parts.clock.clone(),
+            metrics: parts.metrics.clone(),
+            tracer: parts.tracer.clone(),
+            log: LogWriter::new(parts.clock.clone()),
+            events: EventWriter::new(parts),
+            decisions: DecisionWriter::new(parts),
+        }
+    }
+
+    /// An alert has joined a group.
+    pub fn alert_grouped(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_grouped(group, route, entry);
+    }
+
+    pub fn alert_reposted(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_reposted(group, route, entry);
+    }
+
+    /// A resolved alert has left its group.
+    pub fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_resolved(group, route, entry);
+    }
+
+    /// A resolved alert is dropped although it was never notified.
+    pub fn end_given_up(&self) {
+        self.metrics.limit_reached_total.with_label_values(&["untold_resolution_age"]).inc();
+    }
+
+    /// The floor sends this notification.
+    pub fn forced(&self, target: &Target) {
+        self.metrics.notifications_forced_total.inc();
+        self.log.forced(target);
+    }
+
+    /// The mute stages have run over a group.
+    pub fn evaluated(&self, state: &GroupState, found: &Evaluation) {
+        found.suppressed.count(&self.metrics);
+        self.events.record_mutes(state, found.now);
+    }
+
+    /// A group is flushed; `not_due` lists the integrations for which no attempt follows. Returns the span of the flush.
+    pub fn flush<'a>(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        found: &Evaluation,
+        tick: Time,
+        not_due: impl Iterator<Item = (&'a Arc<IntegrationInfo>, Option<&'a LogEntry>)>,
+    ) -> Span {
+        self.decisions.flush(group, state, found, tick, not_due);
+        log::flush(group, found);
+        spans::flush(&self.tracer, group, found)
+    }
+
+    /// The span to run an attempt in.
+    pub fn attempt_span(&self, attempt: &Attempt) -> Span {
+        spans::attempt(&self.tracer, attempt)
+    }
+
+    /// Runs `call`, which sends `content` to the integration, and reports it.
+    pub async fn request<F: Future<Output = Response>>(
+        &self,
+        target: &Target,
+        request: &Request,
+        content: &Content,
+        call: impl FnOnce() -> F,
+    ) -> Response {
+        let counters = &target.integration.counters;
+        count_episode(target, request);
+        counters.requests.inc();
+        // Built now: the group may change while the request is in flight.
+        let event = self.events.notification_event(target, content);
+        let span = spans::request(&self.tracer, target, content);
+
+        let response = span.enter(call()).await;
+
+        let took = self.clock.monotonic().saturating_duration_since(request.began);
+        spans::request_ended(&span, &response, took);
+        counters.latency.observe(took.as_secs_f64());
+        match (&response, event) {
+            (Response::Accepted(_), Some(event)) => self.events.record(event),
+            (Response::Failed(_), _) => counters.requests_failed.inc(),
+            (Response::Accepted(_) | Response::Abandoned, _) => {}
+        }
+        response
+    }
+
+    /// The content is only written to the notification log. It still counts as a notification.
+    pub fn request_skipped(target: &Target, request: &Request) {
+        count_episode(target, request);
+    }
+
+    /// An attempt has ended; `span` is the one that it ran in.
+    pub fn attempt(&self, record: &Record<'_>, span: &Span) {
+        if let Some(reason) = record.follow_up.episode_failed {
+            record.attempt.target.integration.counters.count_failure(reason);
+        }
+        spans::attempt_ended(span, record);
+        self.log.attempt(record);
+        self.decisions.attempt(record);
+    }
+
+    /// What the last attempt that held back expired alerts reported.
+    pub fn held_ends(&self) -> Option<HeldEnds> {
+        self.log.held_ends()
+    }
+
+    /// Forgets integrations that have not failed for a long time.
+    pub fn sweep(&self) {
+        self.log.sweep();
+    }
+}
+
+fn count_episode(target: &Target, request: &Request) {
+    let counters = &target.integration.counters;
+    if let Some(reason) = request.episode.previous_failed {
+        counters.count_failure(reason);
+    }
+    if request.episode.begins {
+        counters.notifications.inc();
+    }
+}

@@ -1,0 +1,93 @@
+//! The spans of a flush and its attempts, under Alertmanager's names.
+//!
+//! The span of a flush is open until the attempts that it started have ended. Later attempts are its children too,
+//! although it is closed by then: no span is open while a delivery sleeps.
+
+use std::time::Duration;
+
+use crate::{
+    net::trace::{self, Span, Tracer},
+    pipeline::{
+        dispatch::{
+            attempt::{Attempt, Outcome, Record, Response, Target},
+            content::{Content, Evaluation},
+            group::Group,
+        },
+        notify::{NotifyError, retry},
+    },
+};
+
+/// One round of asking the peers.
+pub fn asking_span() -> Span {
+    trace::child("notify.WaitStage.Exec")
+}
+
+/// The write to the notification log.
+pub fn log_write_span() -> Span {
+    trace::child("notify.SetNotifiesStage.Exec")
+}
+
+pub(super) fn flush(tracer: &Tracer, group: &Group, found: &Evaluation) -> Span {
+    let span = tracer.root("dispatch.AggregationGroup.flush", found.now);
+    if span.is_recording() {
+        span.set("alerting.aggregation_group.key", &*group.key);
+        span.set("alerting.alerts.count", found.facts.len());
+    }
+    span
+}
+
+pub(super) fn attempt(tracer: &Tracer, attempt: &Attempt) -> Span {
+    if !tracer.is_on() {
+        return Span::default();
+    }
+    let span = tracer.child_of(attempt.trace.as_ref(), "notify.RetryStage.Exec");
+    if span.is_recording() {
+        let lane = &attempt.target.integration.lane;
+        span.set("alerting.group.name", &*lane.receiver);
+        span.set("alerting.group.key", &*attempt.target.key.group_key);
+        span.set("alerting.integration.name", lane.kind);
+        span.set("alerting.integration.index", lane.index);
+        span.set("alerting.notify.failures.count", attempt.failures as usize);
+    }
+    span
+}
+
+pub(super) fn attempt_ended(span: &Span, record: &Record<'_>) {
+    match &record.outcome {
+        Outcome::Notified { .. } => {}
+        Outcome::NotDue(_) => span.event("nothing is due"),
+        Outcome::Wait(_) => span.event("waiting for peers"),
+        Outcome::Failed(failure) => {
+            span.fail(&failure.error.message);
+            record.attempt.flush_span.set_error("notification failed");
+        }
+        Outcome::Abandoned => span.fail("abandoned at shutdown"),
+    }
+}
+
+pub(super) fn request(tracer: &Tracer, target: &Target, content: &Content) -> Span {
+    let span = tracer.call("notify.Integration.Notify");
+    if span.is_recording() {
+        span.set("alerting.notify.receiver.name", &*target.integration.lane.receiver);
+        span.set("alerting.notify.integration.name", target.integration.lane.kind);
+        span.set("alerting.notify.reason", content.notification.reason.as_str());
+        span.set("alerting.alerts.count", content.notification.alerts.len());
+    }
+    span
+}
+
+pub(super) fn request_ended(span: &Span, response: &Response, took: Duration) {
+    if !span.is_recording() {
+        return;
+    }
+    let fail = |error: &NotifyError| {
+        span.set("alerting.notify.error.recoverable", error.retry);
+        span.set("alerting.notify.error.reason", error.reason.as_str());
+        span.fail(&error.message);
+    };
+    match response {
+        Response::Accepted(_) => {}
+        Response::Failed(failure) => fail(&failure.error),
+        Response::Abandoned => fail(&retry::cut_off(took)),
+    }
+}

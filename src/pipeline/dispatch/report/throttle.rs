@@ -1,0 +1,69 @@
+//! Limits log lines about a failing integration: the first failure at once, then one line a minute for all. Pure.
+
+use std::{collections::HashMap, time::Duration};
+
+use tokio::time::Instant;
+
+use crate::pipeline::notify::lanes::Lane;
+
+const INTERVAL: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(super) struct Throttle(HashMap<Lane, Streak>);
+
+struct Streak {
+    since: Instant,
+    logged_at: Instant,
+    /// Failures since the last line.
+    unlogged: u64,
+}
+
+impl Throttle {
+    /// Counts a failure. If a line is to be logged now, returns how many failures it covers.
+    pub fn add(&mut self, lane: &Lane, now: Instant) -> Option<u64> {
+        let Some(streak) = self.0.get_mut(lane) else {
+            self.0.insert(lane.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
+            return Some(1);
+        };
+        streak.unlogged += 1;
+        if now < streak.logged_at + INTERVAL {
+            return None;
+        }
+        streak.logged_at = now;
+        Some(std::mem::take(&mut streak.unlogged))
+    }
+
+    /// Handles a success. Returns how long the integration had been failing, but only if the last line is a minute old:
+    /// a receiver that refuses some messages must not cause a line for each that it accepts.
+    pub fn end(&mut self, lane: &Lane, now: Instant) -> Option<Duration> {
+        if self.0.is_empty() {
+            return None;
+        }
+        let since = self.0.get(lane).filter(|streak| now >= streak.logged_at + INTERVAL).map(|streak| streak.since)?;
+        self.0.remove(lane);
+        Some(now.saturating_duration_since(since))
+    }
+
+    /// Forgets receivers that have not failed for long.
+    pub fn sweep(&mut self, now: Instant) {
+        self.0.retain(|_, streak| now < streak.logged_at + 10 * INTERVAL);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dead_receiver_is_one_line_a_minute() {
+        let lane = Lane { receiver: "team".into(), kind: "webhook", index: 0 };
+        let start = crate::base::clock::Clock::system().monotonic();
+        let mut throttle = Throttle::default();
+        let lines: Vec<u64> = (0..150).filter_map(|s| throttle.add(&lane, start + Duration::from_secs(s))).collect();
+        assert_eq!(lines, [1, 60, 60]);
+        let at = |seconds| start + Duration::from_secs(seconds);
+        assert_eq!(throttle.end(&lane, at(150)), None, "the last line is young");
+        assert_eq!(throttle.end(&lane, at(200)), Some(Duration::from_secs(200)));
+        assert_eq!(throttle.add(&lane, at(201)), Some(1));
+    }
+}

@@ -1,0 +1,151 @@
+//! The dispatcher's tasks: one that handles the timers, and one for each running attempt.
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::RwLock;
+use tokio::time::{Instant, timeout};
+
+use super::{
+    DispatcherParts,
+    attempt::{Attempt, Outcome, Record},
+    delivery::Deliveries,
+    flush::Flusher,
+    groups::Groups,
+    plan::Epoch,
+    report::Reporter,
+    send::Sender,
+    timers::{Next, Timer, Timers},
+};
+use crate::{
+    base::{clock::Clock, pauses::Pauses},
+    pipeline::notify::due,
+    state::nflog::LogEntry,
+};
+
+/// The timer task yields to other tasks after this many timers.
+const TIMERS_IN_A_ROW_MAX: usize = 8;
+
+/// After a pause, the posts that have waited get so long before the flushes that have.
+const POSTS_FIRST: Duration = Duration::from_millis(50);
+
+pub(super) struct Runner {
+    clock: Clock,
+    pauses: Pauses,
+    timers: Arc<Timers>,
+    flusher: Flusher,
+    deliveries: Arc<Deliveries>,
+    sender: Sender,
+    reporter: Arc<Reporter>,
+}
+
+impl Runner {
+    pub fn new(
+        parts: &DispatcherParts,
+        timers: Arc<Timers>,
+        groups: Arc<Groups>,
+        deliveries: Arc<Deliveries>,
+        reporter: Arc<Reporter>,
+    ) -> Self {
+        Runner {
+            clock: parts.clock.clone(),
+            pauses: parts.alerts.pauses().clone(),
+            timers,
+            flusher: Flusher::new(parts, groups, deliveries.clone(), reporter.clone()),
+            sender: Sender::new(parts, deliveries.clone(), reporter.clone()),
+            deliveries,
+            reporter,
+        }
+    }
+
+    /// Handles timers until the shutdown.
+    pub async fn run(self: Arc<Self>, epoch: Arc<RwLock<Epoch>>) {
+        let mut in_a_row = 0;
+        loop {
+            match self.timers.next(self.clock.monotonic()) {
+                Next::Expired(at, timer) => {
+                    self.handle(timer, at, &epoch);
+                    in_a_row += 1;
+                    if in_a_row == TIMERS_IN_A_ROW_MAX {
+                        in_a_row = 0;
+                        tokio::task::yield_now().await;
+                    }
+                }
+                Next::Sleep(until) => {
+                    in_a_row = 0;
+                    self.timers.sleep(until).await;
+                    if let Some(at) = self.pauses.woke_at().filter(|at| self.clock.monotonic() < *at + POSTS_FIRST) {
+                        tokio::time::sleep_until(at + POSTS_FIRST).await;
+                    }
+                }
+                Next::Stopped => return,
+            }
+        }
+    }
+
+    /// See [`super::Dispatcher::shutdown`].
+    pub async fn shutdown(&self, grace: Duration) {
+        self.deliveries.stop();
+        self.timers.stop();
+        if timeout(grace, self.deliveries.until_idle()).await.is_err() {
+            self.sender.abandon_all();
+            // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
+            let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
+        }
+    }
+
+    fn handle(self: &Arc<Self>, timer: Timer, at: Instant, epoch: &RwLock<Epoch>) {
+        match timer {
+            Timer::Flush(group) => {
+                // Groups are incomplete while a reload routes the alerts.
+                let _no_reload = crate::base::blocking::read(epoch);
+                for attempt in self.flusher.flush(&group, at) {
+                    self.spawn(attempt);
+                }
+            }
+            Timer::Resume(key) => {
+                if let Some(attempt) = self.deliveries.resume(&key, at) {
+                    self.spawn(attempt);
+                }
+            }
+            Timer::Lanes => self.start_queued(),
+            Timer::Floor(key) => {
+                if let Some(attempt) = self.deliveries.force(&key) {
+                    self.spawn(attempt);
+                }
+            }
+        }
+    }
+
+    fn start_queued(self: &Arc<Self>) {
+        while let Some(attempt) = self.deliveries.next_queued() {
+            self.spawn(attempt);
+        }
+    }
+
+    fn spawn(self: &Arc<Self>, mut attempt: Attempt) {
+        let runner = self.clone();
+        tokio::spawn(async move {
+            runner.attempt(&mut attempt).await;
+            drop(attempt);
+            runner.start_queued();
+        });
+    }
+
+    /// An attempt from start to end.
+    async fn attempt(&self, attempt: &mut Attempt) {
+        let span = self.reporter.attempt_span(attempt);
+        let outcome = span.enter(self.sender.run(attempt)).await;
+        let follow_up = self.deliveries.finish(attempt, &outcome);
+        let record = Record { attempt, outcome, follow_up };
+        self.reporter.attempt(&record, &span);
+        // After the report, because the shutdown only waits for slots.
+        self.deliveries.release_slot(&attempt.target.integration.lane);
+        // A group whose alert ended before its first notification is over too, and starts anew with the next.
+        let is_closed = |entry: &Option<Arc<LogEntry>>| entry.as_deref().is_none_or(|entry| !due::says_firing(entry));
+        if matches!(&record.outcome, Outcome::Notified { .. })
+            || matches!(&record.outcome, Outcome::NotDue(not_due) if is_closed(&not_due.entry))
+        {
+            self.flusher.notified(&attempt.target.group);
+        }
+    }
+}

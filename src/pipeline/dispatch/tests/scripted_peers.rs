@@ -1,0 +1,83 @@
+//! The cluster around the second of two nodes, with the faults that a test chooses.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::{BoxFuture, FutureExt as _, pending, ready};
+use tokio::time::Instant;
+
+use crate::{
+    base::clock::Clock,
+    pipeline::notify::{
+        Peer,
+        peer::{Answers, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+    },
+    state::nflog::LogKey,
+};
+
+#[derive(Clone, Copy, Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent faults")]
+pub struct Scripted {
+    pub never_settles: bool,
+    pub never_answers: bool,
+    pub never_consents: bool,
+    pub always_claims: bool,
+    /// How long after a flush this node's turn comes.
+    pub turn: Duration,
+    pub in_flight_until: Option<Instant>,
+    /// Until when the receiver may accept the request of a node that has died.
+    pub orphan_until: Option<Instant>,
+}
+
+pub fn now() -> Instant {
+    Clock::system().monotonic()
+}
+
+impl Scripted {
+    pub fn peer(self) -> Peer {
+        Peer::among(Arc::new(self))
+    }
+}
+
+impl Neighbours for Scripted {
+    fn settling(&self) -> Option<BoxFuture<'_, ()>> {
+        self.never_settles.then(|| pending().boxed())
+    }
+
+    fn others(&self, _: &LogKey, _: u64, base: Instant) -> Others {
+        Others { claim_until: self.always_claims.then(|| now() + Duration::from_secs(3600)), turn: base + self.turn }
+    }
+
+    fn ask(&self, _: Question) -> BoxFuture<'_, Answers> {
+        if self.never_answers { pending().boxed() } else { ready(Answers { hold: Duration::ZERO }).boxed() }
+    }
+
+    fn step(&self, _: &LogKey, step: Step) -> bool {
+        !(self.never_consents && matches!(step, Step::Begin { .. }))
+    }
+
+    fn outlook(&self, _: &LogKey, _: u64) -> Outlook {
+        let ahead = |until: Option<Instant>| until.filter(|until| now() < *until);
+        Outlook {
+            in_flight_until: ahead(self.in_flight_until),
+            ends_wait_until: ahead(self.orphan_until),
+            ..Outlook::default()
+        }
+    }
+
+    fn position(&self) -> Position {
+        Position {
+            wait: Duration::from_secs(15),
+            peer_timeout: Duration::from_secs(15),
+            others: 1,
+            ..Position::default()
+        }
+    }
+
+    fn order(&self, _: &LogKey, _: u64) -> Order {
+        Order::default()
+    }
+
+    fn members(&self) -> Members {
+        Members::default()
+    }
+}

@@ -1,0 +1,181 @@
+//! The timers of all groups and deliveries, in one heap. A timer is never cancelled: its owner ignores it if it is stale.
+
+use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc};
+
+use parking_lot::Mutex;
+use tokio::{sync::Notify, time::Instant};
+
+use super::group::Group;
+use crate::{base::shrink::shrink, state::nflog::LogKey};
+
+#[derive(Default)]
+pub(super) struct Timers {
+    state: Mutex<State>,
+    /// Interrupts [`Timers::sleep`].
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    queue: Queue<Timer>,
+    stopped: bool,
+}
+
+pub(super) enum Timer {
+    Flush(Arc<Group>),
+    /// A delivery's back-off, or its wait for peers, is over.
+    Resume(Box<LogKey>),
+    /// A delivery may have waited in its lane for long enough.
+    Lanes,
+    /// A delivery that waits in its lane has reached its floor.
+    Floor(Box<LogKey>),
+}
+
+/// What the timer task does next.
+pub(super) enum Next {
+    /// A timer, with the instant that it was set for.
+    Expired(Instant, Timer),
+    /// Until the earliest timer, if there is one.
+    Sleep(Option<Instant>),
+    Stopped,
+}
+
+impl Timers {
+    pub fn set(&self, at: Instant, timer: Timer) {
+        let is_earliest = self.state.lock().queue.push(at, timer);
+        if is_earliest {
+            self.changed.notify_one();
+        }
+    }
+
+    pub fn set_all(&self, at: Instant, timers: Vec<Timer>) {
+        if timers.is_empty() {
+            return;
+        }
+        let mut state = self.state.lock();
+        for timer in timers {
+            state.queue.push(at, timer);
+        }
+        self.changed.notify_one();
+    }
+
+    /// No timer expires from now on.
+    pub fn stop(&self) {
+        self.state.lock().stopped = true;
+        self.changed.notify_one();
+    }
+
+    pub fn next(&self, now: Instant) -> Next {
+        let mut state = self.state.lock();
+        if state.stopped {
+            return Next::Stopped;
+        }
+        match state.queue.pop_due(now) {
+            Some((at, timer)) => Next::Expired(at, timer),
+            None => Next::Sleep(state.queue.next_at()),
+        }
+    }
+
+    /// Returns at `until`, or when an earlier timer is set or the timers are stopped.
+    pub async fn sleep(&self, until: Option<Instant>) {
+        let elapsed = async {
+            match until {
+                Some(until) => tokio::time::sleep_until(until).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = elapsed => {}
+            () = self.changed.notified() => {}
+        }
+    }
+}
+
+/// A min-heap by time; equal times keep their order of insertion.
+#[derive(Debug)]
+struct Queue<T> {
+    heap: BinaryHeap<Reverse<Slot<T>>>,
+    arrivals: u64,
+}
+
+#[derive(Debug)]
+struct Slot<T> {
+    at: Instant,
+    arrival: u64,
+    what: T,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Queue { heap: BinaryHeap::new(), arrivals: 0 }
+    }
+}
+
+impl<T> Queue<T> {
+    /// Returns whether the item is now the earliest.
+    fn push(&mut self, at: Instant, what: T) -> bool {
+        let first = self.next_at().is_none_or(|next| at < next);
+        self.arrivals += 1;
+        self.heap.push(Reverse(Slot { at, arrival: self.arrivals, what }));
+        first
+    }
+
+    /// The earliest item, if its time is not after `now`.
+    fn pop_due(&mut self, now: Instant) -> Option<(Instant, T)> {
+        if self.next_at()? > now {
+            return None;
+        }
+        shrink!(self.heap);
+        self.heap.pop().map(|Reverse(slot)| (slot.at, slot.what))
+    }
+
+    fn next_at(&self) -> Option<Instant> {
+        self.heap.peek().map(|Reverse(slot)| slot.at)
+    }
+}
+
+impl<T> PartialEq for Slot<T> {
+    fn eq(&self, other: &Self) -> bool {
+        (self.at, self.arrival) == (other.at, other.arrival)
+    }
+}
+
+impl<T> Eq for Slot<T> {}
+
+impl<T> PartialOrd for Slot<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T> Ord for Slot<T> {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        (self.at, self.arrival).cmp(&(other.at, other.arrival))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn what_is_due_comes_in_order_of_time_then_of_arrival() {
+        let start = crate::base::clock::Clock::system().monotonic();
+        let at = |ms| start + Duration::from_millis(ms);
+        let mut queue = Queue::default();
+        let firsts: Vec<bool> = [(5, "c"), (3, "a"), (3, "b"), (9, "d")].map(|(ms, x)| queue.push(at(ms), x)).into();
+        assert_eq!(firsts, [true, true, false, false]);
+        let due: Vec<_> = std::iter::from_fn(|| queue.pop_due(at(5))).map(|(_, x)| x).collect();
+        assert_eq!((due, queue.next_at()), (vec!["a", "b", "c"], Some(at(9))));
+    }
+
+    #[test]
+    fn the_timers_of_a_storm_leave_no_memory_behind() {
+        let (now, mut queue) = (crate::base::clock::Clock::system().monotonic(), Queue::default());
+        (0..10_000).for_each(|timer| _ = queue.push(now, timer));
+        assert!(std::iter::from_fn(|| queue.pop_due(now)).map(|(_, timer)| timer).eq(0..10_000));
+        assert!(queue.heap.capacity() <= 1_024);
+    }
+}

@@ -1,0 +1,258 @@
+//! Read-only snapshots of groups and deliveries, for the API and the web pages.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use super::{DispatcherParts, delivery::Deliveries, group::Group, plan::IntegrationInfo};
+use crate::{
+    alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
+    base::clock::Time,
+    config::model::{Receiver, Route},
+    pipeline::notify::{Peer, mute::Suppression, peer::claims},
+    state::nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
+};
+
+/// A group as the web pages show it. Its alerts are in no particular order.
+#[derive(Clone)]
+pub struct GroupSnapshot {
+    pub key: Arc<str>,
+    /// Index of the route in the depth-first order of its tree.
+    pub route_index: usize,
+    pub route: Arc<Route>,
+    pub receiver: Arc<Receiver>,
+    pub labels: Labels,
+    /// Includes resolved alerts that are still due.
+    pub entries: Vec<Arc<Entry>>,
+    pub next_flush: Time,
+    /// It has been flushed at least once.
+    pub has_flushed: bool,
+    /// What mutes the route at the moment asked for, with the names of the intervals.
+    pub muted_by: Option<(Suppression, Vec<Arc<str>>)>,
+    group: Arc<Group>,
+}
+
+/// The status of one integration for one group.
+#[derive(Clone, Debug, PartialEq)]
+pub struct IntegrationStatus {
+    /// For example `webhook`; `index` counts the receiver's integrations of that kind.
+    pub kind: &'static str,
+    pub index: usize,
+    /// When the last notification was accepted, and which node sent it.
+    pub last_notified: Option<(Time, Writer)>,
+    /// Some alert was last notified as firing.
+    pub is_open: bool,
+    pub delivery: Option<DeliveryStatus>,
+    /// Names of the nodes by position; empty without a cluster.
+    pub order: Vec<Arc<str>>,
+    /// The peer that holds a claim.
+    pub holder: Option<(Arc<str>, claims::Phase)>,
+    /// When the requested alert was last notified as firing, and as resolved.
+    pub fired: Option<Time>,
+    pub resolved: Option<Time>,
+}
+
+impl IntegrationStatus {
+    /// When the requested alert was last notified as firing, unless a resolution has followed.
+    #[must_use]
+    pub fn notified_firing(&self) -> Option<Time> {
+        self.fired.filter(|fired| self.resolved < Some(*fired))
+    }
+}
+
+/// What the notification log has for one integration of one group.
+pub struct IntegrationLog {
+    pub key: LogKey,
+    pub entry: Option<Arc<LogEntry>>,
+    pub send_resolved: bool,
+}
+
+/// A delivery in progress.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DeliveryStatus {
+    pub since: Time,
+    /// Attempts that failed since the last success.
+    pub failures: u32,
+    pub error: Option<String>,
+    pub next_try: Option<Time>,
+    pub is_running: bool,
+}
+
+/// Expired alerts are not notified as resolved, because peers that may still receive them are unreachable.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeldEnds {
+    /// The first of them is notified then at the latest.
+    pub until: Time,
+    pub peers: Vec<Arc<str>>,
+}
+
+/// Which alerts of a group a reader wants.
+#[derive(Clone, Copy, Debug)]
+pub enum Selection<W> {
+    None,
+    All,
+    /// Those whose labels it accepts.
+    By(W),
+}
+
+/// A group as the API shows it.
+#[derive(Clone, Debug)]
+pub struct GroupView {
+    pub key: Arc<str>,
+    pub labels: Labels,
+    pub receiver: Arc<Receiver>,
+    pub route_labels: Labels,
+    /// Names of the time intervals that mute the group at the time of the request.
+    pub muted_by: Vec<Arc<str>>,
+    /// In the order of notifications: by job, then instance, then all labels. Includes resolved alerts that are still
+    /// due.
+    pub alerts: Vec<(Fingerprint, Arc<Entry>)>,
+}
+
+impl GroupView {
+    /// Sorts the views of the groups that `view` selects.
+    pub(super) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
+        // Starting from the order of the previous listing makes the second sort nearly linear.
+        groups.sort_by_cached_key(|group| group.place.load(Ordering::Relaxed));
+        let mut views: Vec<_> = groups.iter().filter_map(|group| Some((view(group)?, group))).collect();
+        views.sort_by(|(a, _), (b, _)| {
+            (&a.labels, &a.receiver.name, &a.key).cmp(&(&b.labels, &b.receiver.name, &b.key))
+        });
+        if views.len() == groups.len() {
+            views.iter().enumerate().for_each(|(place, (_, group))| group.place.store(place, Ordering::Relaxed));
+        }
+        views.into_iter().map(|(view, _)| view).collect()
+    }
+
+    /// See [`super::Dispatcher::groups`].
+    pub(super) fn of<W: Fn(&Labels) -> bool>(
+        group: &Group,
+        now: Time,
+        select: impl Fn(&Labels, &Receiver) -> Selection<W>,
+    ) -> Option<Self> {
+        let mut state = group.lock();
+        if state.removed {
+            return None;
+        }
+        state.members.sort();
+        let accepts = match select(&group.labels, &state.route.receiver) {
+            Selection::None => return None,
+            Selection::All => None,
+            Selection::By(accepts) => Some(accepts),
+        };
+        let members: Vec<&Arc<Entry>> = state.members.iter().map(|member| &member.entry).collect();
+        let members = Lookahead::new(members).prefetching(|few| {
+            let few = few.iter().map(|entry| &***entry);
+            prefetch(few.clone());
+            if accepts.is_some() {
+                prefetch_labels(few);
+            }
+        });
+        let mut alerts: Vec<_> = members.map(|entry| (entry.fingerprint(), Arc::clone(entry))).collect();
+        let view = GroupView {
+            key: group.key.clone(),
+            labels: group.labels.clone(),
+            receiver: state.route.receiver.clone(),
+            route_labels: state.route_labels.clone(),
+            muted_by: state.route.intervals.muting(now).map(|(_, names)| names).unwrap_or_default(),
+            alerts: Vec::new(),
+        };
+        drop(state);
+        // Not under the lock: expressions may be slow.
+        if let Some(accepts) = accepts {
+            alerts.retain(|(_, alert)| accepts(alert.labels()));
+        }
+        (!alerts.is_empty()).then_some(GroupView { alerts, ..view })
+    }
+}
+
+impl GroupSnapshot {
+    /// A stable id: the hash of the group's key and receiver.
+    #[must_use]
+    pub fn id(&self) -> Fingerprint {
+        crate::alert::fingerprint_of([(&*self.key, &*self.receiver.name)].into_iter())
+    }
+
+    pub(super) fn of(group: Arc<Group>, now: Time) -> Option<Self> {
+        let state = group.lock();
+        if state.removed {
+            return None;
+        }
+        let snapshot = GroupSnapshot {
+            key: group.key.clone(),
+            route_index: state.route.index.0 as usize,
+            route: state.route.route.clone(),
+            receiver: state.route.receiver.clone(),
+            labels: group.labels.clone(),
+            entries: state.members.iter().map(|member| member.entry.clone()).collect(),
+            next_flush: state.tick,
+            has_flushed: state.has_flushed,
+            muted_by: state.route.intervals.muting(now),
+            group: group.clone(),
+        };
+        drop(state);
+        Some(snapshot)
+    }
+}
+
+/// Collects the state of a group's integrations from the log, the deliveries and the peers.
+pub(super) struct Inspector {
+    nflog: Arc<Nflog>,
+    peer: Peer,
+    deliveries: Arc<Deliveries>,
+}
+
+impl Inspector {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
+        Inspector { nflog: parts.nflog.clone(), peer: parts.peer.clone(), deliveries }
+    }
+
+    pub fn statuses(&self, snapshot: &GroupSnapshot, alert: Option<&Labels>) -> Vec<IntegrationStatus> {
+        let integrations = snapshot.group.lock().route.integrations.clone();
+        let hash = alert.map(AlertHash::of);
+        integrations.iter().map(|integration| self.status(snapshot, integration, hash)).collect()
+    }
+
+    pub fn log_entries(&self, snapshot: &GroupSnapshot) -> Vec<IntegrationLog> {
+        let integrations = snapshot.group.lock().route.integrations.clone();
+        let log = |integration: &Arc<IntegrationInfo>| {
+            let key = integration.log_key(&snapshot.key);
+            IntegrationLog { entry: self.nflog.peek(&key), key, send_resolved: integration.send_resolved }
+        };
+        integrations.iter().map(log).collect()
+    }
+
+    fn status(
+        &self,
+        snapshot: &GroupSnapshot,
+        integration: &IntegrationInfo,
+        alert: Option<AlertHash>,
+    ) -> IntegrationStatus {
+        let key = integration.log_key(&snapshot.key);
+        let entry = self.nflog.peek(&key);
+        let order = self.peer.order(&key, entry.as_deref().map_or(0, |entry| entry.log_count));
+        let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.history(alert));
+        IntegrationStatus {
+            kind: integration.lane.kind,
+            index: integration.lane.index,
+            last_notified: entry
+                .as_deref()
+                .filter(|entry| entry.notified_at > Time::UNIX_EPOCH)
+                .map(|entry| (entry.notified_at, last_writer(entry))),
+            is_open: entry.as_deref().is_some_and(LogEntry::is_open),
+            delivery: self.deliveries.status(&key),
+            order: order.nodes,
+            holder: order.holder,
+            fired: record.and_then(|record| record.fired).map(|sent| sent.done),
+            resolved: record.and_then(|record| record.resolved).map(|sent| sent.done),
+        }
+    }
+}
+
+/// The node that sent the entry's last notification.
+pub(super) fn last_writer(entry: &LogEntry) -> Writer {
+    let sends = entry.histories().flat_map(|(_, record)| {
+        let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));
+        let resolved = record.resolved.as_ref().map(|sent| (sent.done, sent.writer));
+        [fired, resolved]
+    });
+    sends.flatten().max_by_key(|(done, _)| *done).map_or(Writer::UNKNOWN, |(_, writer)| writer)
+}

@@ -1,0 +1,233 @@
+//! Inhibition: while a source alert fires, the targets of its rule are not notified.
+//!
+//! The inhibitor observes new and changed alerts, and finds the source that inhibits a label set. It does not depend on
+//! routes or silences, so a muted source still inhibits. The rules are in docs/alertmanager/pipeline.md. Unlike
+//! Alertmanager 0.34.0, it keeps all sources for each combination of equal labels, and tries them in order of
+//! fingerprint.
+//!
+//! To avoid trying every rule, both sides of the rules are indexed by matcher values ([`index`]), and sources by the
+//! values of their `equal` labels. A lookup uses the index with fewer candidates.
+
+mod index;
+mod sources;
+
+use std::{
+    hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState},
+    sync::Arc,
+};
+
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use self::{
+    index::Index,
+    sources::{PASSED_MAX, Place, Slot, Sources},
+};
+use crate::{
+    alert::{Entry, Fingerprint, Labels, matcher::Matchers},
+    base::clock::Time,
+    config::InhibitRule,
+};
+
+/// The inhibition rules and their source alerts.
+#[derive(Debug)]
+pub struct Inhibitor {
+    rules: Vec<Rule>,
+    /// The rules as configured.
+    given: Vec<Arc<InhibitRule>>,
+    by_source: Index,
+    by_target: Index,
+    /// The distinct `equal` lists, each sorted. Many rules share one.
+    equals: Vec<Vec<String>>,
+    hasher: RandomState,
+    sources: RwLock<Sources>,
+}
+
+#[derive(Debug)]
+struct Rule {
+    source: Matchers,
+    target: Matchers,
+    /// Index into [`Inhibitor::equals`].
+    equal: usize,
+}
+
+/// One search for the source that inhibits a label set.
+struct Lookup<'a> {
+    labels: &'a Labels,
+    now: Time,
+    /// The slots that have to be tidied.
+    untidy: Vec<u64>,
+}
+
+impl Inhibitor {
+    #[must_use]
+    pub fn new(rules: &[InhibitRule]) -> Self {
+        let sorted = |rule: &InhibitRule| {
+            let mut names = rule.equal.clone();
+            names.sort_unstable();
+            names.dedup();
+            names
+        };
+        let mut equals: Vec<Vec<String>> = rules.iter().map(sorted).collect();
+        equals.sort_unstable();
+        equals.dedup();
+        let place_of = |rule: &InhibitRule| equals.binary_search(&sorted(rule)).unwrap_or_default();
+        Inhibitor {
+            by_source: Index::new(rules.iter().map(|rule| &*rule.source)),
+            by_target: Index::new(rules.iter().map(|rule| &*rule.target)),
+            rules: rules
+                .iter()
+                .map(|rule| Rule { source: rule.source.clone(), target: rule.target.clone(), equal: place_of(rule) })
+                .collect(),
+            given: rules.iter().cloned().map(Arc::new).collect(),
+            equals,
+            hasher: RandomState::new(),
+            sources: RwLock::default(),
+        }
+    }
+
+    /// Records a new or changed alert. Idempotent.
+    pub fn observe(&self, entry: &Arc<Entry>) {
+        let labels = entry.labels();
+        let mut found: Vec<Place> = Vec::new();
+        self.by_source.for_each(labels, |index| {
+            if let Some(rule) = self.rules.get(index).filter(|rule| rule.source.matches(labels)) {
+                let (equal, is_target) = (self.equal_hash(rule.equal, labels), rule.target.matches(labels));
+                found.push(Place { rule: index, equal, is_target });
+            }
+            true
+        });
+        if !found.is_empty() {
+            self.write().add(entry, found);
+        }
+    }
+
+    /// Removes an alert that has left the alert store.
+    pub fn forget(&self, fingerprint: Fingerprint) {
+        self.write().remove(fingerprint);
+    }
+
+    /// The source that inhibits these labels at `now`, and its rule's index. The first rule wins, and within it the
+    /// active source with the lowest fingerprint.
+    #[must_use]
+    pub fn inhibited_by(&self, labels: &Labels, now: Time) -> Option<(Fingerprint, usize)> {
+        let mut lookup = Lookup { labels, now, untidy: Vec::new() };
+        let found = self.find(&mut lookup);
+        if lookup.untidy.is_empty() {
+            return found;
+        }
+        let mut sources = self.write();
+        for equal in &lookup.untidy {
+            sources.slots.get_mut(equal).into_iter().for_each(|slot| slot.tidy(now));
+        }
+        drop(sources);
+        self.find(&mut lookup)
+    }
+
+    /// The rule with this index.
+    #[must_use]
+    pub fn rule(&self, index: usize) -> Option<Arc<InhibitRule>> {
+        self.given.get(index).cloned()
+    }
+
+    /// The source alert that [`Inhibitor::inhibited_by`] returned.
+    #[must_use]
+    pub fn source(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {
+        self.read().entry(fingerprint).cloned()
+    }
+
+    fn find(&self, lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
+        let (sources, labels) = (self.read(), lookup.labels);
+        if sources.is_empty() {
+            return None;
+        }
+        let rules = self.by_target.count(labels);
+        if self.equals.len() < rules {
+            let slots = (0..self.equals.len()).filter_map(|equal| self.slot(&sources, equal, lookup));
+            let slots: Vec<(u64, &Slot)> = slots.collect();
+            if slots.iter().map(|(_, slot)| slot.len()).sum::<usize>() < rules {
+                let firsts = slots.into_iter().filter_map(|slot| self.first_in(slot, lookup));
+                return firsts.min_by_key(|(_, rule)| *rule);
+            }
+        }
+        let mut found = None;
+        self.by_target.for_each(labels, |index| {
+            let Some(rule) = self.rules.get(index).filter(|rule| rule.target.matches(labels)) else { return true };
+            found = self.slot(&sources, rule.equal, lookup).and_then(|slot| self.active_source(index, slot, lookup));
+            found.is_none()
+        });
+        found
+    }
+
+    /// The sources that have the same values for this list of `equal` labels, with their hash.
+    fn slot<'s>(&self, sources: &'s Sources, equal: usize, lookup: &mut Lookup<'_>) -> Option<(u64, &'s Slot)> {
+        let hash = self.equal_hash(equal, lookup.labels);
+        let slot = sources.slots.get(&hash)?;
+        if slot.needs_recheck(lookup.now) {
+            lookup.untidy.push(hash);
+        }
+        Some((hash, slot))
+    }
+
+    /// The source and index of the first rule in this slot that inhibits.
+    fn first_in(&self, (hash, slot): (u64, &Slot), lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
+        let mut from = 0;
+        while let Some(index) = slot.rule_from(from) {
+            let is_target = self.rules.get(index).is_some_and(|rule| rule.target.matches(lookup.labels));
+            if is_target && let Some(found) = self.active_source(index, (hash, slot), lookup) {
+                return Some(found);
+            }
+            from = index + 1;
+        }
+        None
+    }
+
+    /// The first source of this rule that fires and may inhibit these labels.
+    fn active_source(
+        &self,
+        index: usize,
+        (hash, slot): (u64, &Slot),
+        lookup: &mut Lookup<'_>,
+    ) -> Option<(Fingerprint, usize)> {
+        let (rule, labels) = (self.rules.get(index)?, lookup.labels);
+        let equal = self.equals.get(rule.equal)?;
+        // The slot's key is a hash, so the values are compared as well.
+        let is_equal =
+            |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
+        let mut passed = 0;
+        let mut first = |is_target: bool| {
+            let mut firing = slot.of(index, is_target).filter(|source| {
+                let fires = source.may_fire(lookup.now);
+                passed += usize::from(!fires);
+                fires
+            });
+            firing.find(|source| is_equal(source.labels())).map(|source| source.fingerprint())
+        };
+        let may_be_of_both = slot.of(index, true).next().is_some() && !rule.source.matches(labels);
+        let found = first(false).into_iter().chain(may_be_of_both.then(|| first(true)).flatten()).min();
+        if passed > PASSED_MAX {
+            lookup.untidy.push(hash);
+        }
+        found.map(|source| (source, index))
+    }
+
+    /// `equal` is an index into `equals`.
+    fn equal_hash(&self, equal: usize, labels: &Labels) -> u64 {
+        let mut hasher = self.hasher.build_hasher();
+        equal.hash(&mut hasher);
+        for name in self.equals.get(equal).into_iter().flatten() {
+            labels.get(name).unwrap_or("").hash(&mut hasher);
+        }
+        hasher.finish()
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Sources> {
+        self.sources.read()
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Sources> {
+        self.sources.write()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,156 @@
+//! The one door for changed alerts. Whatever a post, a peer or the collection does in the store passes here, and reaches the
+//! disk, the peers, the inhibition rules, the groups and the silences.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicI64, Ordering},
+};
+
+use crate::{
+    alert::{Change, Entry, Fingerprint, Posted},
+    base::{clock::Time, metrics::Metrics},
+    go::text::quote,
+    history::event_recorder::{Event, Events},
+    pipeline::dispatch::Dispatcher,
+    state::{
+        alert_store::{Alerts, Usage},
+        replication::AlertKeeper,
+        silence::Silences,
+    },
+};
+
+/// Who has changed alerts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// The peers are told.
+    Sender,
+    /// It tells the other peers itself.
+    Peer,
+}
+
+#[derive(Clone)]
+pub struct Intake {
+    pub alerts: Arc<Alerts>,
+    pub keeper: AlertKeeper,
+    pub silences: Arc<Silences>,
+    pub dispatcher: Dispatcher,
+    pub metrics: Arc<Metrics>,
+    pub events: Events,
+    pub last_refusal_minute: Arc<AtomicI64>,
+}
+
+/// At level `debug`, in Alertmanager's form: `alert=Hello[d2c6efc][active]`.
+fn log_received(batch: &[Posted<'_>], now: Time) {
+    if !tracing::enabled!(tracing::Level::DEBUG) {
+        return;
+    }
+    for posted in batch {
+        let state = if posted.ends_at > now { "active" } else { "resolved" };
+        let alert = format!("{}[{:.7}][{state}]", posted.name(), posted.fingerprint.to_string());
+        tracing::debug!(component = "dispatcher", alert, "Received alert");
+    }
+}
+
+/// For what is logged once a minute. `last` holds the minute since 1970.
+pub fn is_new_minute(last: &AtomicI64, now: Time) -> bool {
+    let minute = now.timestamp() / 60;
+    last.swap(minute, Ordering::Relaxed) != minute
+}
+
+impl Intake {
+    /// Accepts posted alerts, and returns for how many there was no room. Refreshes change only the times in the shared
+    /// entry; other changes go on to [`Intake::changed`].
+    pub fn accept(&self, batch: &[Posted<'_>], now: Time) -> usize {
+        log_received(batch, now);
+        let outcome = self.alerts.put(batch, now);
+        self.report_limited(&outcome.limited);
+        for (entry, _) in outcome.changes.iter().filter(|(_, change)| *change == Change::New) {
+            self.events.record(|| Event::AlertCreated(entry.alert()));
+        }
+        if self.events.takes_reposts() {
+            for entry in batch.iter().filter_map(|posted| self.alerts.get(posted.fingerprint)) {
+                self.dispatcher.report_repost(&entry);
+            }
+        }
+        if !outcome.changes.is_empty() {
+            self.changed(&outcome.changes, Origin::Sender, now);
+            self.metrics
+                .alerts_subscriber_channel_writes_total
+                .with_label_values(&["inhibitor"])
+                .inc_by(outcome.changes.len() as u64);
+        }
+        if outcome.refused > 0 {
+            self.metrics.alerts_refused_total.inc_by(outcome.refused as u64);
+            if is_new_minute(&self.last_refusal_minute, now) {
+                tracing::error!(component = "provider", "{}", self.refusal(outcome.refused));
+            }
+        }
+        outcome.refused
+    }
+
+    /// Why `count` alerts were refused.
+    #[must_use]
+    pub fn refusal(&self, count: usize) -> String {
+        let Usage { limit, largest, .. } = self.alerts.usage();
+        let shown = |name: String| quote(&name.chars().take(200).collect::<String>());
+        let cause =
+            largest.map(|name| format!(", and alertname {} takes the most of it", shown(name))).unwrap_or_default();
+        let mebibytes = limit >> 20;
+        format!(
+            "new alerts were refused ({count}), all others accepted: the memory for alerts is full (--alerts.max-memory={mebibytes}MB){cause}"
+        )
+    }
+
+    fn report_limited(&self, names: &[Box<str>]) {
+        for name in names {
+            let labels: &[&str] = if self.metrics.options().alert_name { &[name] } else { &[] };
+            self.metrics.alerts_limited_total.with_label_values(labels).inc();
+        }
+        if let Some(name) = names.first() {
+            tracing::warn!(component = "provider", alertname = %name, dropped = names.len(), "Alerts dropped: limit per alertname reached");
+        }
+    }
+
+    /// The store has taken these changes.
+    pub fn changed(&self, changes: &[(Arc<Entry>, Change)], origin: Origin, now: Time) {
+        match origin {
+            Origin::Sender => self.keeper.persist_changes(changes),
+            Origin::Peer => changes.iter().for_each(|(entry, change)| self.keeper.persist_merged(entry, *change)),
+        }
+        self.dispatcher.observe(changes);
+        // An alert may have given way before it got here, and would stay in its groups for ever.
+        let is_gone =
+            |entry: &&Arc<Entry>| self.alerts.get(entry.fingerprint()).is_none_or(|held| !Arc::ptr_eq(&held, entry));
+        if self.alerts.is_crowded(now) {
+            let gone: Vec<_> = changes.iter().map(|(entry, _)| entry).filter(is_gone).cloned().collect();
+            self.remove_evicted(&gone);
+        }
+        self.keep_budget(now);
+    }
+
+    /// Counts the groups, and removes the alerts that have given way.
+    pub fn keep_budget(&self, now: Time) {
+        loop {
+            let evicted = self.alerts.take_evicted(self.dispatcher.groups_bytes(), now);
+            if evicted.is_empty() {
+                return;
+            }
+            self.metrics.alerts_evicted_total.inc_by(evicted.len() as u64);
+            self.remove_evicted(&evicted);
+        }
+    }
+
+    /// The store has dropped these alerts, and no group holds them.
+    pub fn removed(&self, gone: &[Fingerprint]) {
+        self.keeper.remove(gone);
+        self.dispatcher.forget(gone, |fingerprint| self.alerts.get(fingerprint));
+        gone.iter().for_each(|fingerprint| self.silences.forget(*fingerprint));
+    }
+
+    fn remove_evicted(&self, evicted: &[Arc<Entry>]) {
+        if !evicted.is_empty() {
+            self.dispatcher.evict(evicted);
+            self.removed(&evicted.iter().map(|entry| entry.fingerprint()).collect::<Vec<_>>());
+        }
+    }
+}

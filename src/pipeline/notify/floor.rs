@@ -1,0 +1,98 @@
+//! The floor: a few seconds after an Alertmanager in this node's position would send, this node sends.
+//!
+//! Everything that Carillon does before it sends rests on an assumption: that the node will settle, that a claim will end,
+//! that a lane will move. The floor knows none of them, so that a wrong one costs a duplicate and never a page. Only the
+//! log, another process's request in flight, the group's own back-off and a service's rate limit come before it. Pure.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::retry::ATTEMPT_LIMIT_MAX;
+
+/// Enough to ask the peers, also if one of them is dead or has just asked itself.
+const SLACK: Duration = Duration::from_secs(6);
+/// Enough for one question.
+const SLACK_STARVED: Duration = Duration::from_secs(1);
+/// An Alertmanager in a cluster sends nothing for so long after its start.
+pub const ALERTMANAGER_SETTLES: Duration = Duration::from_secs(10);
+
+/// The latest moment of one notification's next attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Floor {
+    /// When an Alertmanager would send.
+    moment: Instant,
+    /// Requests in flight move `moment`, but not beyond this.
+    bound: Instant,
+    was_paused: bool,
+    is_starved: bool,
+}
+
+impl Floor {
+    /// For a notification that an Alertmanager would send at `moment`. `timeout` is that of the integration.
+    #[must_use]
+    pub fn new(moment: Instant, timeout: Duration) -> Self {
+        Floor { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false, is_starved: false }
+    }
+
+    /// From then on this node does not wait for its turn.
+    #[must_use]
+    pub fn moment(&self) -> Instant {
+        self.moment
+    }
+
+    /// From then on this node asks its peers without having settled; `None`: at once.
+    #[must_use]
+    pub fn asks_at(&self) -> Option<Instant> {
+        (!self.is_starved).then_some(self.moment + SLACK / 3)
+    }
+
+    /// From then on this node waits for nothing.
+    #[must_use]
+    pub fn at(&self) -> Instant {
+        self.moment + if self.is_starved { SLACK_STARVED } else { SLACK }
+    }
+
+    /// Another process has said that its request is in flight, which is believed until `until`.
+    pub fn in_flight(&mut self, until: Instant) {
+        self.moment = self.moment.max(until.min(self.bound));
+    }
+
+    /// The group's back-off or the service's rate limit allows no attempt before `at`.
+    pub fn not_before(&mut self, at: Instant) {
+        let delay = at.saturating_duration_since(self.moment);
+        (self.moment, self.bound) = (self.moment + delay, self.bound + delay);
+    }
+
+    /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one,
+    /// and none if it is paused again and again.
+    pub fn woke(&mut self, at: Instant, is_starved: bool) {
+        self.is_starved |= is_starved;
+        if at > self.moment && !self.is_starved && !std::mem::replace(&mut self.was_paused, true) {
+            self.not_before(at);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_back_off_moves_the_floor_without_end() {
+        let start = crate::base::clock::Clock::system().monotonic();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut floor = Floor::new(at(15), Duration::ZERO);
+        assert_eq!(floor.at(), at(21));
+        [10, 100, 200].into_iter().for_each(|second| floor.woke(at(second), false));
+        assert_eq!(floor.at(), at(106), "one pause counts");
+        floor.in_flight(at(150));
+        assert_eq!(floor.at(), at(156));
+        floor.in_flight(at(9000));
+        assert_eq!(floor.at(), at(706), "ten minutes at most");
+        floor.not_before(at(9000));
+        assert_eq!(floor.at(), at(9006));
+        floor.woke(at(9002), true);
+        assert_eq!((floor.asks_at(), floor.at()), (None, at(9001)), "a starved process waits for one answer");
+    }
+}

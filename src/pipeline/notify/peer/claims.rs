@@ -1,0 +1,572 @@
+//! The claim protocol (docs/notifying.md), without I/O: the time, the members and the peers' messages go in, and the claims
+//! to send and the keys to wake come out.
+//!
+//! Keys are identified by their hash. A peer's claim is stored with the *local* time at which it was received, so no
+//! rule depends on another node's clock.
+
+use std::{collections::HashMap, time::Duration};
+
+use tokio::time::Instant;
+
+use super::{
+    End, Failing, Others, Outlook, Step,
+    claim::{SAME_ATTEMPT, millis, span},
+    key_state::{
+        ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, FAILURE_KEPT, Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of,
+    },
+    orphaned_requests::Orphans,
+};
+pub use super::{
+    claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster},
+    key_state::OVERDUE,
+};
+use crate::{base::shrink::shrink, pipeline::notify::retry::ATTEMPT_LIMIT, state::nflog::LogKey};
+
+/// The wait before asking again after a "no" that no valid claim backs.
+const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
+/// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
+const REFUSALS_MAX: u32 = 3;
+/// How long after the end of its wait a delivery that has not asked again is taken to be gone.
+const WAITING_KEPT: Duration = Duration::from_secs(120);
+/// The most keys that are tracked. Beyond it, peers' claims for new keys are ignored.
+pub(super) const KEYS_MAX: usize = 200_000;
+
+/// All claims that this node knows.
+#[derive(Debug, Default)]
+pub struct Claims {
+    keys: HashMap<KeyId, KeyState>,
+    seq: u64,
+    /// The number of own claims in [`Phase::Sending`].
+    sending: usize,
+    /// See [`Claims::take_ignored`].
+    ignored: u64,
+}
+
+impl Claims {
+    /// `seq_floor` must be above every sequence number that this node has ever used.
+    #[must_use]
+    pub fn new(seq_floor: u64) -> Self {
+        Claims { keys: HashMap::new(), seq: seq_floor, sending: 0, ignored: 0 }
+    }
+
+    /// What delays a notification that has been due since `base`.
+    pub fn others(&mut self, key: &LogKey, log_count: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
+        let id = KeyId::of(key);
+        if !self.keys.contains_key(&id) {
+            let turn = base + turn_of(roster, |name| (true, 0, name));
+            if turn > now && !self.is_full_for(id) {
+                let state = KeyState { waiting: Some(key.clone()), waits_until: Some(turn), ..KeyState::default() };
+                self.keys.insert(id, state);
+            }
+            return Others { claim_until: None, turn };
+        }
+        let state = self.keys.entry(id).or_default();
+        let (claim_until, base) = (state.valid_until(log_count, roster, now), state.base(log_count, base, roster));
+        let rank = |name| state.rank_of(name, log_count, roster);
+        let turn = base + turn_of(roster, rank);
+        if claim_until.is_some() || turn > now || state.orphans.until(now).is_some() {
+            state.waiting = Some(key.clone());
+            state.waits_until = claim_until.max(Some(turn)).max(state.orphans.until(now));
+        }
+        Others { claim_until, turn }
+    }
+
+    /// This node begins to ask. Returns the claim that goes with the question.
+    pub fn ask(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) -> Claim {
+        let state = self.keys.entry(key).or_default();
+        // An earlier cancelled request is not part of this attempt.
+        let failing = state.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
+        let own = OwnClaim { phase: Phase::Asking, started: now, log_count, limit, yielded: false, failing };
+        state.waiting = None;
+        state.own = Some(own.clone());
+        self.next_claim(key, &own, now)
+    }
+
+    /// Returns whether the step is allowed, and the claim to broadcast.
+    pub fn step(&mut self, key: KeyId, step: Step, roster: &Roster, now: Instant) -> (bool, Option<Claim>) {
+        let claim = match step {
+            Step::Begin { log_count } => return (self.begin(key, log_count, roster, now), None),
+            Step::Force { log_count, limit } => {
+                self.force(key, log_count, limit, now);
+                None
+            }
+            Step::Extend(limit) => {
+                self.extend(key, limit);
+                None
+            }
+            Step::End(End::Notified) => self.release(key, false, now),
+            Step::End(End::NotDue) => self.release(key, true, now),
+            Step::End(End::SteppedBack) => self.step_back(key, now),
+            Step::End(End::Failed(failing)) => Some(self.fail(key, failing, roster, now)),
+        };
+        if let Some(claim) = &claim {
+            // Peers relay the orphan to this node too. The attempt that ends here needs no waking.
+            self.note_withdrawal(&roster.me, claim, Duration::ZERO, now);
+        }
+        (true, claim)
+    }
+
+    /// Claims know nothing of Alertmanagers.
+    #[must_use]
+    pub fn outlook(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Outlook {
+        Outlook {
+            in_flight_until: self.in_flight_until(key, log_count, now),
+            ends_wait_until: self.orphaned_until(key, now),
+            limit: self.limit(key),
+            failures: self.failures(key, log_count, roster),
+            follows_alertmanagers: false,
+        }
+    }
+
+    /// After the answers: returns whether this node may send, and if so turns its claim into a sending one.
+    ///
+    /// It may not if the log has advanced since it asked. Peers with the newer entry consider the question closed, and
+    /// may have agreed to another node since.
+    pub(super) fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
+        let Some(state) = self.keys.get_mut(&key) else { return false };
+        let is_claimed = state.valid_until(log_count, roster, now).is_some();
+        let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Asking) else { return false };
+        if own.yielded || is_claimed || log_count > own.log_count {
+            return false;
+        }
+        (own.phase, own.log_count, own.started) = (Phase::Sending, log_count, now);
+        self.sending += 1;
+        true
+    }
+
+    /// This node sends, whatever the peers have said. They learn it with the next renewal.
+    pub(super) fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
+        let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
+        let own = OwnClaim { phase: Phase::Sending, started: now, log_count, limit, yielded: false, failing };
+        self.keys.entry(key).or_default().own = Some(own);
+        self.sending += 1;
+    }
+
+    /// Until when the valid claims of peers that are sending hold.
+    #[must_use]
+    pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
+        let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == Phase::Sending);
+        sending.filter_map(|remote| remote.valid_until(log_count, now)).max()
+    }
+
+    /// A lower bound of how often reachable peers have failed with this key.
+    pub(super) fn failures(&self, key: KeyId, log_count: u64, roster: &Roster) -> u32 {
+        self.keys.get(&key).map_or(0, |state| state.hand_overs(log_count, roster))
+    }
+
+    /// Whether this node has failed to deliver what is due for this key.
+    #[must_use]
+    pub fn has_failed(&self, key: KeyId) -> bool {
+        self.keys.get(&key).and_then(|state| state.own.as_ref()).is_some_and(|own| own.failing.is_some())
+    }
+
+    /// The longest time limit that a failing peer has announced.
+    pub(super) fn limit(&self, key: KeyId) -> Option<Duration> {
+        self.keys
+            .get(&key)?
+            .others
+            .iter()
+            .filter(|remote| remote.phase == Phase::Failing)
+            .map(|remote| remote.limit)
+            .max()
+    }
+
+    /// Raises the total time limit of the running attempt. Peers learn it with the next renewal.
+    pub(super) fn extend(&mut self, key: KeyId, limit: Duration) {
+        if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
+            own.limit = own.limit.max(limit);
+        }
+    }
+
+    /// Drops the own claim because the key is notified or no longer due. Returns the claim to broadcast, if any.
+    pub(super) fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
+        if let Some(state) = self.keys.get_mut(&key) {
+            state.waiting = None;
+        }
+        let own = self.take_own(key)?;
+        // Only the end of a question names its start, which says that no request followed it.
+        let started = if own.phase == Phase::Asking { own.started } else { now };
+        let released = OwnClaim { phase: Phase::None, failing: None, started, ..own };
+        (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &released, now))
+    }
+
+    /// Withdraws the own claim for now. Keeps the record of failures, and the waiting delivery.
+    pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
+        let mut own = self.take_own(key)?;
+        let was = own.phase;
+        own.phase = if own.failing.is_some() { Phase::Failing } else { Phase::None };
+        if own.failing.is_some() {
+            self.keys.entry(key).or_default().own = Some(own.clone());
+        }
+        own_is_announced(was).then(|| self.next_claim(key, &own, now))
+    }
+
+    /// Records a failed or cancelled attempt. Returns the claim to broadcast.
+    ///
+    /// A refused node retries by itself at first. Then each peer tries once, since only this node's path may be broken.
+    /// When all have failed they take turns, with one shared back-off.
+    pub(super) fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
+        let own = self.take_own(key);
+        let started = own.as_ref().filter(|_| failing.given_up).map_or(now, |own| own.started);
+        let before = own.and_then(|own| own.failing);
+        let state = self.keys.entry(key).or_default();
+        let (refusals, since) = before.map_or((1, now), |failed| (failed.refusals.saturating_add(1), failed.since));
+        let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
+        let hands_over = failing.hand_over || has_tried_enough || state.hand_overs(failing.log_count, roster) > 0;
+        let is_next_free = hands_over && state.has_untried(&failing, roster, now);
+        let hand_overs = before.map_or(0, |failed| failed.hand_overs);
+        let failed = Failed {
+            retry_at: failing.retry_at,
+            hand_overs: if hands_over { hand_overs.saturating_add(1) } else { hand_overs },
+            incumbent: !hands_over,
+            given_up: failing.given_up,
+            is_next_free,
+            refusals,
+            since,
+        };
+        let own = OwnClaim {
+            phase: Phase::Failing,
+            started,
+            log_count: failing.log_count,
+            limit: failing.limit,
+            yielded: false,
+            failing: Some(failed),
+        };
+        self.keys.entry(key).or_default().own = Some(own.clone());
+        self.next_claim(key, &own, now)
+    }
+
+    fn take_own(&mut self, key: KeyId) -> Option<OwnClaim> {
+        let own = self.keys.get_mut(&key)?.own.take()?;
+        if own.phase == Phase::Sending {
+            self.sending = self.sending.saturating_sub(1);
+        }
+        Some(own)
+    }
+
+    fn next_claim(&mut self, key: KeyId, own: &OwnClaim, now: Instant) -> Claim {
+        self.seq += 1;
+        let failed = own.failing;
+        // A failed request is no longer in flight, but a cancelled one may be.
+        let is_over = own.phase == Phase::Failing && failed.is_none_or(|failed| !failed.given_up);
+        let began = if is_over { now } else { own.started };
+        Claim {
+            key,
+            seq: self.seq,
+            phase: own.phase,
+            log_count: own.log_count,
+            age: millis(now.saturating_duration_since(began)),
+            limit: millis(own.limit),
+            retry_in: failed
+                .filter(|failed| !failed.is_next_free)
+                .map_or(0, |failed| millis(failed.retry_at.saturating_duration_since(now))),
+            hand_overs: failed.map_or(0, |failed| failed.hand_overs),
+            incumbent: failed.is_some_and(|failed| failed.incumbent),
+        }
+    }
+
+    /// Answers the question of `asker`, given the local log entry's count of notifications.
+    pub fn answer(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Reply {
+        let has_rivals = !self.rivals(asker, claim, log_count, roster, now).is_empty();
+        let Some(state) = self.keys.get_mut(&claim.key) else {
+            return Reply { yes: true, own: None, others: Vec::new() };
+        };
+        let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
+        let yes = match &mut state.own {
+            Some(own) if own.phase == Phase::Sending => now >= own.started + own.limit + OVERDUE,
+            Some(own) if own.phase == Phase::Asking && !own.yielded => {
+                own.yielded = own.rank(&roster.me) > theirs;
+                own.yielded
+            }
+            _ => !has_rivals,
+        };
+        let mut others = Vec::new();
+        // A recently started node does not know the orphaned requests, not even its own.
+        others
+            .extend(state.orphans.claims(claim.key, now).map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))));
+        for remote in &mut state.others {
+            if remote.holder == *asker {
+                remote.agreed = yes;
+                remote.outdated = log_count > remote.log_count;
+                continue;
+            }
+            let age = now.saturating_duration_since(remote.at);
+            if remote.is_active() && age < ASK_UNREACHABLE_FOR {
+                others.push((remote.holder.to_string(), remote.claim(claim.key), millis(age)));
+            }
+        }
+        let own = state.own.clone().filter(|own| own.phase != Phase::None);
+        let own = own.map(|own| self.next_claim(claim.key, &own, now));
+        Reply { yes, own, others }
+    }
+
+    /// The nodes that the question of `asker` has to be forwarded to first: those with a later position that got a
+    /// "yes" from here. The asker may not reach them, and they are either sending by now or have to yield.
+    pub fn rivals(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
+        self.receive(asker, claim, Duration::ZERO, now);
+        let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
+        let Some(state) = self.keys.get(&claim.key) else { return Vec::new() };
+        let is_rival = |remote: &&PeerClaim| {
+            remote.phase == Phase::Asking
+                && remote.agreed
+                && remote.holder != *asker
+                && remote.rank() > theirs
+                && remote.valid_until(log_count, now).is_some()
+                && roster.live.contains(&remote.holder)
+        };
+        state.others.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
+    }
+
+    /// Records the answer of `holder` to a forwarded question.
+    pub fn consulted(&mut self, holder: &Name, key: KeyId, own: Option<&Claim>, now: Instant) {
+        if let Some(claim) = own.filter(|claim| claim.key == key) {
+            self.receive(holder, claim, Duration::ZERO, now);
+        }
+        let remote = self.keys.get_mut(&key).and_then(|state| state.others.iter_mut().find(|h| h.holder == *holder));
+        if let Some(remote) = remote {
+            remote.agreed = false;
+        }
+    }
+
+    /// Records a "no" to this node's question about `key`.
+    pub fn refused(&mut self, key: KeyId, now: Instant) {
+        if let Some(state) = self.keys.get_mut(&key) {
+            state.refused_until = Some(now + WAIT_AFTER_NO);
+        }
+    }
+
+    /// Invalidates a question from before `woke_at`: this process was paused since, so the answers are stale.
+    pub fn invalidate_question(&mut self, key: KeyId, woke_at: Instant) {
+        if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
+            own.yielded |= own.started < woke_at;
+        }
+    }
+
+    /// Stores a claim that `holder` made `age` ago. Returns the key of a waiting delivery that it unblocks.
+    pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
+        // A withdrawal counts even if the holder's next question has overtaken it.
+        let released = self.note_withdrawal(holder, claim, age, now);
+        self.store(holder, claim, age, now).or(released)
+    }
+
+    /// Drops the orphan of a question that `holder`, which may be this node, ends with `claim` after a pause. Returns the
+    /// key of a waiting delivery that this unblocks.
+    pub(super) fn note_withdrawal(
+        &mut self,
+        holder: &Name,
+        claim: &Claim,
+        age: Duration,
+        now: Instant,
+    ) -> Option<LogKey> {
+        if !Orphans::is_withdrawal(claim) || self.is_full_for(claim.key) {
+            return None;
+        }
+        let started = now.checked_sub(span(claim.age) + age)?;
+        let state = self.keys.entry(claim.key).or_default();
+        state.orphans.withdraw(holder, started, now).then(|| state.waiting.take()).flatten()
+    }
+
+    fn store(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
+        if self.is_full_for(claim.key) {
+            return None;
+        }
+        let state = self.keys.entry(claim.key).or_default();
+        let at = now.checked_sub(age).unwrap_or(now);
+        let began = Duration::from_millis(claim.age.min(86_400_000)) + age;
+        let remote = PeerClaim {
+            holder: holder.clone(),
+            seq: claim.seq,
+            phase: claim.phase,
+            log_count: claim.log_count,
+            at,
+            started: now.checked_sub(began).unwrap_or(at),
+            limit: span(claim.limit),
+            retry_at: at + span(claim.retry_in),
+            hand_overs: claim.hand_overs,
+            incumbent: claim.incumbent,
+            agreed: false,
+            outdated: false,
+            is_logged: false,
+            concurrent_count: 0,
+        };
+        if remote.phase == Phase::Failing && remote.started < remote.at {
+            state.orphans.adopt(holder, remote.phase, remote.started, remote.limit, now);
+        }
+        match state.others.iter_mut().find(|other| other.holder == *holder) {
+            Some(before) if before.seq > remote.seq => return None,
+            Some(before) if before.seq == remote.seq => {
+                before.at = before.at.max(remote.at);
+                return None;
+            }
+            Some(before) => {
+                // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count
+                // from it would never end.
+                let is_same = (before.hand_overs, before.incumbent) == (remote.hand_overs, remote.incumbent);
+                let has_passed = claim.retry_in == 0 && is_same;
+                let retry_at = if has_passed { before.retry_at.min(remote.retry_at) } else { remote.retry_at };
+                let agreed = before.agreed && remote.phase == Phase::Asking;
+                let is_same_attempt = remote.started < before.started + SAME_ATTEMPT;
+                let is_logged = before.is_logged && is_same_attempt;
+                let concurrent_count = if is_same_attempt { before.concurrent_count } else { 0 };
+                *before = PeerClaim { agreed, is_logged, concurrent_count, retry_at, ..remote };
+            }
+            None => {
+                // Most keys have one claim, and a push would make room for four.
+                state.others.reserve_exact(1);
+                state.others.push(remote);
+            }
+        }
+        let yields = matches!(claim.phase, Phase::None | Phase::Failing);
+        yields.then(|| state.waiting.take()).flatten()
+    }
+
+    fn is_full_for(&mut self, key: KeyId) -> bool {
+        let is_full = self.keys.len() >= KEYS_MAX && !self.keys.contains_key(&key);
+        self.ignored += u64::from(is_full);
+        is_full
+    }
+
+    /// How often a key found no room since the last call.
+    pub fn take_ignored(&mut self) -> u64 {
+        std::mem::take(&mut self.ignored)
+    }
+
+    /// `holder` has stopped or is unreachable: its requests in flight become orphans.
+    pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
+        for state in self.keys.values_mut() {
+            let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
+            if let Some(remote) = open.filter(|remote| !remote.is_stale_question(now)) {
+                state.orphans.adopt(holder, remote.phase, remote.started, remote.limit, now);
+            }
+        }
+    }
+
+    /// Stores a claim that a third node relayed. `holder` may be an earlier process of this node.
+    pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
+        if Orphans::is_orphan(claim) {
+            if self.is_full_for(claim.key) {
+                return;
+            }
+            let started = now.checked_sub(span(claim.age)).unwrap_or(now);
+            self.keys.entry(claim.key).or_default().orphans.adopt(holder, claim.phase, started, span(claim.limit), now);
+        } else if holder != me {
+            self.receive(holder, claim, age, now);
+        }
+    }
+
+    /// Handles a new log entry. `wrote` says whether it has a notification from a node's attempt that began at the
+    /// given instant. Other senders keep their claims: two nodes may both have begun during a partition.
+    pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
+        let Some(state) = self.keys.get_mut(&key) else { return };
+        for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
+            remote.is_logged |= wrote(&remote.holder, remote.started);
+            remote.outdated = log_count > remote.log_count;
+            if remote.phase == Phase::Sending && !remote.is_logged {
+                remote.concurrent_count = log_count;
+            }
+        }
+        if let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Sending) {
+            own.log_count = own.log_count.max(log_count);
+        }
+        state.orphans.release(wrote);
+    }
+
+    /// Until when a request that nobody waits for may still reach the receiver: an orphaned one, or one that is overdue.
+    #[must_use]
+    pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
+        let state = self.keys.get(&key)?;
+        let overdue = state
+            .others
+            .iter()
+            .filter(|remote| remote.phase == Phase::Sending && !remote.is_logged && remote.overdue_at() <= now);
+        let renewed = overdue.map(|remote| (remote.at + CLAIM_AGE_MAX).min(remote.started + ATTEMPT_LIMIT));
+        renewed.filter(|until| now < *until).chain(state.orphans.until(now)).max()
+    }
+
+    /// Takes the keys of all waiting deliveries, to wake them after a change of membership.
+    pub fn waiting(&mut self) -> Vec<LogKey> {
+        self.keys.values_mut().filter_map(|state| state.waiting.take()).collect()
+    }
+
+    /// Unreachable peers that may still be sending.
+    pub fn unreachable_holders(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
+        let Some(state) = self.keys.get(&key) else { return Vec::new() };
+        let may_send = |remote: &&PeerClaim| {
+            remote.is_active()
+                && !remote.is_released(log_count)
+                && now < remote.at + ASK_UNREACHABLE_FOR
+                && !roster.live.contains(&remote.holder)
+        };
+        state.others.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
+    }
+
+    /// For display: the peer whose claim is valid the longest, and its phase.
+    #[must_use]
+    pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, Phase)> {
+        let valid = |remote: &PeerClaim| {
+            remote.valid_until(log_count, now).map(|until| (until, remote.holder.clone(), remote.phase))
+        };
+        let (_, holder, phase) =
+            self.keys.get(&key)?.others.iter().filter_map(valid).max_by_key(|(until, ..)| *until)?;
+        Some((holder, phase))
+    }
+
+    /// For display: the ready nodes by position.
+    #[must_use]
+    pub fn order(&self, key: KeyId, log_count: u64, roster: &Roster) -> Vec<Name> {
+        let mut names = roster.ready.clone();
+        if let Some(state) = self.keys.get(&key) {
+            names.sort_by(|a, b| state.rank_of(a, log_count, roster).cmp(&state.rank_of(b, log_count, roster)));
+        }
+        names
+    }
+
+    #[must_use]
+    pub fn is_sending(&self) -> bool {
+        self.sending > 0
+    }
+
+    /// The claims that are to be renewed: those of requests in flight.
+    pub fn renewals(&mut self, now: Instant) -> Vec<Claim> {
+        if self.sending == 0 {
+            return Vec::new();
+        }
+        let sending = |(key, state): (&KeyId, &KeyState)| {
+            state.own.clone().filter(|own| own.phase == Phase::Sending).map(|own| (*key, own))
+        };
+        let own: Vec<_> = self.keys.iter().filter_map(sending).collect();
+        own.into_iter().map(|(key, own)| self.next_claim(key, &own, now)).collect()
+    }
+
+    /// Drops expired claims and idle keys.
+    pub fn sweep(&mut self, now: Instant) {
+        self.keys.retain(|_, state| {
+            state.others.retain(|remote| remote.is_needed(now));
+            // After a permanent refusal no delivery is left to release it.
+            state.own.take_if(|own| {
+                own.phase == Phase::Failing && own.failing.is_some_and(|failed| failed.retry_at + FAILURE_KEPT <= now)
+            });
+            state.refused_until = state.refused_until.filter(|until| *until > now);
+            state.orphans.expire(now);
+            state.waiting.take_if(|_| state.waits_until.is_none_or(|until| until + WAITING_KEPT <= now));
+            let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();
+            !is_idle || !state.others.is_empty() || !state.orphans.is_empty()
+        });
+        shrink!(self.keys);
+    }
+
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+}
+
+/// Whether peers know of an own claim in this phase.
+fn own_is_announced(phase: Phase) -> bool {
+    matches!(phase, Phase::Asking | Phase::Sending)
+}

@@ -1,0 +1,214 @@
+//! The state of one key: this node's claim and the peers' claims.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{
+    Failing,
+    claim::{Claim, KeyId, Name, Phase, Roster, millis},
+    orphaned_requests::Orphans,
+};
+use crate::state::nflog::LogKey;
+
+/// A claim expires this long after it was last received.
+pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
+/// An unreachable peer is still asked while its claim is younger than this.
+pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
+/// How long a claim stays valid beyond its limit.
+pub const OVERDUE: Duration = Duration::from_secs(10);
+/// How long a failure is kept beyond its retry time.
+pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
+
+/// This node's claim.
+#[derive(Clone, Debug)]
+pub struct OwnClaim {
+    pub phase: Phase,
+    pub started: Instant,
+    pub log_count: u64,
+    pub limit: Duration,
+    /// The question is void: a peer with an earlier position asked meanwhile, or this process was paused.
+    pub yielded: bool,
+    pub failing: Option<Failed>,
+}
+
+/// This node's record of failed attempts.
+#[derive(Clone, Copy, Debug)]
+pub struct Failed {
+    pub retry_at: Instant,
+    pub hand_overs: u32,
+    pub incumbent: bool,
+    pub given_up: bool,
+    /// Others need not wait for this node's next attempt.
+    pub is_next_free: bool,
+    /// Refusals in a row, and when the first one was.
+    pub refusals: u32,
+    pub since: Instant,
+}
+
+/// A peer's claim, in local time.
+#[derive(Clone, Debug)]
+pub struct PeerClaim {
+    pub holder: Name,
+    pub seq: u64,
+    pub phase: Phase,
+    pub log_count: u64,
+    pub at: Instant,
+    pub started: Instant,
+    pub limit: Duration,
+    pub retry_at: Instant,
+    pub hand_overs: u32,
+    pub incumbent: bool,
+    /// This node said yes to its question, and does not know the result yet.
+    pub agreed: bool,
+    /// The log has a notification that the holder did not know when it made this claim.
+    pub outdated: bool,
+    /// The log has this attempt's notification.
+    pub is_logged: bool,
+    /// The log entry's count when it last advanced without this attempt's notification.
+    pub concurrent_count: u64,
+}
+
+#[derive(Debug, Default)]
+pub struct KeyState {
+    pub own: Option<OwnClaim>,
+    pub others: Vec<PeerClaim>,
+    pub orphans: Orphans,
+    pub refused_until: Option<Instant>,
+    /// A local delivery waits for the peers, and is woken when they yield.
+    pub waiting: Option<LogKey>,
+    /// When that wait ends by itself.
+    pub waits_until: Option<Instant>,
+}
+
+/// Sort key of a node's position: not the incumbent, hand-overs, name.
+pub type Rank<'a> = (bool, u32, &'a str);
+
+impl PeerClaim {
+    pub fn rank(&self) -> Rank<'_> {
+        (!self.incumbent, self.hand_overs, &self.holder)
+    }
+
+    pub fn is_active(&self) -> bool {
+        matches!(self.phase, Phase::Asking | Phase::Sending)
+    }
+
+    /// Whether the log has advanced past the claim.
+    pub fn is_released(&self, log_count: u64) -> bool {
+        log_count > self.log_count.max(self.concurrent_count)
+    }
+
+    /// It may have sent something that is not in the log.
+    pub fn is_open(&self) -> bool {
+        !self.is_logged && (self.phase == Phase::Sending || (self.phase == Phase::Asking && self.agreed))
+    }
+
+    /// Whether this is an old question that a stream delivered after a partition. It is behind the log, and no sending
+    /// claim has followed it for much longer than it takes to detect a dead node.
+    pub fn is_stale_question(&self, now: Instant) -> bool {
+        self.phase == Phase::Asking && self.outdated && now >= self.at + 2 * CLAIM_AGE_MAX
+    }
+
+    pub fn overdue_at(&self) -> Instant {
+        self.started + self.limit + OVERDUE
+    }
+
+    /// When it expires unless it is renewed; `None` if it is not valid.
+    pub fn valid_until(&self, log_count: u64, now: Instant) -> Option<Instant> {
+        let expires = (self.at + CLAIM_AGE_MAX).min(self.overdue_at());
+        (self.is_active() && !self.is_released(log_count) && now < expires).then_some(expires)
+    }
+
+    /// The claim for relaying. Its count includes concurrent notifications, or a node that has those would consider it
+    /// released.
+    pub fn claim(&self, key: KeyId) -> Claim {
+        Claim {
+            key,
+            seq: self.seq,
+            phase: self.phase,
+            log_count: self.log_count.max(self.concurrent_count),
+            age: millis(self.at.saturating_duration_since(self.started)),
+            limit: millis(self.limit),
+            retry_in: millis(self.retry_at.saturating_duration_since(self.at)),
+            hand_overs: self.hand_overs,
+            incumbent: self.incumbent,
+        }
+    }
+}
+
+impl OwnClaim {
+    pub fn rank<'a>(&self, me: &'a str) -> Rank<'a> {
+        rank_of(self.failing, me)
+    }
+}
+
+pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
+    match failing {
+        Some(failed) => (!failed.incumbent, failed.hand_overs, me),
+        None => (true, 0, me),
+    }
+}
+
+impl PeerClaim {
+    pub fn is_needed(&self, now: Instant) -> bool {
+        match self.phase {
+            Phase::None => now < self.at + CLAIM_AGE_MAX,
+            Phase::Asking | Phase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
+            Phase::Failing => now < self.retry_at + FAILURE_KEPT,
+        }
+    }
+}
+
+impl KeyState {
+    pub fn valid_until(&self, log_count: u64, roster: &Roster, now: Instant) -> Option<Instant> {
+        let asking = self.own.as_ref().filter(|own| own.phase == Phase::Asking && !own.yielded);
+        let mine = asking.map(|own| own.rank(&roster.me));
+        let comes_later =
+            |remote: &PeerClaim| remote.phase == Phase::Asking && mine.is_some_and(|mine| remote.rank() > mine);
+        let valid = self.others.iter().filter(|remote| !comes_later(remote));
+        let claim = valid.filter_map(|remote| remote.valid_until(log_count, now)).max();
+        claim.max(self.refused_until.filter(|until| *until > now))
+    }
+
+    /// Reachable peers that have failed to deliver the notification that is still due.
+    pub fn failing(&self, log_count: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
+        self.others.iter().filter(move |remote| {
+            remote.phase == Phase::Failing && !remote.is_released(log_count) && roster.live.contains(&remote.holder)
+        })
+    }
+
+    pub fn hand_overs(&self, log_count: u64, roster: &Roster) -> u32 {
+        self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
+    }
+
+    /// Whether some ready peer has not tried yet. A permanent refusal counts only until the next flush.
+    pub fn has_untried(&self, failing: &Failing, roster: &Roster, now: Instant) -> bool {
+        let has_tried = |name: &Name| {
+            let mut remote = self.failing(failing.log_count, roster).filter(|remote| remote.holder == *name);
+            remote.any(|remote| remote.hand_overs > 0 && !(failing.permanent && remote.retry_at <= now))
+        };
+        roster.ready.iter().any(|name| *name != roster.me && !has_tried(name))
+    }
+
+    /// The instant from which the delays of positions count: after failures, the latest retry time of any reachable
+    /// node.
+    pub fn base(&self, log_count: u64, base: Instant, roster: &Roster) -> Instant {
+        let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
+        self.failing(log_count, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)
+    }
+
+    pub fn rank_of<'a>(&self, name: &'a str, log_count: u64, roster: &Roster) -> Rank<'a> {
+        if name == &*roster.me {
+            return rank_of(self.own.as_ref().and_then(|own| own.failing), name);
+        }
+        let remote = self.others.iter().find(|remote| &*remote.holder == name && !remote.is_released(log_count));
+        remote.map_or((true, 0, name), |remote| (!remote.incumbent, remote.hand_overs, name))
+    }
+}
+
+/// The delay that this node's position gives it.
+pub fn turn_of<'a>(roster: &'a Roster, rank: impl Fn(&'a str) -> Rank<'a>) -> Duration {
+    let mine = rank(&roster.me);
+    let before = roster.ready.iter().filter(|name| ***name != *roster.me && rank(name) < mine).count();
+    roster.step * u32::try_from(before).unwrap_or(u32::MAX)
+}

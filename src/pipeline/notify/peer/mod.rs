@@ -1,0 +1,263 @@
+//! The pipeline's interface to the cluster.
+//!
+//! Before a notification the pipeline waits until this node has settled and its turn has come, asks the peers, and reports
+//! each step of its attempt (docs/notifying.md). The protocol behind that is [`claims::Claims`], which does no I/O;
+//! `coordination::claims` drives it.
+
+mod claim;
+pub mod claims;
+mod key_state;
+mod orphaned_requests;
+
+#[cfg(test)]
+mod tests;
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use crate::{
+    alert::Fingerprint,
+    base::clock::Time,
+    state::nflog::{LogEntry, LogKey},
+};
+
+/// The handle to the other nodes, if there are any.
+#[derive(Clone, Debug)]
+pub struct Peer(Option<Arc<dyn Neighbours>>);
+
+/// The other nodes, as the pipeline needs them. `log_count` is the log entry's count of notifications.
+pub trait Neighbours: fmt::Debug + Send + Sync {
+    /// `None` if this node may notify; else a future that is ready when it may.
+    fn settling(&self) -> Option<BoxFuture<'_, ()>>;
+
+    fn position(&self) -> Position;
+
+    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;
+
+    /// What delays a notification that has been due since `base`. If something does, the group is woken when that ends.
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others;
+
+    /// Asks all peers before sending. Returns when all have answered or timed out.
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
+
+    /// Returns `false` if the step is [`Step::Begin`] and a peer goes first.
+    fn step(&self, key: &LogKey, step: Step) -> bool;
+
+    /// The nodes by position, and the peer with a valid claim.
+    fn order(&self, key: &LogKey, log_count: u64) -> Order;
+
+    fn members(&self) -> Members;
+}
+
+/// What the peers have said about one key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Outlook {
+    /// Until when another process's word holds that its request is in flight.
+    pub in_flight_until: Option<Instant>,
+    /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request
+    /// after them, it would be left with "firing".
+    pub ends_wait_until: Option<Instant>,
+    /// The time limit of an attempt, if a peer has announced one after a failure.
+    pub limit: Option<Duration>,
+    /// A lower bound of how often peers have failed to deliver this notification.
+    pub failures: u32,
+    /// Live Alertmanagers have been notifying this open group, and so go first (docs/mixed-cluster.md).
+    pub follows_alertmanagers: bool,
+}
+
+/// A step of this node's attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// After the answers: turns the asking claim into a sending one.
+    Begin { log_count: u64 },
+    /// Claims the key for a request that is sent without the peers' consent.
+    Force { log_count: u64, limit: Duration },
+    /// Raises the total time limit of the request in flight, so that the peers keep waiting.
+    Extend(Duration),
+    /// After [`End::Notified`] the log entry, which has to be there already, is what releases the claim.
+    End(End),
+}
+
+/// Empty without a cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Order {
+    pub nodes: Vec<claims::Name>,
+    pub holder: Option<(claims::Name, claims::Phase)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Members {
+    pub known: Vec<claims::Name>,
+    /// Peers that cannot be asked. They may still receive alerts that have expired here.
+    pub unreachable: Vec<claims::Name>,
+}
+
+/// What the peers' claims and this node's position allow for one key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Others {
+    /// A peer is asking or sending. Its claim expires at this instant unless it is renewed.
+    pub claim_until: Option<Instant>,
+    /// The earliest instant that this node's position allows.
+    pub turn: Instant,
+}
+
+/// Where an Alertmanager would be in this node's place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// How long it would wait for the members before it.
+    pub wait: Duration,
+    pub peer_timeout: Duration,
+    /// The live members besides this node.
+    pub others: u32,
+    /// How far this node's clock is ahead of a live peer's, if one of the two is plainly wrong.
+    pub clock_lead: Duration,
+    /// What to add to this node's wait so that every live Alertmanager goes first.
+    pub delay_to_go_last: Duration,
+}
+
+/// Asks a peer for permission to notify, and for any state of the group that this node lacks.
+#[derive(Clone, Debug)]
+pub struct Question {
+    pub key: LogKey,
+    /// The route's index and the fingerprint of the group's labels, by which peers with the same configuration find the
+    /// group.
+    pub route: usize,
+    pub group: Fingerprint,
+    pub seen: Option<Arc<LogEntry>>,
+    pub alerts: Vec<Mark>,
+    /// How long the peers are to believe that the request is in flight.
+    pub limit: Duration,
+}
+
+/// A summary of one alert's state on this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Mark {
+    pub alert: Fingerprint,
+    pub period: u64,
+    pub state: Life,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Life {
+    Firing,
+    /// Its `endsAt` passed without a new post.
+    Expired,
+    /// A sender resolved it.
+    Ended,
+}
+
+impl Life {
+    #[must_use]
+    pub fn of(explicit: bool, ends_at: Option<Time>, now: Time) -> Self {
+        match ends_at {
+            Some(end) if end <= now && explicit => Life::Ended,
+            Some(end) if end <= now => Life::Expired,
+            _ => Life::Firing,
+        }
+    }
+}
+
+/// The result of asking. What the peers knew has been merged into the log, the alerts and the silences.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Answers {
+    /// How long after its end an expired alert is held, because a peer that may have a newer post did not answer.
+    pub hold: Duration,
+}
+
+/// How an attempt ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// The notification is in the log.
+    Notified,
+    /// Nothing is due any more.
+    NotDue,
+    /// A peer goes first, or it is too early.
+    SteppedBack,
+    Failed(Failing),
+}
+
+/// What the peers need to know of a failed attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Failing {
+    pub retry_at: Instant,
+    /// The next node may try at once: the request was not sent, was cut off, or was refused permanently.
+    pub hand_over: bool,
+    /// This node does not try again before the next flush.
+    pub permanent: bool,
+    /// The request was cancelled in flight, so the receiver may still accept it.
+    pub given_up: bool,
+    /// How long the next attempt may take.
+    pub limit: Duration,
+    pub log_count: u64,
+}
+
+impl Peer {
+    /// A node without a cluster.
+    #[must_use]
+    pub fn alone() -> Self {
+        Peer(None)
+    }
+
+    #[must_use]
+    pub fn among(neighbours: Arc<dyn Neighbours>) -> Self {
+        Peer(Some(neighbours))
+    }
+
+    #[must_use]
+    pub fn is_alone(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Short for [`Step::End`].
+    pub fn end(&self, key: &LogKey, end: End) {
+        self.step(key, Step::End(end));
+    }
+}
+
+impl std::ops::Deref for Peer {
+    type Target = dyn Neighbours;
+
+    fn deref(&self) -> &Self::Target {
+        self.0.as_deref().unwrap_or(&Alone)
+    }
+}
+
+/// Permits everything at once.
+#[derive(Debug)]
+struct Alone;
+
+impl Neighbours for Alone {
+    fn settling(&self) -> Option<BoxFuture<'_, ()>> {
+        None
+    }
+
+    fn position(&self) -> Position {
+        Position::default()
+    }
+
+    fn outlook(&self, _: &LogKey, _: u64) -> Outlook {
+        Outlook::default()
+    }
+
+    fn others(&self, _: &LogKey, _: u64, base: Instant) -> Others {
+        Others { claim_until: None, turn: base }
+    }
+
+    fn ask(&self, _: Question) -> BoxFuture<'_, Answers> {
+        Box::pin(async { Answers { hold: Duration::ZERO } })
+    }
+
+    fn step(&self, _: &LogKey, _: Step) -> bool {
+        true
+    }
+
+    fn order(&self, _: &LogKey, _: u64) -> Order {
+        Order::default()
+    }
+
+    fn members(&self) -> Members {
+        Members::default()
+    }
+}

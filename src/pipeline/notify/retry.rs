@@ -1,0 +1,259 @@
+//! How failures of one key are followed up: back-off, the limit of one attempt, and the accounting of an
+//! episode. Counted for the key, not for each flush (docs/notifying.md, docs/alertmanager/pipeline.md).
+
+use std::{collections::VecDeque, time::Duration};
+
+use tokio::time::Instant;
+
+use super::{FailureReason, NotifyError, Progress};
+
+const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
+const BACK_OFF_MAX: Duration = Duration::from_secs(60);
+const GROWTH: f64 = 1.5;
+/// Jitter: ± 50 %.
+const SPREAD: f64 = 0.5;
+/// The shortest wait between two attempts: the receiver may still be handling the previous request.
+const PAUSE: Duration = Duration::from_millis(100);
+/// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]: maintenance is
+/// often over sooner than announced.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
+/// Bounds of the longest wait between attempts. It is a fraction of `group_interval`, so that a recovered receiver is
+/// notified no later than with a back-off that restarts at each flush.
+const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
+
+/// The limit of a first attempt.
+pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
+/// The longest limit of an attempt. It applies at once when the receiver has the whole message.
+pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
+/// An episode is at least this long, however short the group interval is.
+const EPISODE_MIN: Duration = Duration::from_secs(10);
+
+/// So many answers show how long a receiver usually takes.
+const ANSWERS_MIN: usize = 3;
+const ANSWERS_KEPT: usize = 32;
+
+/// How long the last accepted requests of one integration took on this node.
+#[derive(Debug, Default)]
+pub struct Pace(VecDeque<Duration>);
+
+impl Pace {
+    pub fn add(&mut self, took: Duration) {
+        self.0.truncate(ANSWERS_KEPT - 1);
+        self.0.push_front(took);
+    }
+
+    /// How long a request may plausibly take; `None` if there is too little to go by.
+    #[must_use]
+    pub fn plausible(&self) -> Option<Duration> {
+        self.0.iter().max().filter(|_| self.0.len() >= ANSWERS_MIN).map(|longest| *longest * 4)
+    }
+}
+
+/// The wait after the attempt number `failures` (from 1) has failed; `random` is uniform in [0, 1).
+#[must_use]
+pub fn back_off(failures: u32, random: f64) -> Duration {
+    let steps = failures.saturating_sub(1).min(64);
+    let plain = FIRST_BACK_OFF.as_secs_f64() * GROWTH.powi(i32::try_from(steps).unwrap_or(64));
+    let capped = plain.min(BACK_OFF_MAX.as_secs_f64());
+    Duration::from_secs_f64(capped * (1.0 - SPREAD + 2.0 * SPREAD * random))
+}
+
+/// The longest wait between two attempts for groups with this `group_interval`.
+#[must_use]
+pub fn longest_wait(group_interval: Duration) -> Duration {
+    (group_interval * 4 / 5).clamp(LONGEST_WAIT.start, LONGEST_WAIT.end)
+}
+
+/// The retry state of a key, from its first failure until it is notified or no longer due.
+#[derive(Clone, Debug)]
+pub struct Failures {
+    /// Attempts that failed since the last success, over all episodes.
+    count: u32,
+    /// How long the next attempt may take.
+    pub attempt_limit: Duration,
+    /// The next attempt is due then.
+    pub retry_at: Option<Instant>,
+    last_text: Option<String>,
+}
+
+impl Default for Failures {
+    fn default() -> Self {
+        Failures { count: 0, attempt_limit: ATTEMPT_LIMIT, retry_at: None, last_text: None }
+    }
+}
+
+impl Failures {
+    /// Records an attempt that failed at `now` and may be repeated, and sets `retry_at`. The back-off counts from the
+    /// failure, however long the attempt took. It grows with the failures `elsewhere` too, and is at most `longest`.
+    pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, longest: Duration, random: f64) {
+        self.count = self.count.saturating_add(1);
+        let back_off = back_off(self.count.saturating_add(elsewhere), random).min(longest);
+        let believed = if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
+        let asked_for = error.retry_after.unwrap_or_default().min(believed);
+        self.retry_at = Some(now + back_off.max(asked_for));
+        if self.last_text.as_deref() != Some(error.message.as_str()) {
+            self.last_text = Some(error.message.clone());
+        }
+    }
+
+    /// Replaces the current back-off with the shortest wait, for an attempt that was cut off to send newer content.
+    pub fn skip_back_off(&mut self, now: Instant) {
+        self.retry_at = Some(now + PAUSE);
+    }
+
+    /// Restarts the back-off from its first step.
+    pub fn reset(&mut self) {
+        self.count = 0;
+    }
+
+    /// Attempts that failed since the last success, or since the configuration changed.
+    #[must_use]
+    pub fn count(&self) -> u32 {
+        self.count
+    }
+
+    /// The error message of the last failed attempt.
+    #[must_use]
+    pub fn last_text(&self) -> Option<&str> {
+        self.last_text.as_deref()
+    }
+
+    /// Call it when an attempt was cut off at its limit, so that a slow receiver is not cut off on every attempt.
+    pub fn double_limit(&mut self) {
+        self.attempt_limit = (self.attempt_limit * 2).min(ATTEMPT_LIMIT_MAX);
+    }
+}
+
+/// One notification as the metrics count it: from its first attempt until a success or a deadline. After the deadline
+/// it counts as failed, and the next attempt starts a new episode.
+#[derive(Clone, Debug)]
+pub struct Episode {
+    deadline: Instant,
+    pub attempts: u32,
+    pub last_reason: Option<FailureReason>,
+    /// Already counted as a failed notification.
+    pub is_counted: bool,
+}
+
+impl Episode {
+    #[must_use]
+    pub fn begin(now: Instant, group_interval: Duration) -> Self {
+        Episode { deadline: now + group_interval.max(EPISODE_MIN), attempts: 0, last_reason: None, is_counted: false }
+    }
+
+    #[must_use]
+    pub fn is_over(&self, now: Instant) -> bool {
+        now >= self.deadline
+    }
+
+    /// Under which reason the episode counts as failed.
+    #[must_use]
+    pub fn failure(&self) -> FailureReason {
+        self.last_reason.unwrap_or(FailureReason::ContextDeadlineExceeded)
+    }
+}
+
+/// The error of an attempt that was cut off.
+#[must_use]
+pub fn cut_off(limit: Duration) -> NotifyError {
+    NotifyError {
+        message: format!("no answer within {} s", limit.as_secs()),
+        retry: true,
+        reason: FailureReason::ContextDeadlineExceeded,
+        progress: Progress::Ambiguous,
+        retry_after: None,
+        counts_at_once: false,
+        may_be_content: false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn error(text: &str, retry_after: Option<u64>) -> NotifyError {
+        NotifyError {
+            message: text.to_owned(),
+            retry: true,
+            reason: FailureReason::ServerError,
+            progress: Progress::Refused,
+            retry_after: retry_after.map(Duration::from_secs),
+            counts_at_once: false,
+            may_be_content: false,
+        }
+    }
+
+    fn now() -> Instant {
+        crate::base::clock::Clock::system().monotonic()
+    }
+
+    #[test]
+    fn back_off_grows_by_half_from_500_ms_and_stays_at_60_s() {
+        let middle = |failures| back_off(failures, 0.5).as_millis();
+        assert_eq!((middle(1), middle(2), middle(3)), (500, 750, 1125));
+        assert_eq!(middle(13), 60_000);
+        assert_eq!(middle(u32::MAX), 60_000);
+    }
+
+    #[test]
+    fn back_off_is_spread_by_half_to_both_sides() {
+        assert_eq!(back_off(1, 0.0), Duration::from_millis(250));
+        assert!(back_off(1, 0.999_999) < Duration::from_millis(750));
+        assert!(back_off(100, 0.999_999) < Duration::from_secs(90));
+    }
+
+    #[test]
+    fn skipping_the_back_off_leaves_a_pause_and_keeps_the_count() {
+        let (mut failures, now) = (Failures::default(), now());
+        failures.add(&error("x", None), now, 0, LONGEST_WAIT.end, 0.5);
+        assert_eq!(failures.retry_at, Some(now + FIRST_BACK_OFF));
+        failures.skip_back_off(now);
+        assert_eq!((failures.retry_at, failures.count()), (Some(now + PAUSE), 1));
+    }
+
+    #[test]
+    fn retry_after_is_honoured_up_to_a_minute_of_a_rate_limit_and_briefly_otherwise() {
+        let mut failures = Failures::default();
+        let failed_at = now();
+        let mut after = |asked, reason| {
+            failures.add(&NotifyError { reason, ..error("x", Some(asked)) }, failed_at, 0, LONGEST_WAIT.start, 0.5);
+            failures.retry_at.map(|at| (at - failed_at).as_secs())
+        };
+        assert_eq!([30, 600].map(|asked| after(asked, FailureReason::RateLimited)), [Some(30), Some(60)]);
+        assert_eq!(after(600, FailureReason::from_status(503)), Some(8));
+    }
+
+    #[test]
+    fn attempts_of_other_nodes_count_and_no_wait_is_longer_than_a_part_of_the_group_interval() {
+        let failed_at = now();
+        let wait = |elsewhere, interval| {
+            let mut failures = Failures::default();
+            failures.add(&error("x", None), failed_at, elsewhere, longest_wait(Duration::from_secs(interval)), 0.5);
+            failures.retry_at.map(|at| (at - failed_at).as_millis())
+        };
+        assert_eq!((wait(0, 10), wait(2, 10)), (Some(500), Some(1125)));
+        assert_eq!((wait(50, 1), wait(50, 20), wait(50, 300)), (Some(8_000), Some(16_000), Some(30_000)));
+    }
+
+    #[test]
+    fn the_limit_of_an_attempt_doubles_up_to_ten_minutes() {
+        let mut failures = Failures::default();
+        let limits: Vec<u64> = (0..5)
+            .map(|_| {
+                failures.double_limit();
+                failures.attempt_limit.as_secs()
+            })
+            .collect();
+        assert_eq!(limits, [120, 240, 480, 600, 600]);
+    }
+
+    #[test]
+    fn an_episode_lasts_a_group_interval_but_ten_seconds_at_least() {
+        let start = now();
+        let short = Episode::begin(start, Duration::from_secs(1));
+        assert!(!short.is_over(start + Duration::from_millis(9_999)) && short.is_over(start + Duration::from_secs(10)));
+        let long = Episode::begin(start, Duration::from_secs(300));
+        assert!(!long.is_over(start + Duration::from_secs(299)));
+        assert_eq!(long.failure(), FailureReason::ContextDeadlineExceeded);
+    }
+}

@@ -1,0 +1,210 @@
+//! Decides when `ExpectedAlertMissing`, the *alarm*, is raised, refreshed and resolved. Reads no clock and changes
+//! nothing.
+//!
+//! The only state is the alerts themselves, which are on disk and with the peers already.
+
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+
+use chrono::TimeDelta;
+
+use super::routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT};
+use crate::{
+    alert::{Alert, Entry, Labels, Posted, Zones, label_set},
+    base::clock::Time,
+    config::Config,
+    state::alert_store::{Alerts, GRACE_MAX},
+};
+
+/// The lifetime of each post of an alarm, and the time between posts.
+const ALARM_LIFE: TimeDelta = TimeDelta::minutes(5);
+const ALARM_REFRESH: TimeDelta = TimeDelta::minutes(1);
+/// Part of the summary of every alarm that Carillon raises.
+const NOT_RECEIVED: &str = "has not been received since";
+
+/// An expected alert from one sender, for display.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ExpectedAlert {
+    pub name: String,
+    /// The labels that tell senders apart: all but `alertname` and `severity`. Empty if it was never received.
+    pub labels: Labels,
+    pub state: ExpectedState,
+}
+
+/// Whether an expected alert arrives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpectedState {
+    /// It fires, and was last posted `at`.
+    Received { at: Time },
+    /// It ended at `since`.
+    Missing { since: Time },
+    /// This node knows no alert of this name, so no alarm can be raised for it.
+    NeverReceived,
+}
+
+/// The state of all expected alerts, by name and labels.
+#[must_use]
+pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<ExpectedAlert> {
+    let expectations = Expectations::of(&config.route);
+    let heartbeats = Heartbeat::all(&expectations, alerts, now);
+    let mut list: Vec<ExpectedAlert> = heartbeats.iter().filter_map(|heartbeat| heartbeat.shown(now)).collect();
+    for name in expectations.names() {
+        if !list.iter().any(|known| known.name == name) {
+            let (name, labels) = (name.to_owned(), Labels::default());
+            list.push(ExpectedAlert { name, labels, state: ExpectedState::NeverReceived });
+        }
+    }
+    list.sort_by(|a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
+    list
+}
+
+/// One sender's expected alert and its alarm, as far as the store has them.
+pub(super) struct Heartbeat {
+    /// Those of the alarm.
+    labels: Labels,
+    /// Several if they differ only in labels that the alarm replaces.
+    pub sources: Vec<Source>,
+    pub alarm: Option<Alert>,
+}
+
+/// An expected alert at the time of the sweep.
+pub(super) struct Source {
+    pub entry: Arc<Entry>,
+    pub alert: Alert,
+}
+
+/// What to post for an alarm.
+pub(super) enum Action {
+    Raise(Posted<'static>),
+    Refresh(Posted<'static>),
+    Resolve(Posted<'static>),
+}
+
+impl Heartbeat {
+    /// In the order of their labels.
+    pub fn all(expectations: &Expectations, alerts: &Alerts, now: Time) -> Vec<Heartbeat> {
+        if expectations.is_empty() {
+            return Vec::new();
+        }
+        let mut all = BTreeMap::new();
+        for entry in alerts.snapshot() {
+            let Some(labels) = expectations.alarm_labels(entry.labels()) else { continue };
+            let heartbeat = all.entry(labels.clone()).or_insert(Heartbeat { labels, sources: Vec::new(), alarm: None });
+            let alert = entry.alert();
+            if alert.name() != MISSING_ALERT {
+                heartbeat.sources.push(Source { entry, alert });
+            } else if alert.resolved_at(now) || is_raised_by_sweep(&alert) {
+                // It may have run out only because no sweep could refresh it.
+                let ends_at = if alert.explicit {
+                    alert.ends_at
+                } else {
+                    alert.ends_at.max(entry.grace_until().filter(|until| now < *until))
+                };
+                heartbeat.alarm = Some(Alert { ends_at, ..alert });
+            }
+        }
+        all.into_values().collect()
+    }
+
+    /// The name of the expected alert.
+    pub fn name(&self) -> &str {
+        self.labels.get(EXPECTED_LABEL).unwrap_or_default()
+    }
+
+    /// An alarm fires for `retention` at most.
+    pub fn action(&self, retention: TimeDelta, now: Time) -> Option<Action> {
+        if let Some(alarm) = self.firing_alarm(now) {
+            let post = |ends_at| self.post(&alarm.annotations, &alarm.generator_url, alarm.starts_at, ends_at);
+            if self.is_back(alarm, now) || now - alarm.starts_at >= retention {
+                return Some(Action::Resolve(post(now.max(alarm.starts_at))));
+            }
+            let is_due = end(alarm) - now <= ALARM_LIFE - ALARM_REFRESH;
+            return is_due.then(|| Action::Refresh(post(now + ALARM_LIFE)));
+        }
+        let source = self.latest().filter(|_| !self.sources.iter().any(|source| source.entry.may_fire(now)))?;
+        let resolved = self.alarm.as_ref().filter(|alarm| alarm.explicit);
+        if now - end(&source.alert) >= retention || resolved.is_some_and(|alarm| !source.has_fired_since(alarm)) {
+            return None;
+        }
+        // A start before the end of the last alarm would count as a late post of that one.
+        let starts_at = end(&source.alert).max(resolved.map_or(Time::MIN_UTC, end)).min(now);
+        Some(Action::Raise(self.post(&source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE)))
+    }
+
+    fn firing_alarm(&self, now: Time) -> Option<&Alert> {
+        self.alarm.as_ref().filter(|alarm| !alarm.resolved_at(now))
+    }
+
+    fn latest(&self) -> Option<&Source> {
+        self.sources.iter().max_by_key(|source| (end(&source.alert), source.entry.fingerprint()))
+    }
+
+    /// That the expected alert fires is not enough: a restored copy may be from before the alarm.
+    fn is_back(&self, alarm: &Alert, now: Time) -> bool {
+        self.sources.iter().any(|source| {
+            source.outlasts_grace(now) || (!source.alert.resolved_at(now) && source.last_post() >= alarm.starts_at)
+        })
+    }
+
+    fn post(&self, annotations: &Labels, link: &str, starts_at: Time, ends_at: Time) -> Posted<'static> {
+        let owned = |text: &str| Cow::Owned(text.to_owned());
+        let pairs = |labels: &Labels| labels.iter().map(|(name, value)| (owned(name), owned(value))).collect();
+        Posted {
+            fingerprint: self.labels.fingerprint(),
+            labels: pairs(&self.labels),
+            annotations: pairs(annotations),
+            generator_url: owned(link),
+            starts_at,
+            ends_at,
+            timeout: false,
+            start_given: true,
+            zones: Zones::default(),
+        }
+    }
+
+    fn shown(&self, now: Time) -> Option<ExpectedAlert> {
+        let state = match (self.firing_alarm(now), self.latest()) {
+            (Some(alarm), _) if !self.is_back(alarm, now) => ExpectedState::Missing { since: alarm.starts_at },
+            (_, Some(Source { alert, entry })) if !entry.may_fire(now) => ExpectedState::Missing { since: end(alert) },
+            (_, source) => ExpectedState::Received { at: source?.last_post() },
+        };
+        let labels = self.labels.restricted(|name| !["alertname", EXPECTED_LABEL, "severity"].contains(&name));
+        Some(ExpectedAlert { name: self.name().to_owned(), labels, state })
+    }
+}
+
+impl Source {
+    /// Whether it fires for longer than a grace period can last.
+    pub fn outlasts_grace(&self, now: Time) -> bool {
+        !self.alert.explicit && end(&self.alert) - now > GRACE_MAX
+    }
+
+    /// Not after the end, because Prometheus repeats a resolution for 15 minutes.
+    fn last_post(&self) -> Time {
+        self.alert.updated_at.min(end(&self.alert))
+    }
+
+    /// Whether its end is another one than the end that this resolved alarm was raised for.
+    fn has_fired_since(&self, alarm: &Alert) -> bool {
+        self.last_post() > alarm.newest_start() || end(&self.alert) > end(alarm)
+    }
+
+    fn annotations(&self) -> Labels {
+        let since = self.last_post().format("%Y-%m-%d %H:%M UTC");
+        let how = if self.alert.explicit { "was resolved" } else { "is no longer sent" };
+        let description = format!(
+            "The expected alert {} {how}. If its sender is down or cut off, its other alerts do not arrive either.",
+            label_set(&self.alert.labels)
+        );
+        let summary = format!("{} {NOT_RECEIVED} {since}", self.alert.name());
+        Labels::from_sorted(&[("description", description), ("summary", summary)])
+    }
+}
+
+/// An alarm that somebody posts to try the route must run out like any other alert.
+fn is_raised_by_sweep(alarm: &Alert) -> bool {
+    alarm.annotations.get("summary").is_some_and(|summary| summary.contains(NOT_RECEIVED))
+}
+
+fn end(alert: &Alert) -> Time {
+    alert.ends_at.unwrap_or(Time::MAX_UTC)
+}

@@ -1,0 +1,196 @@
+//! The periodic sweep that extends acknowledgements, continues recurring silences and watches expected alerts
+//! (docs/on-call.md).
+//!
+//! Every node sweeps, and all come to the same result. What a sweep writes are ordinary silences and alerts, which run
+//! out when no node renews them. The rules are in `silence::renewal` and in `expected`; `routes` reads from the
+//! configuration which alerts are expected.
+
+mod expected;
+mod routes;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use arc_swap::ArcSwap;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::time::Instant;
+
+use self::{
+    expected::{Action, Heartbeat},
+    routes::Expectations,
+};
+pub use self::{
+    expected::{ExpectedAlert, ExpectedState, expected_alerts},
+    routes::{MISSING_ALERT, RouteFault},
+};
+use crate::{
+    alert::{Change, Entry, FingerprintMap, Labels},
+    base::clock::{Clock, Time, delta},
+    config::Loaded,
+    pipeline::{intake::Intake, notify::Peer},
+    state::alert_store::GRACE_MAX,
+};
+
+const INTERVAL: Duration = Duration::from_secs(15);
+/// An expected alert that has not arrived for this long after it was configured is logged.
+const NEVER_RECEIVED_AFTER: Duration = Duration::from_secs(15 * 60);
+
+/// What a [`Sweeper`] is made from.
+pub struct SweeperParts {
+    pub clock: Clock,
+    pub started_at: Time,
+    pub config: Arc<ArcSwap<Loaded>>,
+    pub intake: Intake,
+    pub peer: Peer,
+    /// `--data.retention`: the longest time for which `ExpectedAlertMissing` fires.
+    pub retention: Duration,
+}
+
+/// Runs the sweep of one node.
+pub struct Sweeper {
+    parts: SweeperParts,
+    started: Instant,
+    state: Mutex<State>,
+}
+
+/// What is kept between sweeps. None of it has to survive a restart.
+#[derive(Default)]
+struct State {
+    config_hash: Option<u64>,
+    expectations: Expectations,
+    /// When to warn about each name; `None` once it was received or the warning is logged.
+    warn_at: BTreeMap<String, Option<Instant>>,
+    /// The alerts that the last sweep was finished with, and the ends that they had then.
+    released: FingerprintMap<Option<Time>>,
+    /// The ends with which expected alerts were last written to disk.
+    saved: FingerprintMap<Option<Time>>,
+}
+
+impl Sweeper {
+    #[must_use]
+    pub fn new(parts: SweeperParts) -> Arc<Self> {
+        Arc::new(Sweeper { started: parts.clock.monotonic(), parts, state: Mutex::default() })
+    }
+
+    /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
+    pub async fn run(self: Arc<Self>) {
+        let SweeperParts { clock, intake, peer, .. } = &self.parts;
+        loop {
+            if let Some(settling) = peer.settling() {
+                settling.await;
+            }
+            // Begins the grace periods after a pause.
+            let _ = intake.alerts.doubts();
+            let now = clock.now();
+            self.watch_expected(now);
+            intake.silences.renew(now, || self.firing(now));
+            tokio::time::sleep_until(clock.coarse(clock.monotonic() + INTERVAL)).await;
+        }
+    }
+
+    /// Whether garbage collection has to keep this resolved alert for a later sweep.
+    #[must_use]
+    pub fn holds(&self, entry: &Entry) -> bool {
+        let state = self.state();
+        !state.expectations.is_empty()
+            && state.expectations.alarm_labels(entry.labels()).is_some()
+            && state.released.get(&entry.fingerprint()) != Some(&entry.lock().ends_at)
+    }
+
+    /// The state, brought up to date with the configuration.
+    fn state(&self) -> MutexGuard<'_, State> {
+        let mut state = crate::base::blocking::lock(&self.state);
+        let loaded = self.parts.config.load();
+        if state.config_hash.replace(loaded.hash) != Some(loaded.hash) {
+            state.expect(Expectations::of(&loaded.config.route), self.parts.clock.monotonic());
+        }
+        state
+    }
+
+    fn firing(&self, now: Time) -> Vec<Labels> {
+        let entries = self.parts.intake.alerts.snapshot();
+        entries.iter().filter(|entry| entry.may_fire(now)).map(|entry| entry.labels().clone()).collect()
+    }
+
+    fn watch_expected(&self, now: Time) {
+        let SweeperParts { clock, intake, retention, .. } = &self.parts;
+        let mut state = self.state();
+        let heartbeats = Heartbeat::all(&state.expectations, &intake.alerts, now);
+        state.warn_of_unknown(&heartbeats, clock.monotonic());
+        let unsaved = state.take_unsaved(&heartbeats, now);
+        state.released.clear();
+        let mut posts = Vec::new();
+        for heartbeat in &heartbeats {
+            match heartbeat.action(delta(*retention), now) {
+                Some(Action::Raise(_)) if self.is_too_early_for(heartbeat) => {}
+                Some(Action::Raise(post) | Action::Refresh(post) | Action::Resolve(post)) => posts.push(post),
+                None => state.release(heartbeat, now),
+            }
+        }
+        drop(state);
+        if !unsaved.is_empty() {
+            intake.keeper.persist_changes(&unsaved);
+        }
+        if !posts.is_empty() {
+            // What is refused is counted and logged.
+            intake.accept(&posts, now);
+        }
+    }
+
+    /// A sender that is known only from before this node's start gets time to post again.
+    fn is_too_early_for(&self, heartbeat: &Heartbeat) -> bool {
+        let SweeperParts { clock, started_at, .. } = &self.parts;
+        delta(clock.monotonic() - self.started) < GRACE_MAX
+            && heartbeat.sources.iter().all(|source| source.alert.updated_at < *started_at)
+    }
+}
+
+impl State {
+    fn expect(&mut self, expectations: Expectations, now: Instant) {
+        let warn_at = |name: &str| self.warn_at.get(name).copied().unwrap_or(Some(now + NEVER_RECEIVED_AFTER));
+        self.warn_at = expectations.names().map(|name| (name.to_owned(), warn_at(name))).collect();
+        self.expectations = expectations;
+    }
+
+    fn warn_of_unknown(&mut self, heartbeats: &[Heartbeat], now: Instant) {
+        for heartbeat in heartbeats.iter().filter(|known| !known.sources.is_empty() || known.alarm.is_some()) {
+            if let Some(at) = self.warn_at.get_mut(heartbeat.name()) {
+                *at = None;
+            }
+        }
+        for (name, at) in &mut self.warn_at {
+            if at.take_if(|at| *at <= now).is_some() {
+                tracing::warn!(
+                    alertname = %name,
+                    "an expected alert has never been received; it is watched only after its first arrival"
+                );
+            }
+        }
+    }
+
+    /// The expected alerts whose end has moved. Refreshes normally stay in the memory of one node, but a daily job does
+    /// not post again after that node's crash, and the old end would raise a false alarm.
+    fn take_unsaved(&mut self, heartbeats: &[Heartbeat], now: Time) -> Vec<(Arc<Entry>, Change)> {
+        let before = std::mem::take(&mut self.saved);
+        let sources = heartbeats.iter().flat_map(|heartbeat| &heartbeat.sources);
+        let mut unsaved = Vec::new();
+        for source in sources.filter(|source| source.outlasts_grace(now)) {
+            let (fingerprint, end) = (source.entry.fingerprint(), source.alert.ends_at);
+            self.saved.insert(fingerprint, end);
+            if before.get(&fingerprint) != Some(&end) {
+                unsaved.push((Arc::clone(&source.entry), Change::Changed));
+            }
+        }
+        unsaved
+    }
+
+    /// A resolved alarm has to outlast the resolved alerts that it was raised for, or they would raise it again.
+    fn release(&mut self, heartbeat: &Heartbeat, now: Time) {
+        let sources = || heartbeat.sources.iter().map(|source| &source.alert);
+        let alarm = heartbeat.alarm.iter().filter(|alarm| {
+            sources().all(|source| !source.resolved_at(now) && source.updated_at > alarm.newest_start())
+        });
+        let over = heartbeat.sources.iter().filter(|source| !source.entry.may_fire(now)).map(|source| &source.alert);
+        let resolved = over.chain(alarm).filter(|alert| alert.resolved_at(now));
+        self.released.extend(resolved.map(|alert| (alert.fingerprint(), alert.ends_at)));
+    }
+}

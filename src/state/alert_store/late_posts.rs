@@ -1,0 +1,46 @@
+//! Classifies posts that may have waited in a socket while this process was paused. They are handled in any order, and
+//! a resolution may look like a firing that has expired since.
+
+use crate::{
+    alert::{Alert, Posted},
+    base::clock::Time,
+};
+
+/// The most likely meaning of a late post.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Late {
+    /// Something newer is known already.
+    Old,
+    /// The sender ended the alert; the end counts from this moment.
+    End(Time),
+    /// The alert fired when the post was sent. `updated_at` estimates that time, so that `ends_at - updated_at` stays
+    /// the lifetime that the sender gives. If the lifetime is unknown, it is the latest possible time.
+    Fires { updated_at: Time },
+}
+
+/// Classifies a post. The process was paused from `stopped_at` until shortly before `now`.
+pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: Time, now: Time) -> Late {
+    let latest = posted.ends_at.min(now).max(stopped_at);
+    let Some(alert) = known.filter(|alert| !alert.explicit) else { return Late::Fires { updated_at: latest } };
+    // It was over when it was sent, and nothing that is known can have overtaken it.
+    if posted.ends_at <= stopped_at && alert.updated_at < stopped_at {
+        return Late::End(stopped_at);
+    }
+    if posted.start_given && posted.starts_at < alert.newest_start() {
+        return Late::Old;
+    }
+    // The lifetime is unknown for an alert that first arrived after the pause began.
+    let Some(end) = alert.ends_at.filter(|_| alert.accepted_at < stopped_at) else {
+        return Late::Fires { updated_at: alert.updated_at.max(latest) };
+    };
+    let life = end - alert.updated_at;
+    // A firing post ends at least three quarters of the lifetime after it was sent. An earlier end is a resolution.
+    if posted.ends_at > now || posted.ends_at - stopped_at >= life * 3 / 4 {
+        // An end from `resolve_timeout` counts from now, and says nothing. A start within the pause does.
+        let began_meanwhile = posted.timeout && posted.starts_at > stopped_at;
+        let sent = if began_meanwhile { Some(posted.starts_at) } else { posted.ends_at.checked_sub_signed(life) };
+        let sent = sent.unwrap_or(stopped_at);
+        return Late::Fires { updated_at: alert.updated_at.max(sent).min(now) };
+    }
+    if posted.ends_at < alert.updated_at { Late::Old } else { Late::End(posted.ends_at.max(stopped_at)) }
+}

@@ -1,0 +1,280 @@
+//! All alerts of this node, in memory.
+//!
+//! Takes posts of senders and records from peers and disk, and returns what changed as pairs of [`Entry`] and
+//! [`Change`]. A refresh only moves times inside the entry, which groups and the inhibitor read directly. Merge rules:
+//! docs/alertmanager/api.md.
+//!
+//! One lock guards the map, and a batch of posts takes it once. Callbacks run without it.
+
+mod absence;
+mod budget;
+mod forgotten;
+mod late_posts;
+mod limit;
+mod table;
+
+use std::{hint::black_box, sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+pub use self::absence::{Doubts, GRACE_MAX, HOLD};
+use self::{
+    absence::{Hearing, grace_until},
+    table::Table,
+};
+use crate::{
+    alert::{Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted},
+    base::{
+        clock::{Clock, Time, delta},
+        pauses::Pauses,
+    },
+};
+
+/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the memory.
+pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
+/// The longest time for which an end is kept because what it ended would still fire.
+const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
+
+/// Until when a copy of this resolved alert may fire, on a node that is away or in a backup. So long its end has to be
+/// stored and shared.
+#[must_use]
+pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
+    let until = alert.fires_until().filter(|_| alert.explicit)?;
+    Some(until.min(alert.accepted_at.max(alert.ends_at?).checked_add_signed(END_KEPT_MAX)?))
+}
+
+/// Settings of the store.
+#[derive(Clone, Copy, Debug)]
+pub struct AlertsConfig {
+    /// `--alerts.per-alertname-limit`; 0: none.
+    pub per_alertname_limit: usize,
+    /// `--alerts.max-memory`, in bytes.
+    pub memory_max: usize,
+    /// How long the last period of a forgotten alert is remembered: the retention of the notification
+    /// log, which also counts in periods.
+    pub retention: Duration,
+}
+
+/// What one batch of posts did.
+#[derive(Debug, Default)]
+pub struct PutOutcome {
+    /// In order of the batch; an alert posted twice may appear twice.
+    pub changes: Vec<(Arc<Entry>, Change)>,
+    /// Posts that only moved times.
+    pub refreshed: usize,
+    /// `alertname` of each post that was dropped because its name is at the limit.
+    pub limited: Vec<Box<str>>,
+    /// New firing alerts for which the memory budget has no room.
+    pub refused: usize,
+}
+
+/// How much of the memory budget is in use.
+#[derive(Clone, Debug)]
+pub struct Usage {
+    pub bytes: usize,
+    pub limit: usize,
+    /// When an alert was last refused, or gave way.
+    pub full_at: Option<Time>,
+    /// The alert name that takes the most room, unless all are small.
+    pub largest: Option<String>,
+}
+
+/// The alert store.
+#[derive(Debug)]
+pub struct Alerts {
+    inner: RwLock<Table>,
+    clock: Clock,
+    pauses: Pauses,
+    hearing: Hearing,
+    config: AlertsConfig,
+}
+
+impl Alerts {
+    #[must_use]
+    pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
+        let (pauses, hearing) = (Pauses::new(clock), Hearing::new(clock));
+        Alerts { inner: RwLock::new(Table::new(config)), clock: clock.clone(), pauses, hearing, config }
+    }
+
+    /// The pause detector of the process.
+    #[must_use]
+    pub fn pauses(&self) -> &Pauses {
+        &self.pauses
+    }
+
+    /// A sender has posted.
+    pub fn note_post(&self) {
+        self.hearing.note_post(&self.clock);
+    }
+
+    /// Applies the alerts of one request.
+    pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
+        let mut outcome = PutOutcome::default();
+        let (moment, own_now) = (now - delta(self.pauses.longest_wait()), now - self.clock.correction());
+        let mut inner = self.write();
+        for chunk in batch.chunks(PREFETCH_BATCH) {
+            inner.prefetch(chunk);
+            for posted in chunk {
+                if now < posted.ends_at && posted.ends_at <= own_now {
+                    inner.allow_earlier_end(posted);
+                }
+                if moment < now {
+                    inner.put_late(posted, moment, now, &mut outcome);
+                } else {
+                    inner.put(posted, now, &mut outcome);
+                }
+            }
+        }
+        outcome
+    }
+
+    /// Merges a peer's record. Returns `None` if nothing changed.
+    ///
+    /// The limit per alert name does not apply, because another node has accepted the alert. The memory budget does.
+    pub fn insert(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
+        self.write().insert(alert, now)
+    }
+
+    /// Loads an alert from disk at the start, and returns whether there was room. One that fires may have ended while this
+    /// node was down, and one that has expired may have been posted: both are unconfirmed for a grace period.
+    /// `expired_from` says from when that of an expired one counts, if it gets one.
+    pub fn restore(&self, alert: &Alert, start: Time, expired_from: impl FnOnce() -> Option<Time>) -> bool {
+        let Some((entry, _)) = self.write().restore(alert, start) else { return false };
+        if !alert.explicit
+            && let Some(from) = if alert.has_expired(start) { expired_from() } else { Some(start) }
+        {
+            entry.begin_grace(grace_until(alert, from), true);
+        }
+        true
+    }
+
+    /// Charges the budget with what the groups take now. Returns the alerts that have given way since the last call; the
+    /// caller removes them from all other parts.
+    pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
+        let mut inner = self.write();
+        inner.budget.groups = groups_bytes;
+        while let Some(alert) = inner.budget.excess() {
+            inner.evict(alert, now);
+        }
+        std::mem::take(&mut inner.evicted)
+    }
+
+    /// `--alerts.max-memory`, in bytes.
+    #[must_use]
+    pub fn memory_max(&self) -> usize {
+        self.config.memory_max
+    }
+
+    /// The bytes of the budget that are in use.
+    #[must_use]
+    pub fn memory_used(&self) -> usize {
+        self.read().budget.used()
+    }
+
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        let inner = self.read();
+        let largest = inner.budget.of_largest().and_then(|alert| inner.entries.get(&alert));
+        let largest = largest.map(|entry| entry.name().to_owned());
+        Usage { bytes: inner.budget.used(), limit: self.config.memory_max, full_at: inner.full_at, largest }
+    }
+
+    /// Whether room was short within the last hour.
+    #[must_use]
+    pub fn is_crowded(&self, now: Time) -> bool {
+        self.read().is_crowded(now)
+    }
+
+    /// Which expiries are in doubt now. After a long pause it first gives a grace period to the alerts that ran out
+    /// meanwhile, or soon will.
+    #[must_use]
+    pub fn doubts(&self) -> Doubts {
+        if let Some(since) = self.pauses.take_missed_posts() {
+            let (now, mut count) = (self.clock.now(), 0);
+            for entry in self.snapshot() {
+                let alert = entry.lock();
+                let until = grace_until(&alert, now);
+                if alert.has_expired(until) && !alert.resolved_at(since) {
+                    entry.begin_grace(until, entry.unconfirmed_until().is_some());
+                    count += 1;
+                }
+            }
+            tracing::warn!(
+                alerts = count,
+                seconds = (now - since).num_seconds(),
+                "process was paused or the clock jumped forward; alerts that expired meanwhile are not notified as \
+                 resolved until their senders have had time to repeat them"
+            );
+        }
+        self.hearing.doubts(&self.clock)
+    }
+
+    #[must_use]
+    pub fn get(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {
+        self.read().entries.get(&fingerprint).map(Arc::clone)
+    }
+
+    /// Every alert, resolved ones included, in no particular order.
+    #[must_use]
+    pub fn snapshot(&self) -> Vec<Arc<Entry>> {
+        self.collect(|_, entry| Arc::clone(entry))
+    }
+
+    /// The same, each with its fingerprint.
+    #[must_use]
+    pub fn fingerprinted(&self) -> Vec<(Fingerprint, Arc<Entry>)> {
+        self.collect(|fingerprint, entry| (fingerprint, Arc::clone(entry)))
+    }
+
+    fn collect<T>(&self, item: impl Fn(Fingerprint, &Arc<Entry>) -> T) -> Vec<T> {
+        let inner = self.read();
+        let entries = inner.entries.iter().map(|(fingerprint, entry)| (*fingerprint, entry)).collect();
+        // Prefetches the reference counts.
+        let look = |chunk: &[(_, &Arc<Entry>)]| {
+            black_box(chunk.iter().fold(0, |sum, (_, entry)| sum ^ Arc::strong_count(entry)));
+        };
+        Lookahead::new(entries).prefetching(look).map(|(fingerprint, entry)| item(fingerprint, entry)).collect()
+    }
+
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.read().entries.len()
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Removes alerts that are resolved at `now`, unless `is_needed` keeps them.
+    ///
+    /// `is_needed` runs without any lock held. An alert that is posted again later gets a new entry, reported as
+    /// [`Change::New`], with a higher period.
+    pub fn gc(&self, now: Time, is_needed: &dyn Fn(&Entry) -> bool) -> Vec<Fingerprint> {
+        let over: Vec<(Arc<Entry>, Time)> =
+            self.snapshot().into_iter().filter_map(|entry| over_since(entry, now)).collect();
+        let free: Vec<_> = over.into_iter().filter(|(entry, _)| !is_needed(entry)).collect();
+        self.write().collect(free, now, now + delta(self.config.retention))
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Table> {
+        self.inner.read()
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Table> {
+        self.inner.write()
+    }
+}
+
+/// The entry with its last update, if it is resolved.
+fn over_since(entry: Arc<Entry>, now: Time) -> Option<(Arc<Entry>, Time)> {
+    let updated_at = {
+        let alert = entry.lock();
+        alert.resolved_at(now).then_some(alert.updated_at)
+    }?;
+    Some((entry, updated_at))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,476 @@
+use std::borrow::Cow;
+
+use chrono::{DateTime, TimeDelta};
+
+use super::*;
+use crate::alert::Labels;
+
+fn at(seconds: i64) -> Time {
+    DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds)
+}
+
+fn post(name: &'static str, instance: usize, starts: i64, ends: i64) -> Posted<'static> {
+    let labels = vec![
+        (Cow::Borrowed("alertname"), Cow::Borrowed(name)),
+        (Cow::Borrowed("instance"), Cow::Owned(instance.to_string())),
+    ];
+    Posted {
+        fingerprint: Labels::from_sorted(&labels).fingerprint(),
+        labels,
+        annotations: vec![],
+        generator_url: Cow::Borrowed("http://p/"),
+        starts_at: at(starts),
+        ends_at: at(ends),
+        timeout: false,
+        start_given: true,
+        zones: Default::default(),
+    }
+}
+
+fn store(per_alertname_limit: usize) -> Alerts {
+    Alerts::new(
+        AlertsConfig { per_alertname_limit, memory_max: usize::MAX, retention: Duration::from_secs(1_000) },
+        &Clock::simulated(at(0)),
+    )
+}
+
+/// The change that one post makes; `None`: refreshed or refused.
+fn change(alerts: &Alerts, posted: &Posted<'_>, now: i64) -> Option<Change> {
+    let outcome = alerts.put(std::slice::from_ref(posted), at(now));
+    outcome.changes.first().map(|(_, change)| *change)
+}
+
+fn period(alerts: &Alerts, posted: &Posted<'_>) -> u64 {
+    alerts.get(posted.fingerprint).unwrap().lock().period
+}
+
+#[test]
+fn a_refresh_is_counted_and_moves_the_shared_entry() {
+    let alerts = store(0);
+    let first = alerts.put(&[post("a", 1, 5, 100), post("a", 2, 5, 100)], at(10));
+    assert_eq!(first.changes.iter().map(|(_, c)| *c).collect::<Vec<_>>(), [Change::New, Change::New]);
+    let second = alerts.put(&[post("a", 1, 5, 110), post("a", 2, 5, 110)], at(20));
+    assert_eq!((second.changes.len(), second.refreshed), (0, 2));
+    let (entry, _) = &first.changes[0];
+    assert_eq!(entry.alert().ends_at, Some(at(110)));
+    assert_eq!(alerts.len(), 2);
+    assert_eq!(alerts.snapshot().len(), 2);
+}
+
+#[test]
+fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
+    let (here, there) = (store(0), store(0));
+    let fires = post("a", 1, 5, 100);
+    for alerts in [&here, &there] {
+        change(alerts, &fires, 10);
+    }
+    change(&here, &post("a", 1, 5, 20), 20);
+    here.gc(at(30), &|_| false);
+    let told = there.get(fires.fingerprint).unwrap().alert();
+    let (entry, _) = here.insert(&told, at(40)).unwrap();
+    assert_eq!((entry.alert().explicit, entry.alert().ends_at), (true, Some(at(20))));
+    // What the peer learns of it is the same.
+    there.insert(&entry.alert(), at(41));
+    assert!(there.get(fires.fingerprint).unwrap().resolved_at(at(41)));
+    // It has begun again since, and only the peer knows.
+    here.gc(at(50), &|_| false);
+    change(&there, &post("a", 1, 45, 200), 50);
+    let (entry, _) = here.insert(&there.get(fires.fingerprint).unwrap().alert(), at(60)).unwrap();
+    assert!(!entry.resolved_at(at(60)));
+}
+
+/// A sender whose clock is a little ahead says "it ends now", also again and again.
+#[test]
+fn an_end_that_lies_an_instant_ahead_is_an_end() {
+    let alerts = store(0);
+    let ahead = |seconds| Posted { ends_at: at(seconds) + TimeDelta::milliseconds(90), ..post("a", 1, 5, 0) };
+    assert_eq!(change(&alerts, &post("a", 1, 5, 100), 10), Some(Change::New));
+    assert_eq!(change(&alerts, &ahead(20), 20), Some(Change::Resolved));
+    assert_eq!(change(&alerts, &ahead(30), 30), Some(Change::Resolved));
+    let alert = alerts.get(ahead(30).fingerprint).unwrap().alert();
+    assert_eq!((alert.explicit, alert.period, alert.resolved_at(at(31))), (true, 1, true));
+    // A post without an end fires, however short `resolve_timeout` is.
+    let lives = Posted { timeout: true, ..ahead(40) };
+    assert_eq!(change(&alerts, &lives, 40), Some(Change::Refired));
+}
+
+#[test]
+fn the_repeated_end_of_one_replica_does_not_end_what_the_other_fires() {
+    let alerts = store(0);
+    let ended = post("a", 1, 5, 30);
+    let refired = post("a", 1, 9, 300);
+    assert_eq!(change(&alerts, &post("a", 1, 5, 100), 10), Some(Change::New));
+    assert_eq!(change(&alerts, &ended, 30), Some(Change::Resolved));
+    assert_eq!(change(&alerts, &refired, 40), Some(Change::Refired));
+    assert_eq!(change(&alerts, &ended, 50), None);
+    assert!(!alerts.get(ended.fingerprint).unwrap().resolved_at(at(60)));
+    assert_eq!(period(&alerts, &ended), 2);
+    assert_eq!(change(&alerts, &post("a", 1, 9, 70), 70), Some(Change::Resolved));
+}
+
+#[test]
+fn the_repeated_end_of_one_replica_counts_once_the_other_has_fallen_silent() {
+    let alerts = store(0);
+    let (ended, again) = (post("a", 1, 5, 30), post("a", 1, 9, 60));
+    change(&alerts, &post("a", 1, 5, 100), 10);
+    change(&alerts, &ended, 30);
+    change(&alerts, &again, 40);
+    let told = [50, 61, 62].map(|now| change(&alerts, &ended, now));
+    assert_eq!(told, [None, Some(Change::Resolved), None]);
+    let alert = alerts.get(ended.fingerprint).unwrap().alert();
+    assert_eq!((alert.explicit, alert.ends_at, alert.period), (true, Some(at(60)), 2));
+}
+
+#[test]
+fn two_nodes_that_hear_of_an_end_and_of_the_next_firing_at_once_agree_that_it_fires() {
+    let (here, there) = (store(0), store(0));
+    let record = |alerts: &Alerts| alerts.get(post("a", 1, 0, 0).fingerprint).unwrap().alert();
+    let tell = |from: &Alerts, to: &Alerts, now| to.insert(&record(from), at(now)).map(|(_, change)| change);
+    here.put(&[post("a", 1, 43, 150)], at(44));
+    tell(&here, &there, 44);
+    // Behind a load balancer, in one moment: one node hears of the end, the other of what came after it.
+    assert_eq!(change(&here, &post("a", 1, 43, 107), 118), Some(Change::Resolved));
+    assert_eq!(change(&there, &post("a", 1, 112, 154), 118), None);
+    tell(&here, &there, 118);
+    assert_eq!(tell(&there, &here, 118), Some(Change::Refired));
+    assert!(!record(&here).resolved_at(at(120)) && !record(&there).resolved_at(at(120)));
+    // The end of the first firing waited in a socket; that of the second holds everywhere.
+    assert_eq!(change(&there, &post("a", 1, 43, 107), 130), None);
+    assert!(!record(&there).resolved_at(at(130)));
+    assert_eq!(change(&here, &post("a", 1, 112, 153), 154), Some(Change::Resolved));
+    assert_eq!(tell(&here, &there, 154), Some(Change::Resolved));
+}
+
+#[test]
+fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
+    let alerts = store(0);
+    let (fires, ended) = (post("a", 1, 5, 300), post("a", 1, 5, 30));
+    for (posted, now, expected) in [
+        (&fires, 10, Change::New),
+        (&ended, 40, Change::Resolved),
+        (&fires, 50, Change::Refired),
+        (&ended, 60, Change::Resolved),
+    ] {
+        assert_eq!(change(&alerts, posted, now), Some(expected));
+    }
+}
+
+#[test]
+fn gc_removes_resolved_alerts_that_are_not_needed() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 1, 5, 20), post("a", 2, 5, 20), post("a", 3, 5, 200)], at(10));
+    let is_needed = post("a", 2, 0, 0).fingerprint;
+    assert_eq!(alerts.gc(at(30), &|entry| entry.fingerprint() == is_needed), [post("a", 1, 0, 0).fingerprint]);
+    assert_eq!(alerts.len(), 2);
+    assert_eq!(alerts.gc(at(30), &|_| false), [is_needed]);
+}
+
+#[test]
+fn what_comes_back_while_the_clean_up_asks_stays() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 1, 5, 20)], at(10));
+    let gone = alerts.gc(at(30), &|_| {
+        alerts.put(&[post("a", 1, 5, 100)], at(30));
+        false
+    });
+    assert!(gone.is_empty());
+    assert_eq!(alerts.len(), 1);
+}
+
+#[test]
+fn a_forgotten_alert_goes_on_counting_its_periods() {
+    let alerts = store(0);
+    let (fires, again) = (post("a", 1, 5, 20), post("a", 1, 40, 90));
+    alerts.put(std::slice::from_ref(&fires), at(10));
+    alerts.gc(at(30), &|_| false);
+    assert_eq!(change(&alerts, &again, 50), Some(Change::New));
+    assert_eq!(period(&alerts, &again), 2);
+    alerts.gc(at(100), &|_| false);
+    let repeated_end = post("a", 1, 40, 90);
+    assert_eq!(change(&alerts, &repeated_end, 110), Some(Change::New));
+    assert_eq!(period(&alerts, &repeated_end), 2);
+}
+
+#[test]
+fn the_memory_of_periods_ends_with_the_retention() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 1, 5, 20)], at(10));
+    alerts.gc(at(30), &|_| false);
+    alerts.gc(at(2_000), &|_| false);
+    let again = post("a", 1, 2_000, 2_100);
+    alerts.put(std::slice::from_ref(&again), at(2_010));
+    assert_eq!(period(&alerts, &again), 1);
+}
+
+#[test]
+fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
+    let old = store(0);
+    // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; one that was ended.
+    let ends = [250, 70, 12, 2_000, 8];
+    let posts: Vec<_> = (0..).zip(ends).map(|(instance, end)| post("a", instance, 5, end)).collect();
+    old.put(&posts, at(10));
+    let kept: Vec<Alert> = old.snapshot().iter().map(|entry| entry.alert()).collect();
+    let alerts = store(0);
+    assert!(kept.iter().all(|alert| alerts.restore(alert, at(1_000), || Some(at(1_000)))));
+    let entries: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap()).collect();
+    assert_eq!(entries.iter().map(|entry| entry.alert().ends_at).collect::<Vec<_>>(), ends.map(|end| Some(at(end))));
+    let found: Vec<_> = entries.iter().map(|entry| entry.grace_until()).collect();
+    assert_eq!(found, [Some(1_120), Some(1_030), Some(1_010), Some(1_120), None].map(|until| until.map(at)));
+}
+
+#[test]
+fn a_peers_record_is_reported_as_a_change_once() {
+    let (here, there) = (store(0), store(0));
+    let posted = post("a", 1, 5, 100);
+    let (theirs, _) = there.put(std::slice::from_ref(&posted), at(8)).changes.remove(0);
+    assert_eq!(here.insert(&theirs.alert(), at(9)).map(|(_, c)| c), Some(Change::New));
+    assert!(here.insert(&theirs.alert(), at(10)).is_none());
+    here.put(std::slice::from_ref(&posted), at(11));
+    assert_eq!(here.get(posted.fingerprint).unwrap().alert().accepted_at, at(8));
+    there.put(&[post("a", 1, 5, 12)], at(12));
+    assert_eq!(here.insert(&theirs.alert(), at(13)).map(|(_, c)| c), Some(Change::Resolved));
+}
+
+#[test]
+fn a_full_name_takes_no_new_alert_until_one_has_ended() {
+    let alerts = store(2);
+    let outcome = alerts.put(
+        &[post("a", 1, 5, 100), post("a", 2, 5, 50), post("a", 3, 5, 100), post("b", 1, 5, 100), post("a", 1, 5, 110)],
+        at(10),
+    );
+    assert_eq!((outcome.changes.len(), outcome.refreshed), (3, 1));
+    assert_eq!(outcome.limited, ["a".into()]);
+    // The second one is refreshed beyond the end that was counted, then ends.
+    alerts.put(&[post("a", 2, 5, 70)], at(45));
+    assert_eq!(alerts.put(&[post("a", 3, 5, 100)], at(60)).limited.len(), 1);
+    assert_eq!(change(&alerts, &post("a", 3, 5, 120), 80), Some(Change::New));
+    // It lost its place: it may still be ended, but not fire.
+    assert_eq!(alerts.put(&[post("a", 2, 82, 200)], at(85)).limited.len(), 1);
+    assert_eq!(change(&alerts, &post("a", 2, 5, 70), 85), Some(Change::Resolved));
+    alerts.gc(at(130), &|_| false);
+    assert_eq!(alerts.len(), 0);
+    assert_eq!(change(&alerts, &post("a", 2, 130, 200), 131), Some(Change::New));
+}
+
+/// Each connection that waited has a task of its own, and they are taken up in any order.
+#[tokio::test(start_paused = true)]
+async fn of_posts_that_waited_no_order_makes_an_end_of_a_firing() {
+    // Posted every 5 s with a lifetime of 20 s. The process is paused from 10 to 40.
+    let firing = |sent: i64| post("a", 0, 0, sent + 20);
+    for order in
+        [[12, 17, 22, 27, 32, 37], [37, 32, 27, 22, 17, 12], [37, 12, 32, 17, 27, 22], [27, 37, 12, 17, 32, 22]]
+    {
+        let alerts = store(0);
+        alerts.put(&[firing(0)], at(0));
+        tokio::time::advance(Duration::from_secs(10)).await;
+        alerts.pauses().beat();
+        alerts.put(&[firing(10)], at(10));
+        tokio::time::advance(Duration::from_secs(30)).await;
+        alerts.pauses().beat();
+        for sent in order {
+            alerts.put(&[firing(sent)], at(40));
+            let alert = alerts.get(firing(0).fingerprint).unwrap().alert();
+            assert!(!alert.explicit, "{order:?}, at {sent}");
+        }
+        let alert = alerts.get(firing(0).fingerprint).unwrap().alert();
+        assert_eq!((alert.ends_at, alert.updated_at, alert.period), (Some(at(57)), at(37), 1));
+        // A resolution older than the last firing post is ignored.
+        assert!(alerts.put(&[post("a", 0, 0, 14)], at(40)).changes.is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_firing_from_before_the_end_that_is_taken_up_last_changes_nothing() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 0, 20)], at(0));
+    tokio::time::advance(Duration::from_secs(10)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(30)).await;
+    alerts.pauses().beat();
+    alerts.put(&[post("a", 0, 0, 18), post("a", 0, 25, 45), post("a", 0, 0, 32)], at(40));
+    let alert = alerts.get(post("a", 0, 0, 0).fingerprint).unwrap().alert();
+    assert_eq!((alert.starts_at, alert.period, alert.explicit), (at(25), 2, false));
+}
+
+/// The alert's lifetime is still unknown at the second pause.
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_was_first_heard_of_late_is_not_ended_by_the_next_stop() {
+    let alerts = store(0);
+    let firing = |sent: i64| post("a", 0, 12, sent + 20);
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(40)).await;
+    alerts.pauses().beat();
+    alerts.put(&[firing(37)], at(40));
+    tokio::time::advance(Duration::from_secs(1)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(39)).await;
+    alerts.pauses().beat();
+    alerts.put(&[firing(42)], at(80));
+    assert!(!alerts.get(firing(0).fingerprint).unwrap().alert().explicit);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_end_that_waited_while_the_node_stood_still_is_an_end_and_a_firing_is_not() {
+    let alerts = store(0);
+    let [ended, fires, short] = [0, 1, 2].map(|instance| post("a", instance, 0, if instance == 2 { 20 } else { 240 }));
+    alerts.put(&[ended, fires, short], at(0));
+    tokio::time::advance(Duration::from_secs(1)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(299)).await;
+    alerts.pauses().beat();
+    // Two firings were sent a few seconds after the stop, and have run out meanwhile.
+    let waited = [post("a", 0, 0, 175), post("a", 1, 0, 245), post("a", 2, 0, 25)];
+    let changes = alerts.put(&waited, at(300)).changes;
+    let found: Vec<_> = changes.iter().map(|(entry, change)| (entry.fingerprint(), *change)).collect();
+    assert_eq!(found, [(waited[0].fingerprint, Change::Resolved)]);
+    assert_eq!(alerts.get(waited[0].fingerprint).unwrap().alert().updated_at, at(175));
+    // The other two have a grace period until their next posts.
+    let is_doubtful = |posted: &Posted<'_>| alerts.get(posted.fingerprint).unwrap().grace_until().is_some();
+    assert_eq!(waited.each_ref().map(is_doubtful), [false, true, true]);
+    alerts.put(&[post("a", 1, 0, 540)], at(301));
+    assert_eq!(waited.each_ref().map(is_doubtful), [false, false, true]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn posts_that_waited_do_not_end_what_a_pause_has_put_off() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 0, 20)], at(0));
+    tokio::time::advance(Duration::from_secs(1)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(29)).await;
+    alerts.pauses().beat();
+    let doubts = alerts.doubts();
+    // Sent at 5 and 10, taken up in any order.
+    alerts.put(&[post("a", 0, 0, 30)], at(30));
+    alerts.put(&[post("a", 0, 0, 25)], at(30));
+    let entry = alerts.get(post("a", 0, 0, 20).fingerprint).unwrap();
+    let alert = entry.alert();
+    assert_eq!((alert.ends_at, alert.explicit), (Some(at(30)), false));
+    assert!(doubts.hold(&entry, &alert, at(39)) && !doubts.hold(&entry, &alert, at(41)));
+    alerts.put(&[post("a", 0, 0, 51)], at(31));
+    assert_eq!(alerts.get(alert.fingerprint()).unwrap().alert().ends_at, Some(at(51)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_post_that_waited_brings_back_what_has_expired_during_the_pause() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 0, 40)], at(0));
+    tokio::time::advance(Duration::from_secs(5)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(45)).await;
+    assert_eq!(change(&alerts, &post("a", 0, 0, 54), 50), Some(Change::Refired));
+}
+
+#[test]
+fn the_senders_last_word_ends_an_alert_whatever_its_date() {
+    let long_ago = Posted { start_given: false, ..post("a", 0, -9_000, -9_000) };
+    // From a clock that is ahead, and with a fixed old date.
+    for end in [|start| post("a", 0, start, start + 12), |_| post("a", 0, -9_000, -9_000)] {
+        let alerts = store(0);
+        for start in [0, 100, 200] {
+            alerts.put(&[post("a", 0, start, 9_000)], at(start));
+            let end = Posted { start_given: end(start).ends_at > long_ago.ends_at, ..end(start) };
+            assert_eq!(change(&alerts, &end, start + 10), Some(Change::Resolved), "{end:?}");
+        }
+    }
+}
+
+#[test]
+fn a_refresh_is_news_only_if_the_old_end_would_matter() {
+    let news = |life: i64, every: i64| {
+        let alerts = store(0);
+        let posts = (0..=40).map(|post| post * every);
+        posts.filter(|now| change(&alerts, &post("a", 0, 0, now + life), *now) == Some(Change::Extended)).count()
+    };
+    assert_eq!([news(240, 60), news(240, 120), news(240, 200), news(3600, 60)], [0, 0, 40, 2]);
+}
+
+mod budget {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const LIMIT: usize = 64 << 10;
+
+    fn small_store() -> Alerts {
+        Alerts::new(AlertsConfig { memory_max: LIMIT, ..store(0).config }, &Clock::simulated(at(0)))
+    }
+
+    fn labelled(pairs: &[(&'static str, String)], text_bytes: usize) -> Posted<'static> {
+        let labels: Vec<_> =
+            pairs.iter().map(|(name, value)| (Cow::Borrowed(*name), Cow::Owned(value.clone()))).collect();
+        Posted {
+            fingerprint: Labels::from_sorted(&labels).fingerprint(),
+            labels,
+            annotations: vec![(Cow::Borrowed("text"), Cow::Owned("x".repeat(text_bytes)))],
+            ..post("", 0, 5, 100)
+        }
+    }
+
+    #[test]
+    fn the_largest_name_gives_way_and_known_alerts_go_on() {
+        let alerts = small_store();
+        let storm: Vec<_> = (0..1000).map(|instance| post("storm", instance, 5, 100)).collect();
+        let refused = alerts.put(&storm, at(10)).refused;
+        assert!(alerts.len() > 50 && refused == 1000 - alerts.len());
+        let newest = storm[alerts.len() - 1].fingerprint;
+
+        assert_eq!(change(&alerts, &post("other", 1, 5, 100), 11), Some(Change::New));
+        assert_eq!(alerts.take_evicted(0, at(11)).first().map(|entry| entry.fingerprint()), Some(newest));
+        assert_eq!(alerts.usage().largest.as_deref(), Some("storm"));
+        assert_eq!(alerts.put(&[post("storm", 0, 5, 110)], at(12)).refreshed, 1);
+        assert_eq!(change(&alerts, &post("storm", 1, 5, 12), 12), Some(Change::Resolved));
+        assert_eq!(
+            alerts.put(&[post("storm", 999, 5, 12)], at(12)).refused,
+            0,
+            "the end of a refused alert is no error"
+        );
+
+        alerts.gc(at(200), &|_| false);
+        assert_eq!((alerts.len(), alerts.memory_used()), (0, 0));
+    }
+
+    #[test]
+    fn two_storms_do_not_push_each_other_out_again_and_again() {
+        let alerts = small_store();
+        let both: Vec<_> =
+            ["a", "b"].iter().flat_map(|name| (0..500).map(|instance| post(name, instance, 5, 100))).collect();
+        alerts.put(&both, at(10));
+        assert!(!alerts.take_evicted(0, at(10)).is_empty());
+        assert!(alerts.put(&both, at(20)).changes.is_empty() && alerts.take_evicted(0, at(20)).is_empty());
+    }
+
+    #[test]
+    fn in_a_storm_of_names_a_critical_alert_enters_and_stays() {
+        let alerts = small_store();
+        let storm = |from: usize| {
+            (from..from + 500).map(|name| labelled(&[("alertname", name.to_string())], 0)).collect::<Vec<_>>()
+        };
+        assert!(alerts.put(&storm(0), at(10)).refused > 0);
+        let critical = labelled(&[("alertname", "down".into()), ("severity", "critical".into())], 2000);
+        assert_eq!(change(&alerts, &critical, 11), Some(Change::New));
+        assert_eq!(alerts.put(&storm(500), at(12)).refused, 500);
+        assert!(alerts.take_evicted(0, at(12)).is_empty() && alerts.get(critical.fingerprint).is_some());
+    }
+
+    proptest! {
+        #[test]
+        fn whatever_is_posted_the_budget_is_kept_and_counts_what_is_there(
+            steps in prop::collection::vec((0..12usize, 0..20usize, 0..9000usize, 0..20u8), 1..300),
+        ) {
+            let alerts = small_store();
+            for (name, instance, text_bytes, action) in steps {
+                let posted = labelled(&[("alertname", name.to_string()), ("instance", instance.to_string())], text_bytes);
+                match action {
+                    0 => drop(alerts.gc(at(10), &|_| false)),
+                    1..5 => drop(alerts.put(&[Posted { ends_at: at(9), ..posted }], at(10))),
+                    _ => drop(alerts.put(&[posted], at(10))),
+                }
+                alerts.take_evicted(0, at(10));
+                let held: usize = alerts.snapshot().iter().map(|entry| crate::state::alert_store::budget::weight(&entry.lock())).sum();
+                prop_assert_eq!(alerts.memory_used(), held);
+                prop_assert!(held <= LIMIT + LIMIT / 8);
+            }
+        }
+    }
+}

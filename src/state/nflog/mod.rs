@@ -1,0 +1,516 @@
+//! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
+//!
+//! `entry` defines entries and their merge, `past` what they forget, `wire` their protobuf form. This file holds the entries, passes each change
+//! to storage and peers, and removes expired ones.
+
+mod entry;
+mod notified;
+mod past;
+mod wire;
+
+use std::{cmp::Reverse, collections::HashMap, io, sync::Arc, time::Duration};
+
+use parking_lot::{Mutex, MutexGuard};
+
+pub use entry::{
+    AlertHash, Delivered, End, Fired, History, Known, LOWEST_PERIOD, LastStatus, ListedBatch, LogEntry, LogKey, Memory,
+    MemoryValue, Note, Resolved, Writer,
+};
+pub use past::PAST_KEPT;
+use prost::Message;
+use wire::{MeshEntry, Read};
+use xxhash_rust::xxh64::xxh64;
+
+use crate::{
+    base::{
+        clock::{Clock, Time},
+        metrics::Metrics,
+        storage::{
+            Changes, Durable, OpenError, Store, Table, Value,
+            snapshot::{self, SnapshotError, Stored},
+        },
+    },
+    state::outbox::{Kind, Outbox},
+};
+
+/// The snapshot file that Alertmanager reads and writes.
+const SNAPSHOT: &str = "nflog";
+
+/// An entry with more alerts travels in parts, each of at most 4 MiB.
+const PART_ALERTS_MAX: usize = 20_000;
+/// What an entry takes in memory, and each alert in it.
+const ENTRY_BYTES: usize = 600;
+const HISTORY_BYTES: usize = 64;
+
+/// Settings of the log.
+#[derive(Clone, Copy, Debug)]
+pub struct NflogConfig {
+    /// `--data.retention`: upper bound of an entry's life, and how long resolutions are kept.
+    pub retention: Duration,
+    /// This node.
+    pub writer: Writer,
+}
+
+/// Why the log cannot be loaded. Fatal, as in Alertmanager: starting empty would repeat every notification.
+#[derive(Debug, thiserror::Error)]
+pub enum LoadError {
+    #[error(transparent)]
+    Store(#[from] OpenError),
+    #[error("cannot read {path}: {source}")]
+    Read { path: String, source: io::Error },
+    #[error("{path} is damaged: {source}; move it away to start without it")]
+    Snapshot { path: String, source: SnapshotError },
+}
+
+/// What all entries say about one alert.
+#[derive(Clone, Debug, Default)]
+pub struct Logged {
+    /// Some receiver may have it as firing.
+    pub is_open: bool,
+    /// Some receiver is still to get its firing.
+    pub is_missed: bool,
+    /// The newest resolution, of the receivers that last got one.
+    pub end: Option<Box<Resolved>>,
+}
+
+/// The log. Shared by reference; every method is short and never waits.
+pub struct Nflog {
+    entries: Entries,
+    /// The last change of the newest entry that [`Nflog::shed`] has dropped. Peers do not bring such entries back.
+    shed_until: Mutex<Option<Time>>,
+    config: NflogConfig,
+    store: Store,
+    outbox: Outbox,
+    clock: Clock,
+    metrics: Arc<Metrics>,
+}
+
+impl Nflog {
+    /// Loads the store, and joins the snapshot file with it: Alertmanager may have run since.
+    ///
+    /// # Errors
+    /// When either is damaged.
+    pub fn open(
+        config: NflogConfig,
+        store: Store,
+        outbox: Outbox,
+        clock: Clock,
+        metrics: Arc<Metrics>,
+    ) -> Result<Arc<Self>, LoadError> {
+        let log = Arc::new(Nflog {
+            entries: Entries::default(),
+            shed_until: Mutex::default(),
+            config,
+            store,
+            outbox,
+            clock,
+            metrics,
+        });
+        log.load_snapshot(&log.load_store()?)?;
+        let source = Arc::downgrade(&log);
+        log.store
+            .set_source(Table::Log, Box::new(move || source.upgrade().map_or_else(Vec::new, |log| log.all_changes())));
+        Ok(log)
+    }
+
+    fn load_store(&self) -> Result<Stored, LoadError> {
+        let (mut names, mut stored) = (Names::default(), Stored::default());
+        self.store.load_each(Table::Log, &mut |_, bytes| {
+            let message = MeshEntry::decode(bytes).map_err(|error| self.store.damaged(&error))?;
+            let (key, read) = wire::read(message).map_err(|error| self.store.damaged(&error))?;
+            let entry = understand(read, None);
+            self.hold(&key, &entry);
+            self.entries.near(&key).insert(names.share(key), Arc::new(entry));
+            stored.add(bytes);
+            Ok(())
+        })?;
+        Ok(stored)
+    }
+
+    fn load_snapshot(&self, stored: &Stored) -> Result<(), LoadError> {
+        let path = self.store.disk().path_of(SNAPSHOT);
+        let file = self.store.disk().read(SNAPSHOT);
+        let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
+        let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
+        let mut names = Names::default();
+        let mut changes = Vec::new();
+        for message in snapshot::decode_new::<MeshEntry>(&bytes, stored).map_err(damaged)? {
+            let (key, read) = wire::read(message).map_err(damaged)?;
+            let mut entries = self.entries.near(&key);
+            let before = entries.get(&key);
+            let mut joined = understand(read, before.map(Arc::as_ref));
+            if let Some(before) = before {
+                joined.join(before);
+                if joined == **before {
+                    continue;
+                }
+            }
+            changes.push(change(&key, &joined));
+            self.hold(&key, &joined);
+            entries.insert(names.share(key), Arc::new(joined));
+        }
+        if !changes.is_empty() {
+            self.store.write_unwatched(Table::Log, changes);
+        }
+        Ok(())
+    }
+
+    /// Updates the digest. Called under the lock, so that updates keep their order.
+    fn hold(&self, key: &LogKey, entry: &LogEntry) {
+        self.outbox.hold(Kind::Log, || (wire::store_key(key), entry.content_hash()), entry.expires_at);
+    }
+
+    /// The entry of this key. Counted as a query, and a miss as a query error, as in Alertmanager.
+    #[must_use]
+    pub fn entry(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
+        let began = self.clock.monotonic();
+        let found = self.peek(key);
+        self.metrics.nflog_queries_total.inc();
+        if found.is_none() {
+            self.metrics.nflog_query_errors_total.inc();
+        }
+        self.metrics.nflog_query_duration_seconds.observe(self.clock.monotonic().duration_since(began).as_secs_f64());
+        found
+    }
+
+    /// Like [`Nflog::entry`], but not counted in metrics.
+    #[must_use]
+    pub fn peek(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
+        let mut entries = self.entries.near(key);
+        let (entry, now) = (entries.get(key)?, self.clock.now());
+        if !entry.is_from_the_future(now) {
+            return Some(Arc::clone(entry));
+        }
+        let entry = entry.dated_back(now);
+        Some(self.put(&mut entries, key, entry).0)
+    }
+
+    /// Logs a notification. It is visible at once, and durable when the future resolves.
+    pub fn record(&self, key: &LogKey, delivered: &Delivered) -> (Arc<LogEntry>, Durable) {
+        let mut entries = self.entries.near(key);
+        let entry =
+            LogEntry::after(entries.get(key).map(Arc::as_ref), delivered, self.config.writer, self.config.retention);
+        self.put(&mut entries, key, entry)
+    }
+
+    /// Logs notes without waiting for the disk.
+    pub fn note(&self, key: &LogKey, notes: &[(AlertHash, Note)]) {
+        let mut entries = self.entries.near(key);
+        let before = entries.get(key).map(Arc::as_ref);
+        let entry = LogEntry::noted(before, notes, self.clock.now(), self.config.retention);
+        if before != Some(&entry) {
+            drop(self.put(&mut entries, key, entry));
+        }
+    }
+
+    /// Drops the alerts from an entry that have left its group, but for the newest. Every node does that for itself, and
+    /// the disk gets it with the next change. Returns the entry.
+    pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
+        let mut entries = self.entries.near(key);
+        let entry = entries.get_mut(key)?;
+        if let Some(smaller) = entry.without_past(now, is_member) {
+            self.hold(key, &smaller);
+            *entry = Arc::new(smaller);
+        }
+        Some(Arc::clone(entry))
+    }
+
+    /// Stores a changed entry, and queues it for disk and peers.
+    fn put(&self, entries: &mut Part, key: &LogKey, entry: LogEntry) -> (Arc<LogEntry>, Durable) {
+        let entry = Arc::new(entry);
+        let (store_key, value) = change(key, &entry);
+        if !Nflog::is_one_record(&entry) {
+            for (number, part) in entry.parts(PART_ALERTS_MAX).enumerate() {
+                let name = [&store_key, &number.to_be_bytes()[..]].concat();
+                self.outbox.push(Kind::Log, &name, || Nflog::encode(key, &part));
+            }
+        } else if let Value::Bytes(bytes) = &value {
+            self.outbox.push(Kind::Log, &store_key, || bytes.to_vec());
+        }
+        self.hold(key, &entry);
+        entries.insert(key.clone(), Arc::clone(&entry));
+        // Queued under the lock, so that the disk sees changes in the order in which memory did.
+        let durable = self.store.write(Table::Log, vec![(store_key, value)]);
+        (entry, durable)
+    }
+
+    /// Merges a peer's entry. Returns its key if anything changed.
+    ///
+    /// # Errors
+    /// When the bytes are not an entry.
+    pub fn merge(&self, bytes: &[u8]) -> Result<Option<LogKey>, SnapshotError> {
+        let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
+        let (key, read) = wire::read(message)?;
+        let mut entries = self.entries.near(&key);
+        let before = entries.get(&key);
+        // Unlike its snapshot file, a running Alertmanager's entry says only what it lists. One that has just started
+        // notifies before it has all alerts of a group, and its "firing" may be stale and not a new period.
+        let mut joined = understand(read, None);
+        // Peers trim at other times, and must not bring back what this node has trimmed.
+        let now = self.clock.now();
+        joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
+        let is_shed = || self.shed_until.lock().is_some_and(|until| joined.last_noted() <= until);
+        // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at worst.
+        if joined.is_from_the_future(now) || (before.is_none() && (joined.expires_at <= now || is_shed())) {
+            return Ok(None);
+        }
+        if let Some(before) = before {
+            let theirs = joined.clone();
+            joined.join(before);
+            joined.decline_past(before, &theirs, now);
+            if joined == **before {
+                return Ok(None);
+            }
+        }
+        let joined = Arc::new(joined);
+        let stored = change(&key, &joined);
+        self.metrics.nflog_gossip_messages_propagated_total.inc();
+        self.hold(&key, &joined);
+        entries.insert(key.clone(), joined);
+        self.store.write_unwatched(Table::Log, vec![stored]);
+        Ok(Some(key))
+    }
+
+    /// The record of an entry, for peers.
+    #[must_use]
+    pub fn encode(key: &LogKey, entry: &LogEntry) -> Vec<u8> {
+        wire::message(key, entry).encode_to_vec()
+    }
+
+    /// Whether [`Nflog::encode`] is small enough to be sent.
+    #[must_use]
+    pub fn is_one_record(entry: &LogEntry) -> bool {
+        entry.histories().len() <= PART_ALERTS_MAX
+    }
+
+    /// The records of an entry of any size.
+    #[must_use]
+    pub fn encode_in_parts(key: &LogKey, entry: &LogEntry) -> Vec<Vec<u8>> {
+        if Nflog::is_one_record(entry) {
+            return vec![Nflog::encode(key, entry)];
+        }
+        entry.parts(PART_ALERTS_MAX).map(|part| Nflog::encode(key, &part)).collect()
+    }
+
+    /// A record without the histories of alerts that were notified as resolved long before its last notification.
+    /// The fields that Alertmanager reads stay complete. `None` if there are no such histories, or it is no entry.
+    #[must_use]
+    pub fn without_old_resolutions(record: &[u8]) -> Option<Vec<u8>> {
+        Some(MeshEntry::decode(record).ok()?.without_old_resolutions()?.encode_to_vec())
+    }
+
+    /// The name of a record among nodes.
+    #[must_use]
+    pub fn record_key(key: &LogKey) -> Box<[u8]> {
+        wire::store_key(key)
+    }
+
+    /// Every entry, in no particular order.
+    #[must_use]
+    pub fn all(&self) -> Vec<(LogKey, Arc<LogEntry>)> {
+        let cloned = |(key, entry): (&LogKey, &Arc<LogEntry>)| (key.clone(), Arc::clone(entry));
+        self.entries.parts().flat_map(|part| part.iter().map(cloned).collect::<Vec<_>>()).collect()
+    }
+
+    /// Number of entries.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.entries.parts().map(|part| part.len()).sum()
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// What the receivers know of each alert, and what they are still to get.
+    #[must_use]
+    pub fn by_alert(&self) -> HashMap<AlertHash, Logged> {
+        let mut alerts: HashMap<AlertHash, Logged> = HashMap::new();
+        for (_, entry) in self.all() {
+            for (hash, history) in entry.histories() {
+                let logged = alerts.entry(hash).or_default();
+                logged.is_missed |= history.undelivered_since().is_some();
+                match history.last_status() {
+                    LastStatus::Fired(_) | LastStatus::Unsure => logged.is_open = true,
+                    LastStatus::Resolved(end) => {
+                        if logged
+                            .end
+                            .as_ref()
+                            .is_none_or(|newest| (newest.period, newest.done) < (end.period, end.done))
+                        {
+                            logged.end = Some(Box::new(*end));
+                        }
+                    }
+                    LastStatus::None => {}
+                }
+            }
+        }
+        alerts
+    }
+
+    /// About what the entries take in memory.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.entries.parts().map(|part| part.iter().map(|(key, entry)| bytes_of(key, entry)).sum::<usize>()).sum()
+    }
+
+    /// Drops the oldest entries none of whose alerts is `alive`, until those that are left take at most `bytes_max`.
+    pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
+        let mut past = self.all();
+        past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
+        past.sort_by_cached_key(|(key, entry)| (Reverse(entry.last_noted()), key.clone()));
+        let mut bytes = 0;
+        for (key, entry) in past {
+            bytes += bytes_of(&key, &entry);
+            let mut entries = self.entries.near(&key);
+            if bytes > bytes_max && entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &entry)) {
+                entries.remove(&key);
+                self.outbox.hold(Kind::Log, || (wire::store_key(&key), 0), Time::UNIX_EPOCH);
+                self.store.write_unwatched(Table::Log, vec![(wire::store_key(&key), Value::Deleted)]);
+                let mut until = self.shed_until.lock();
+                *until = until.max(Some(entry.last_noted()));
+                self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
+            }
+        }
+        self.entries.shrink();
+    }
+
+    /// Removes expired entries and writes the snapshot file. Blocks on the disk.
+    ///
+    /// An expired entry stays while an `alive` alert in it was notified as firing, because its resolution is
+    /// outstanding.
+    ///
+    /// # Errors
+    /// When the snapshot cannot be written; the old one stays.
+    pub fn maintain(&self, now: Time, alive: &dyn Fn(AlertHash) -> bool) -> io::Result<()> {
+        self.metrics.nflog_maintenance_total.inc();
+        let began = self.clock.monotonic();
+        self.collect_garbage(now, alive);
+        self.metrics.nflog_gc_duration_seconds.observe(self.clock.monotonic().duration_since(began));
+        let written = self.write_snapshot();
+        if written.is_err() {
+            self.metrics.nflog_maintenance_errors_total.inc();
+        }
+        written
+    }
+
+    fn collect_garbage(&self, now: Time, alive: &dyn Fn(AlertHash) -> bool) {
+        let mut changes = Vec::new();
+        for (key, before) in self.all() {
+            let after = kept(&before, now, self.config.retention, alive);
+            if after.as_ref().is_some_and(|after| *after == *before) {
+                continue;
+            }
+            let mut entries = self.entries.near(&key);
+            // Changed meanwhile; the next run checks it again.
+            if !entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &before)) {
+                continue;
+            }
+            match after {
+                Some(after) => {
+                    changes.push(change(&key, &after));
+                    self.hold(&key, &after);
+                    entries.insert(key, Arc::new(after));
+                }
+                None => {
+                    changes.push((wire::store_key(&key), Value::Deleted));
+                    entries.remove(&key);
+                }
+            }
+            // Queued under the lock, so that a later notification is written later.
+            self.store.write_unwatched(Table::Log, std::mem::take(&mut changes));
+        }
+        self.entries.shrink();
+    }
+
+    fn write_snapshot(&self) -> io::Result<()> {
+        let began = self.clock.monotonic();
+        let entries = self.all();
+        let mut buffer = Vec::new();
+        let size = self.store.disk().replace(SNAPSHOT, &mut |out| {
+            entries.iter().try_for_each(|(key, entry)| {
+                snapshot::encode(&wire::message(key, entry).fitting_snapshot(), &mut buffer, out)
+            })
+        })?;
+        self.metrics.nflog_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
+        self.metrics.nflog_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
+        Ok(())
+    }
+
+    fn all_changes(&self) -> Changes {
+        self.all().iter().map(|(key, entry)| change(key, entry)).collect()
+    }
+}
+
+/// The entries, sharded because thousands of groups may be notified at once.
+#[derive(Default)]
+struct Entries([Mutex<Part>; 32]);
+
+type Part = HashMap<LogKey, Arc<LogEntry>>;
+
+impl Entries {
+    /// Locks the shard of this key.
+    fn near(&self, key: &LogKey) -> MutexGuard<'_, Part> {
+        let place = xxh64(key.group_key.as_bytes(), 0) as usize % self.0.len();
+        Self::lock(&self.0[place])
+    }
+
+    /// Locks each shard in turn.
+    fn parts(&self) -> impl Iterator<Item = MutexGuard<'_, Part>> {
+        self.0.iter().map(Self::lock)
+    }
+
+    /// Frees the capacity that a storm has left behind.
+    fn shrink(&self) {
+        for mut part in self.parts().filter(|part| part.capacity() > 4 * part.len().max(16)) {
+            part.shrink_to_fit();
+        }
+    }
+
+    fn lock(part: &Mutex<Part>) -> MutexGuard<'_, Part> {
+        part.lock()
+    }
+}
+
+/// The entry without expired histories; `None` if the whole entry has expired.
+fn kept(entry: &LogEntry, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
+    if entry.expires_at <= now && !entry.awaits_resolution(alive) {
+        return None;
+    }
+    let mut kept = entry.clone();
+    kept.trim(now, retention, alive);
+    Some(kept.without_past(now, alive).unwrap_or(kept))
+}
+
+fn bytes_of(key: &LogKey, entry: &LogEntry) -> usize {
+    ENTRY_BYTES + key.group_key.len() + entry.histories().len() * HISTORY_BYTES
+}
+
+fn understand(read: Read, before: Option<&LogEntry>) -> LogEntry {
+    match read {
+        Read::Ours(entry) => entry,
+        Read::Alertmanager(batch) => LogEntry::from_alertmanager(&batch, before),
+    }
+}
+
+fn change(key: &LogKey, entry: &LogEntry) -> (Box<[u8]>, Value) {
+    (wire::store_key(key), Value::Bytes(wire::message(key, entry).encode_to_vec().into()))
+}
+
+/// Receiver and integration names repeat in thousands of keys: one copy each.
+#[derive(Default)]
+struct Names(HashMap<Arc<str>, Arc<str>>);
+
+impl Names {
+    fn share(&mut self, key: LogKey) -> LogKey {
+        LogKey { receiver: self.one(key.receiver), integration: self.one(key.integration), ..key }
+    }
+
+    fn one(&mut self, name: Arc<str>) -> Arc<str> {
+        Arc::clone(self.0.entry(Arc::clone(&name)).or_insert(name))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,156 @@
+//! The histories of a group's alerts. Alerts are mostly notified together, so equal histories share one allocation.
+
+use std::sync::Arc;
+
+use super::entry::{AlertHash, History};
+
+/// How many recent histories are searched for an equal one.
+const RECENT: usize = 4;
+
+/// Sorted by hash, without duplicates.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Histories(Vec<(AlertHash, Arc<History>)>);
+
+impl Histories {
+    pub fn get(&self, hash: AlertHash) -> Option<&History> {
+        let at = self.0.binary_search_by_key(&hash, |(hash, _)| *hash).ok()?;
+        self.0.get(at).map(|(_, history)| &**history)
+    }
+
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (AlertHash, &History)> + Clone {
+        self.0.iter().map(|(hash, history)| (*hash, &**history))
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn chunks(&self, count: usize) -> impl Iterator<Item = Histories> {
+        self.0.chunks(count).map(|part| Histories(part.to_vec()))
+    }
+
+    /// Keeps what `keep` accepts; returns whether anything went.
+    pub fn retain(&mut self, keep: impl Fn(AlertHash, &History) -> bool) -> bool {
+        let before = self.0.len();
+        self.0.retain(|(hash, history)| keep(*hash, history));
+        self.0.shrink_to_fit();
+        self.0.len() < before
+    }
+
+    /// Merges another list into this one.
+    pub fn join(&mut self, other: &Histories) {
+        let mut joiner = Joiner::default();
+        let same_alerts = self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(|(m, t)| m.0 == t.0);
+        if same_alerts {
+            self.0.iter_mut().zip(&other.0).for_each(|((_, mine), (_, theirs))| joiner.join(mine, theirs));
+            return;
+        }
+        let mut all = Vec::with_capacity(self.0.len() + other.0.len());
+        all.append(&mut self.0);
+        all.extend(other.0.iter().cloned());
+        self.0 = joiner.unique(all);
+    }
+}
+
+/// Takes any order, and merges histories of the same alert.
+impl FromIterator<(AlertHash, History)> for Histories {
+    fn from_iter<I: IntoIterator<Item = (AlertHash, History)>>(all: I) -> Self {
+        let mut joiner = Joiner::default();
+        let all = all.into_iter().map(|(hash, history)| (hash, joiner.share(history))).collect();
+        Histories(joiner.unique(all))
+    }
+}
+
+/// Merges histories, sharing equal results.
+#[derive(Default)]
+struct Joiner {
+    recent: Vec<Arc<History>>,
+    /// The two inputs and the result of the last merge.
+    last: Option<[Arc<History>; 3]>,
+}
+
+impl Joiner {
+    /// Reuses a recent allocation if its content is equal.
+    fn share(&mut self, history: History) -> Arc<History> {
+        if let Some(same) = self.recent.iter().find(|recent| ***recent == history) {
+            return Arc::clone(same);
+        }
+        let history = Arc::new(history);
+        self.recent.truncate(RECENT - 1);
+        self.recent.insert(0, Arc::clone(&history));
+        history
+    }
+
+    fn join(&mut self, mine: &mut Arc<History>, theirs: &Arc<History>) {
+        if Arc::ptr_eq(mine, theirs) {
+            return;
+        }
+        if let Some([one, other, joined]) = &self.last
+            && Arc::ptr_eq(one, mine)
+            && Arc::ptr_eq(other, theirs)
+        {
+            *mine = Arc::clone(joined);
+            return;
+        }
+        let mut joined = History::clone(mine);
+        joined.join(theirs);
+        let joined = match joined {
+            joined if joined == **mine => Arc::clone(mine),
+            joined if joined == **theirs => Arc::clone(theirs),
+            joined => self.share(joined),
+        };
+        let before = std::mem::replace(mine, Arc::clone(&joined));
+        self.last = Some([before, Arc::clone(theirs), joined]);
+    }
+
+    /// Sorted, with one element for each alert.
+    fn unique(mut self, mut all: Vec<(AlertHash, Arc<History>)>) -> Vec<(AlertHash, Arc<History>)> {
+        // Mostly one or two sorted runs, which this kind of sorting makes use of.
+        all.sort_by_key(|(hash, _)| *hash);
+        all.dedup_by(|(hash, later), (kept_hash, kept)| {
+            let same = hash == kept_hash;
+            if same {
+                self.join(kept, later);
+            }
+            same
+        });
+        all.shrink_to_fit();
+        all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::HashSet, time::Duration};
+
+    use super::*;
+    use crate::{
+        base::clock::Time,
+        state::nflog::{Delivered, End, LogEntry, Writer},
+    };
+
+    #[test]
+    fn alerts_notified_together_share_their_history() {
+        let at = |seconds| Time::from_timestamp_nanos(seconds * 1_000_000_000);
+        let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| {
+            let (memory, repeat_interval) = (None, Duration::from_secs(3600));
+            let (due, sent, done) = (at(now), at(now), at(now));
+            Delivered { seen: None, due, sent, done, firing, resolved, known: Vec::new(), memory, repeat_interval }
+        };
+        let after = |before: Option<&LogEntry>, delivered| {
+            LogEntry::after(before, &delivered, Writer(1), Duration::from_secs(1))
+        };
+        let copies = |entry: &LogEntry| {
+            entry.histories().map(|(_, history)| std::ptr::from_ref(history)).collect::<HashSet<*const History>>().len()
+        };
+        let firing = |alerts: std::ops::Range<u64>| alerts.map(|alert| (AlertHash(alert), 1)).collect();
+        let end = |alert| End { alert: AlertHash(alert), period: 1, explicit: true, ends_at: at(15) };
+
+        let first = after(None, delivered(10, firing(0..100), Vec::new()));
+        assert_eq!(copies(&first), 1);
+        let second = after(Some(&first), delivered(20, firing(50..100), (0..50).map(end).collect()));
+        assert_eq!((copies(&second), second.histories().len()), (2, 100));
+        let third = after(Some(&second), delivered(30, firing(50..110), Vec::new()));
+        assert_eq!((copies(&third), third.histories().len()), (2, 110));
+    }
+}

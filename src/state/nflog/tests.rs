@@ -1,0 +1,499 @@
+//! The pure rules of entries, and the log on a store.
+
+use chrono::TimeDelta;
+use proptest::prelude::*;
+
+use super::{wire::Read, *};
+
+const HOUR: Duration = Duration::from_secs(3600);
+const RETENTION: Duration = Duration::from_secs(120 * 3600);
+
+fn at(seconds: i64) -> Time {
+    Time::UNIX_EPOCH + TimeDelta::seconds(seconds)
+}
+
+fn a_time() -> impl Strategy<Value = Time> {
+    (0..8i64).prop_map(|half_seconds| Time::UNIX_EPOCH + TimeDelta::milliseconds(half_seconds * 500))
+}
+
+fn a_status() -> impl Strategy<Value = (Time, Time, u64, u64, Option<Time>)> {
+    (a_time(), a_time(), 1..3u64, 0..3u64, proptest::option::of(a_time()))
+}
+
+prop_compose! {
+    fn a_history()(
+        fired in proptest::option::of(a_status()),
+        resolved in proptest::option::of((a_status(), any::<bool>(), a_time())),
+        known in proptest::option::of((1..3u64, any::<bool>(), a_time())),
+        missed in proptest::option::of(a_time()),
+    ) -> History {
+        History {
+            fired: fired.map(|(sent, done, period, writer, saw)| {
+                Fired { done, period, writer: Writer(writer), sent, saw }
+            }),
+            resolved: resolved.map(|((sent, done, period, writer, saw), explicit, ends_at)| {
+                Resolved { done, period, writer: Writer(writer), explicit, ends_at, sent, saw }
+            }),
+            known: known.map(|(period, explicit, ends_at)| Known { period, explicit, ends_at }),
+            missed,
+        }
+    }
+}
+
+fn a_memory() -> impl Strategy<Value = Memory> {
+    let value = prop_oneof![
+        "[a-c]?".prop_map(MemoryValue::Text),
+        (0..2i64).prop_map(MemoryValue::Int),
+        (0..2u8).prop_map(|n| MemoryValue::Double(f64::from(n) / 2.0)),
+    ];
+    proptest::collection::btree_map("[ab]", value, 0..2)
+}
+
+prop_compose! {
+    fn an_entry()(
+        log_count in 1..4u64,
+        notified_at in a_time(),
+        expires_at in a_time(),
+        memory in (a_memory(), a_time()),
+        history in proptest::collection::vec((0..4u64, a_history()), 0..5),
+    ) -> LogEntry {
+        let history = history.into_iter().map(|(hash, history)| (AlertHash(hash), history));
+        LogEntry::new(log_count, notified_at, expires_at, memory, history)
+    }
+}
+
+fn joined(a: &LogEntry, b: &LogEntry) -> LogEntry {
+    let mut joined = a.clone();
+    joined.join(b);
+    joined
+}
+
+proptest! {
+    #[test]
+    fn joining_is_commutative(a in an_entry(), b in an_entry()) {
+        prop_assert_eq!(joined(&a, &b), joined(&b, &a));
+    }
+
+    #[test]
+    fn joining_is_associative(a in an_entry(), b in an_entry(), c in an_entry()) {
+        prop_assert_eq!(joined(&joined(&a, &b), &c), joined(&a, &joined(&b, &c)));
+    }
+
+    #[test]
+    fn joining_is_idempotent(a in an_entry(), b in an_entry()) {
+        prop_assert_eq!(joined(&a, &a), a.clone());
+        let both = joined(&a, &b);
+        prop_assert_eq!(joined(&both, &b), both);
+    }
+
+    #[test]
+    fn what_is_said_of_an_alert_does_not_depend_on_the_others(
+        notified in proptest::collection::vec(a_history(), 1..4),
+        mine in proptest::collection::vec(0..4usize, 12),
+        theirs in proptest::collection::vec(0..4usize, 12),
+    ) {
+        // Most alerts share their history with others; some have none.
+        let entry = |statuses: &[usize]| {
+            let history = statuses.iter().zip(0..).filter_map(|(status, hash)| Some((AlertHash(hash), notified.get(*status)?.clone())));
+            LogEntry::new(1, at(0), at(0), (Memory::new(), at(0)), history)
+        };
+        let (mine, theirs) = (entry(&mine), entry(&theirs));
+        let both = joined(&mine, &theirs);
+        for hash in (0..12).map(AlertHash) {
+            let mut expected = mine.history(hash).cloned().unwrap_or_default();
+            expected.join(&theirs.history(hash).cloned().unwrap_or_default());
+            prop_assert_eq!(both.history(hash).cloned().unwrap_or_default(), expected);
+        }
+    }
+
+    #[test]
+    fn an_entry_comes_back_from_its_bytes(entry in an_entry()) {
+        let bytes = wire::message(&key(), &entry).encode_to_vec();
+        let (read_key, read) = wire::read(MeshEntry::decode(&*bytes).unwrap()).unwrap();
+        prop_assert_eq!(read_key, key());
+        match read {
+            Read::Ours(read) => prop_assert_eq!(read, entry),
+            Read::Alertmanager(_) => prop_assert!(false, "taken for an entry of Alertmanager"),
+        }
+    }
+
+    #[test]
+    fn garbage_is_refused_without_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        let _ = MeshEntry::decode(&*bytes).map(wire::read);
+        let _ = snapshot::decode::<MeshEntry>(&bytes);
+    }
+
+    #[test]
+    fn a_new_notification_wins_over_all_that_its_node_knew(
+        seen in an_entry(), hash in 0..4u64, fires in any::<bool>(), done in a_time(),
+    ) {
+        let delivered = Delivered { seen: Some(Arc::new(seen.clone())), ..delivered(done, hash, fires) };
+        let after = LogEntry::after(Some(&seen), &delivered, Writer(9), RETENTION);
+        match after.status(AlertHash(hash)) {
+            LastStatus::Fired(_) => prop_assert!(fires),
+            LastStatus::Resolved(_) => prop_assert!(!fires),
+            other => prop_assert!(false, "{:?}", other),
+        }
+        prop_assert_eq!(after.log_count, seen.log_count + 1);
+    }
+}
+
+fn key() -> LogKey {
+    LogKey { group_key: "{}:{a=\"b\"}".into(), receiver: "team".into(), integration: "webhook".into(), index: 1 }
+}
+
+fn end(hash: u64, period: u64, ends_at: Time) -> End {
+    End { alert: AlertHash(hash), period, explicit: true, ends_at }
+}
+
+fn delivered(done: Time, hash: u64, fires: bool) -> Delivered {
+    Delivered {
+        seen: None,
+        due: done,
+        sent: done,
+        done,
+        firing: if fires { vec![(AlertHash(hash), 1)] } else { Vec::new() },
+        resolved: if fires { Vec::new() } else { vec![end(hash, 1, done)] },
+        known: Vec::new(),
+        memory: None,
+        repeat_interval: HOUR,
+    }
+}
+
+fn fired(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Fired {
+    Fired { done: at(done), period: 1, writer: Writer(writer), sent: at(sent), saw: saw.map(at) }
+}
+
+fn resolved(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Resolved {
+    let (sent, done, saw, ends_at) = (at(sent), at(done), saw.map(at), at(0));
+    Resolved { done, period: 1, writer: Writer(writer), explicit: true, ends_at, sent, saw }
+}
+
+fn status_of(fired: Fired, resolved: Resolved) -> &'static str {
+    let history = History { fired: Some(fired), resolved: Some(resolved), known: None, missed: None };
+    match history.last_status() {
+        LastStatus::None => "none",
+        LastStatus::Fired(_) => "fired",
+        LastStatus::Resolved(_) => "resolved",
+        LastStatus::Unsure => "unsure",
+    }
+}
+
+#[test]
+fn a_notification_that_knew_of_the_other_is_the_later_one() {
+    // Said first by the clock, but in knowledge of the other.
+    assert_eq!(status_of(fired(10, 11, 1, Some(20)), resolved(19, 20, 2, None)), "fired");
+    assert_eq!(status_of(fired(19, 20, 1, None), resolved(10, 11, 2, Some(20))), "resolved");
+    assert_eq!(status_of(fired(19, 20, 1, Some(5)), resolved(10, 11, 2, None)), "fired");
+}
+
+#[test]
+fn concurrent_notifications_of_two_nodes_are_unsure() {
+    assert_eq!(status_of(fired(10, 50, 1, None), resolved(20, 21, 2, None)), "unsure");
+    assert_eq!(status_of(fired(10, 20, 1, None), resolved(21, 22, 2, None)), "unsure");
+    assert_eq!(status_of(fired(10, 20, 1, None), resolved(22, 23, 2, None)), "resolved");
+    assert_eq!(status_of(fired(10, 20, 1, None), resolved(20, 21, 1, None)), "resolved");
+}
+
+#[test]
+fn a_late_answer_does_not_hide_newer_notifications() {
+    let says = |fired: Option<Fired>, resolved: Option<Resolved>| {
+        LogEntry::new(
+            1,
+            at(0),
+            at(0),
+            (Memory::new(), at(0)),
+            vec![(AlertHash(1), History { fired, resolved, known: None, missed: None })],
+        )
+    };
+    // Node 1 was paused from 11 to 60. Node 2 notified the end and the next firing.
+    let late = says(Some(fired(10, 60, 1, None)), None);
+    let again = Fired { period: 2, ..fired(40, 41, 2, Some(21)) };
+    let meanwhile = joined(&says(None, Some(resolved(20, 21, 2, None))), &says(Some(again), None));
+    assert!(matches!(joined(&late, &meanwhile).status(AlertHash(1)), LastStatus::Fired(status) if status.period == 2));
+}
+
+#[test]
+fn an_alert_hash_is_that_of_the_reference() {
+    assert_eq!(AlertHash::of(&[("alertname", "zero")].into_iter().collect()), AlertHash(2_841_707_647_648_535_273));
+}
+
+#[test]
+fn a_notification_fills_the_lists_that_alertmanager_reads() {
+    let first = LogEntry::after(None, &delivered(at(10), 7, true), Writer(1), RETENTION);
+    assert_eq!(first.listed(), (vec![7], vec![]));
+    let seen = Some(Arc::new(first.clone()));
+    let second =
+        LogEntry::after(Some(&first), &Delivered { seen, ..delivered(at(20), 7, false) }, Writer(1), RETENTION);
+    assert_eq!((second.listed(), second.notified_at, second.log_count), ((vec![], vec![7]), at(20), 2));
+}
+
+#[test]
+fn an_entry_lives_twice_the_repeat_interval_and_with_a_notified_end_as_long_as_the_retention() {
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    assert_eq!(firing.expires_at, at(2 * 3600));
+    let over = LogEntry::after(Some(&firing), &delivered(at(10), 1, false), Writer(1), RETENTION);
+    assert_eq!(over.expires_at, at(10 + 120 * 3600));
+}
+
+#[test]
+fn an_entry_of_an_alert_that_still_exists_outlives_its_time() {
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    let late = at(400 * 3600);
+    assert_eq!(kept(&firing, late, RETENTION, &|_| true), Some(firing.clone()));
+    assert_eq!(kept(&firing, late, RETENTION, &|_| false), None);
+}
+
+#[test]
+fn resolutions_are_dropped_after_the_retention_and_firings_are_not() {
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    let both = LogEntry::after(Some(&firing), &delivered(at(0), 2, false), Writer(1), RETENTION);
+    let kept = kept(&both, at(121 * 3600), RETENTION, &|_| true).unwrap();
+    assert_eq!(kept.histories().map(|(hash, _)| hash.0).collect::<Vec<_>>(), [1]);
+}
+
+fn batch(timestamp: i64, firing: &[u64], resolved: &[u64]) -> ListedBatch {
+    ListedBatch {
+        timestamp: at(timestamp),
+        expires_at: at(timestamp + 100),
+        firing: firing.to_vec(),
+        resolved: resolved.to_vec(),
+        memory: Memory::new(),
+    }
+}
+
+#[test]
+fn an_entry_of_alertmanager_says_what_it_lists() {
+    let entry = LogEntry::from_alertmanager(&batch(50, &[1], &[2]), None);
+    assert!(
+        matches!(entry.status(AlertHash(1)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD && status.done == at(50))
+    );
+    assert!(matches!(entry.status(AlertHash(2)), LastStatus::Resolved(status) if status.period == LOWEST_PERIOD));
+    assert_eq!((entry.listed(), entry.notified_at), ((vec![1], vec![2]), at(50)));
+}
+
+#[test]
+fn what_alertmanager_notified_since_is_taken_up_with_our_periods() {
+    let mut ours = LogEntry::after(
+        None,
+        &Delivered { firing: vec![(AlertHash(1), 4)], ..delivered(at(10), 1, true) },
+        Writer(1),
+        RETENTION,
+    );
+    ours.join(&LogEntry::after(
+        None,
+        &Delivered { resolved: vec![end(2, 3, at(9))], ..delivered(at(10), 2, false) },
+        Writer(1),
+        RETENTION,
+    ));
+    let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&ours));
+    let joined = joined(&ours, &theirs);
+    // 1 was firing in its period 4 and is over; 2 was over in period 3, so that it fires in a new one.
+    assert!(matches!(joined.status(AlertHash(1)), LastStatus::Resolved(status) if status.period == 4));
+    assert!(matches!(joined.status(AlertHash(2)), LastStatus::Fired(status) if status.period == 4));
+    // The same file read again changes nothing.
+    let again = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&joined));
+    assert_eq!(self::joined(&joined, &again), joined);
+}
+
+#[test]
+fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
+    let first = LogEntry::after(None, &delivered(at(10), 1, true), Writer(1), RETENTION);
+    let ours = LogEntry::after(Some(&first), &delivered(at(10), 2, true), Writer(1), RETENTION);
+    let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[]), Some(&ours));
+    assert_eq!(joined(&ours, &theirs).listed(), (vec![2], vec![1]));
+    // Our own entry, written back without our fields, says nothing new.
+    let same = LogEntry::from_alertmanager(&batch(10, &[2], &[]), Some(&ours));
+    assert_eq!(joined(&ours, &same).listed(), (vec![1, 2], vec![]));
+}
+
+#[test]
+fn after_a_notification_without_firing_alerts_none_is_listed_for_alertmanager() {
+    let muted_later = LogEntry::after(None, &delivered(at(10), 1, true), Writer(1), RETENTION);
+    let entry = LogEntry::after(Some(&muted_later), &delivered(at(20), 2, false), Writer(1), RETENTION);
+    assert!(entry.is_open());
+    assert_eq!(entry.listed(), (vec![], vec![2]));
+}
+
+#[test]
+fn an_old_file_of_alertmanager_changes_no_status() {
+    let ours = LogEntry::after(None, &delivered(at(100), 1, false), Writer(1), RETENTION);
+    let theirs = LogEntry::from_alertmanager(&batch(50, &[1], &[]), Some(&ours));
+    assert!(matches!(joined(&ours, &theirs).status(AlertHash(1)), LastStatus::Resolved(_)));
+}
+
+mod on_a_store {
+    use super::*;
+    use crate::base::storage::{MemoryDisk, WriterMode};
+
+    fn metrics() -> Arc<Metrics> {
+        crate::base::storage::testing::metrics()
+    }
+
+    fn open(disk: &MemoryDisk) -> Result<Arc<Nflog>, LoadError> {
+        let store = Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Task)?;
+        let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
+        Nflog::open(config, store, Outbox::none(), Clock::simulated(at(1000)), metrics())
+    }
+
+    /// One notification at `done` of the alerts with these hashes.
+    fn of_many(done: i64, hashes: std::ops::Range<u64>, fires: bool) -> Delivered {
+        let each = hashes.map(|hash| delivered(at(done), hash.wrapping_mul(0x9E37_79B9_7F4A_7C15), fires));
+        let (firing, resolved): (Vec<_>, Vec<_>) = each.map(|one| (one.firing, one.resolved)).unzip();
+        Delivered { firing: firing.concat(), resolved: resolved.concat(), ..delivered(at(done), 0, fires) }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn past_alerts_are_forgotten_and_a_peer_does_not_bring_them_back() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        drop(log.record(&key(), &of_many(0, 0..2000, false)));
+        let (whole, _) = log.record(&key(), &of_many(60, 2000..2100, true));
+        let size_at = |now| log.forget_past(&key(), at(now), |_| false).unwrap().histories().len();
+        assert_eq!((size_at(70), size_at(1000)), (100 + 512, 100 + PAST_KEPT), "what fired last stays");
+        assert_eq!(log.merge(&Nflog::encode(&key(), &whole)).unwrap(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_entry_of_any_size_reaches_peers_and_lets_alertmanager_start() {
+        let (disk, peer) = (MemoryDisk::new(), open(&MemoryDisk::new()).unwrap());
+        let log = open(&disk).unwrap();
+        let (entry, _) = log.record(&key(), &of_many(900, 0..80_000, true));
+        let parts = Nflog::encode_in_parts(&key(), &entry);
+        assert!(parts.len() == 4 && parts.iter().all(|part| part.len() < snapshot::RECORD_BYTES_MAX));
+        parts.iter().for_each(|part| drop(peer.merge(part).unwrap()));
+        assert!(peer.peek(&key()) == Some(entry));
+
+        log.maintain(at(1000), &|_| true).unwrap();
+        let file = crate::base::storage::SmallFiles::read(&disk, SNAPSHOT).unwrap().unwrap();
+        assert!(file.len() < snapshot::RECORD_BYTES_MAX);
+        let message = snapshot::decode::<MeshEntry>(&file).unwrap().remove(0).unmarked();
+        assert!(matches!(wire::read(message).unwrap().1, Read::Alertmanager(batch) if batch.firing.len() == 80_000));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_oldest_entries_without_alerts_are_shed() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        let key_of = |index| LogKey { index, ..key() };
+        let record = |index: u32| log.record(&key_of(index), &delivered(at(index.into()), index.into(), false)).0;
+        let entries: Vec<_> = (0..10).map(record).collect();
+        log.shed(log.bytes() * 3 / 10, &|alert| alert == AlertHash(0));
+        assert_eq!(log.merge(&Nflog::encode(&key_of(5), &entries[5])).unwrap(), None);
+        assert_eq!((0..10).filter(|index| log.peek(&key_of(*index)).is_some()).collect::<Vec<_>>(), [0, 7, 8, 9]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn what_was_notified_survives_a_loss_of_power() {
+        let disk = MemoryDisk::new();
+        let log = open(&disk).unwrap();
+        let (entry, durable) = log.record(&key(), &delivered(at(1000), 1, true));
+        durable.await.unwrap();
+        disk.lose_power(|| false);
+        drop(log);
+        assert_eq!(open(&disk).unwrap().all(), [(key(), entry)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_snapshot_of_alertmanager_is_joined_at_start_and_kept() {
+        let disk = MemoryDisk::new();
+        let mut file = Vec::new();
+        let entry = LogEntry::after(None, &delivered(at(900), 1, true), Writer(2), RETENTION);
+        snapshot::encode(&wire::message(&key(), &entry), &mut Vec::new(), &mut file).unwrap();
+        disk.set_file(SNAPSHOT, file);
+        let log = open(&disk).unwrap();
+        assert!(matches!(log.entry(&key()).unwrap().status(AlertHash(1)), LastStatus::Fired(_)));
+        log.store.flush().await.unwrap();
+        disk.set_file(SNAPSHOT, Vec::new());
+        drop(log);
+        assert_eq!(open(&disk).unwrap().len(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_running_alertmanager_ends_no_unlisted_alert_and_begins_no_period() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        drop(log.record(&key(), &delivered(at(900), 1, true)));
+        drop(log.record(&key(), &delivered(at(910), 2, false)));
+        let theirs = LogEntry::from_alertmanager(&batch(950, &[2], &[]), None);
+        let record = wire::message(&key(), &theirs).unmarked().encode_to_vec();
+        assert_eq!((log.merge(&record).unwrap(), log.merge(&record).unwrap()), (Some(key()), None));
+        let entry = log.peek(&key()).unwrap();
+        assert!(matches!(entry.status(AlertHash(1)), LastStatus::Fired(_)));
+        assert!(matches!(entry.status(AlertHash(2)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_damaged_snapshot_ends_the_start() {
+        let disk = MemoryDisk::new();
+        disk.set_file(SNAPSHOT, b"not protobuf".to_vec());
+        let error = open(&disk).err().unwrap().to_string();
+        assert!(error.contains("nflog is damaged: "), "{error}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_damaged_record_ends_the_start_and_says_what_to_do() {
+        let disk = MemoryDisk::new();
+        let store = Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Task).unwrap();
+        store.put(Table::Log, *b"x", b"not protobuf".to_vec()).await.unwrap();
+        store.close().await.unwrap();
+        drop(store);
+        let error = open(&disk).err().unwrap().to_string();
+        assert!(error.contains("carillon.redb is damaged") && error.contains("move it away"), "{error}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn maintenance_forgets_and_writes_a_snapshot_that_is_read_again() {
+        let disk = MemoryDisk::new();
+        let log = open(&disk).unwrap();
+        let other = LogKey { index: 2, ..key() };
+        log.record(&key(), &delivered(at(1000), 1, true)).1.await.unwrap();
+        log.record(&other, &delivered(at(1000), 2, true)).1.await.unwrap();
+        log.maintain(at(1000 + 3 * 3600), &|hash| hash == AlertHash(1)).unwrap();
+        assert_eq!(log.all().iter().map(|(key, _)| key.index).collect::<Vec<_>>(), [1]);
+        let (kept, store) = (log.all(), log.store.clone());
+        store.close().await.unwrap();
+        drop((log, store));
+        disk.set_database(Vec::new());
+        assert_eq!(open(&disk).unwrap().all(), kept);
+    }
+}
+
+#[test]
+fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
+    let alert = AlertHash(1);
+    let history = |known| History { fired: Some(fired(10, 20, 1, None)), resolved: None, known, missed: None };
+    let entry = |known| LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(alert, history(known))]);
+    let end = |ends_at| End { alert, period: 1, explicit: true, ends_at: at(ends_at) };
+    let noted = |known, ends_at| match entry(known).note_of(end(ends_at)) {
+        Some((_, Note::Ended(known))) => Some(known.ends_at),
+        _ => None,
+    };
+    assert_eq!(noted(None, 30), Some(at(30)));
+    assert_eq!(noted(None, 5), Some(at(10) + TimeDelta::nanoseconds(1)), "the message was slow");
+    assert_eq!(noted(Some(Known { period: 1, explicit: true, ends_at: at(15) }), 30), None);
+}
+
+#[test]
+fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_end() {
+    let second = Fired { period: 2, ..fired(10, 20, 1, None) };
+    let history = History { fired: Some(second), ..History::default() };
+    let entry = LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(AlertHash(1), history)]);
+    let note = |ends_at| entry.note_of(End { alert: AlertHash(1), period: 1, explicit: true, ends_at: at(ends_at) });
+    assert_eq!(note(5), None);
+    let later = Known { period: 1, explicit: true, ends_at: at(30) };
+    assert_eq!(note(30), Some((AlertHash(1), Note::Ended(later))), "nodes may number firings differently");
+}
+
+#[test]
+fn alertmanager_gets_complete_lists_but_no_history_of_old_resolutions() {
+    let ended = |second| History { resolved: Some(resolved(second, second, 1, None)), ..History::default() };
+    let open = History { fired: Some(fired(10, 20, 1, None)), ..History::default() };
+    let histories = [ended(699), ended(700), open, History { missed: Some(at(30)), ..ended(20) }];
+    let whole = LogEntry::new(1, at(1000), at(2000), (Memory::new(), at(0)), (0..).map(AlertHash).zip(histories));
+    let record = Nflog::without_old_resolutions(&Nflog::encode(&key(), &whole)).unwrap();
+    let message = MeshEntry::decode(&*record).unwrap();
+    let (_, Read::Alertmanager(batch)) = wire::read(message.clone().unmarked()).unwrap() else { panic!("marked") };
+    assert_eq!((batch.firing, batch.resolved), whole.listed());
+    let short = understand(wire::read(message).unwrap().1, None);
+    assert_eq!(short.histories().map(|(alert, _)| alert.0).collect::<Vec<_>>(), [1, 2, 3]);
+    assert_eq!(joined(&whole, &short), whole);
+    assert_eq!(Nflog::without_old_resolutions(&record), None);
+}

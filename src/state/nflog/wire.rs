@@ -1,0 +1,345 @@
+//! Log entries in protobuf: Alertmanager's fields under their numbers, ours from 1001 on
+//! (docs/alertmanager/cluster.md). The same bytes are in the store, in the snapshot file and between nodes.
+//!
+//! Alertmanager reads fields 1 to 8, which are derived from ours. An entry without our fields was written by
+//! Alertmanager.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use chrono::TimeDelta;
+use prost_types::Timestamp;
+
+use super::{
+    AlertHash, Fired, History, Known, LastStatus, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Resolved, Writer,
+    entry::clamp,
+};
+use crate::base::{
+    clock::Time,
+    storage::{
+        snapshot::{RECORD_BYTES_MAX, SnapshotError},
+        timestamp::{from_time, to_time},
+    },
+};
+
+/// With the default `resolve_timeout`, a firing copy that missed a resolution has expired after this long.
+const RECENT_RESOLUTION: TimeDelta = TimeDelta::minutes(5);
+
+/// Room for the small fields of a record.
+const SPARE_BYTES: usize = 64 << 10;
+/// An alert's hash as a varint.
+const HASH_BYTES_MAX: usize = 10;
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct MeshEntry {
+    #[prost(message, optional, tag = "1")]
+    entry: Option<EntryMessage>,
+    #[prost(message, optional, tag = "2")]
+    expires_at: Option<Timestamp>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct EntryMessage {
+    #[prost(bytes = "vec", tag = "1")]
+    group_key: Vec<u8>,
+    #[prost(message, optional, tag = "2")]
+    receiver: Option<ReceiverMessage>,
+    #[prost(message, optional, tag = "5")]
+    timestamp: Option<Timestamp>,
+    #[prost(uint64, repeated, tag = "6")]
+    firing_alerts: Vec<u64>,
+    #[prost(uint64, repeated, tag = "7")]
+    resolved_alerts: Vec<u64>,
+    #[prost(btree_map = "string, message", tag = "8")]
+    receiver_data: BTreeMap<String, DataMessage>,
+    #[prost(uint64, tag = "1001")]
+    log_count: u64,
+    #[prost(message, optional, tag = "1002")]
+    notified_at: Option<Timestamp>,
+    #[prost(message, repeated, tag = "1003")]
+    history: Vec<HistoryMessage>,
+    #[prost(message, optional, tag = "1004")]
+    memory_at: Option<Timestamp>,
+    #[prost(message, optional, tag = "1005")]
+    due_at: Option<Timestamp>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ReceiverMessage {
+    #[prost(string, tag = "1")]
+    group_name: String,
+    #[prost(string, tag = "2")]
+    integration: String,
+    #[prost(uint32, tag = "3")]
+    idx: u32,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct DataMessage {
+    #[prost(oneof = "DataValue", tags = "1, 2, 3")]
+    value: Option<DataValue>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+enum DataValue {
+    #[prost(string, tag = "1")]
+    Text(String),
+    #[prost(int64, tag = "2")]
+    Int(i64),
+    #[prost(double, tag = "3")]
+    Double(f64),
+}
+
+/// Times are plain nanoseconds since 1970, because a large group's entry has thousands of them.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct FiredMessage {
+    #[prost(uint64, tag = "1")]
+    period: u64,
+    #[prost(sfixed64, tag = "2")]
+    sent: i64,
+    #[prost(sfixed64, tag = "3")]
+    done: i64,
+    #[prost(fixed64, tag = "4")]
+    writer: u64,
+    #[prost(sfixed64, optional, tag = "5")]
+    saw: Option<i64>,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct ResolvedMessage {
+    #[prost(uint64, tag = "1")]
+    period: u64,
+    #[prost(sfixed64, tag = "2")]
+    sent: i64,
+    #[prost(sfixed64, tag = "3")]
+    done: i64,
+    #[prost(fixed64, tag = "4")]
+    writer: u64,
+    #[prost(sfixed64, optional, tag = "5")]
+    saw: Option<i64>,
+    #[prost(bool, tag = "6")]
+    explicit: bool,
+    #[prost(message, optional, tag = "7")]
+    ends_at: Option<Timestamp>,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct KnownMessage {
+    #[prost(uint64, tag = "1")]
+    period: u64,
+    #[prost(bool, tag = "2")]
+    explicit: bool,
+    #[prost(message, optional, tag = "3")]
+    ends_at: Option<Timestamp>,
+}
+
+/// Ends are boxed: most alerts of most entries are firing.
+#[derive(Clone, PartialEq, prost::Message)]
+struct HistoryMessage {
+    #[prost(fixed64, tag = "1")]
+    hash: u64,
+    #[prost(message, optional, tag = "2")]
+    fired: Option<FiredMessage>,
+    #[prost(message, optional, boxed, tag = "3")]
+    resolved: Option<Box<ResolvedMessage>>,
+    #[prost(message, optional, boxed, tag = "4")]
+    known: Option<Box<KnownMessage>>,
+    #[prost(sfixed64, optional, tag = "5")]
+    missed: Option<i64>,
+}
+
+/// An entry as it was read.
+#[derive(Clone, Debug)]
+pub enum Read {
+    Ours(LogEntry),
+    /// Written by Alertmanager: to be understood with [`LogEntry::from_alertmanager`].
+    Alertmanager(ListedBatch),
+}
+
+/// The key under which the store keeps an entry. 0xFF is in no UTF-8 text.
+#[must_use]
+pub fn store_key(key: &LogKey) -> Box<[u8]> {
+    let mut bytes = Vec::with_capacity(key.group_key.len() + key.receiver.len() + key.integration.len() + 7);
+    for part in [&key.group_key, &key.receiver, &key.integration] {
+        bytes.extend_from_slice(part.as_bytes());
+        bytes.push(0xFF);
+    }
+    bytes.extend_from_slice(&key.index.to_be_bytes());
+    bytes.into()
+}
+
+/// Ready to be encoded.
+#[must_use]
+pub fn message(key: &LogKey, entry: &LogEntry) -> MeshEntry {
+    let (firing_alerts, resolved_alerts) = entry.listed();
+    MeshEntry {
+        entry: Some(EntryMessage {
+            group_key: key.group_key.as_bytes().to_vec(),
+            receiver: Some(ReceiverMessage {
+                group_name: key.receiver.as_ref().to_owned(),
+                integration: key.integration.as_ref().to_owned(),
+                idx: key.index,
+            }),
+            timestamp: Some(from_time(entry.notified_at)),
+            firing_alerts,
+            resolved_alerts,
+            receiver_data: entry.memory.iter().map(|(name, value)| (name.clone(), data_message(value))).collect(),
+            log_count: entry.log_count,
+            notified_at: Some(from_time(entry.notified_at)),
+            history: entry.histories().map(|(hash, history)| history_message(hash, history)).collect(),
+            memory_at: Some(from_time(entry.memory_at)),
+            due_at: Some(from_time(entry.due_at)),
+        }),
+        expires_at: Some(from_time(entry.expires_at)),
+    }
+}
+
+/// Reads a decoded message.
+///
+/// # Errors
+/// When it has no entry or no receiver.
+pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
+    let entry = message.entry.ok_or(SnapshotError::InvalidState)?;
+    let receiver = entry.receiver.ok_or(SnapshotError::InvalidState)?;
+    let key = LogKey {
+        group_key: String::from_utf8_lossy(&entry.group_key).into(),
+        receiver: receiver.group_name.into(),
+        integration: Arc::from(receiver.integration),
+        index: receiver.idx,
+    };
+    let expires_at = to_time(message.expires_at.as_ref());
+    let memory: Memory =
+        entry.receiver_data.into_iter().filter_map(|(name, data)| Some((name, memory_value(data)?))).collect();
+    let Some(notified_at) = entry.notified_at else {
+        return Ok((
+            key,
+            Read::Alertmanager(ListedBatch {
+                timestamp: to_time(entry.timestamp.as_ref()),
+                expires_at,
+                firing: entry.firing_alerts,
+                resolved: entry.resolved_alerts,
+                memory,
+            }),
+        ));
+    };
+    let memory_at = entry.memory_at.as_ref().map_or(Time::MIN_UTC, |at| to_time(Some(at)));
+    let history = entry.history.iter().map(read_history);
+    let mut ours =
+        LogEntry::new(entry.log_count, to_time(Some(&notified_at)), expires_at, (memory, memory_at), history);
+    if let Some(due_at) = &entry.due_at {
+        ours.due_at = to_time(Some(due_at));
+    }
+    Ok((key, Read::Ours(ours)))
+}
+
+fn data_message(value: &MemoryValue) -> DataMessage {
+    let value = match value {
+        MemoryValue::Text(text) => DataValue::Text(text.clone()),
+        MemoryValue::Int(int) => DataValue::Int(*int),
+        MemoryValue::Double(double) => DataValue::Double(*double),
+    };
+    DataMessage { value: Some(value) }
+}
+
+fn memory_value(data: DataMessage) -> Option<MemoryValue> {
+    Some(match data.value? {
+        DataValue::Text(text) => MemoryValue::Text(text),
+        DataValue::Int(int) => MemoryValue::Int(int),
+        // NaN is not equal to itself, so every merge would report a change.
+        DataValue::Double(double) if double.is_nan() => return None,
+        DataValue::Double(double) => MemoryValue::Double(double),
+    })
+}
+
+fn nanos(at: Time) -> i64 {
+    // `clamp` made it fit.
+    clamp(at).timestamp_nanos_opt().unwrap_or(0)
+}
+
+fn time(nanos: i64) -> Time {
+    Time::from_timestamp_nanos(nanos)
+}
+
+fn history_message(hash: AlertHash, history: &History) -> HistoryMessage {
+    HistoryMessage {
+        hash: hash.0,
+        fired: history.fired.map(|status| FiredMessage {
+            period: status.period,
+            sent: nanos(status.sent),
+            done: nanos(status.done),
+            writer: status.writer.0,
+            saw: status.saw.map(nanos),
+        }),
+        resolved: history.resolved.as_ref().map(|status| {
+            Box::new(ResolvedMessage {
+                period: status.period,
+                sent: nanos(status.sent),
+                done: nanos(status.done),
+                writer: status.writer.0,
+                saw: status.saw.map(nanos),
+                explicit: status.explicit,
+                ends_at: Some(from_time(status.ends_at)),
+            })
+        }),
+        known: history.known.as_ref().map(|known| {
+            Box::new(KnownMessage {
+                period: known.period,
+                explicit: known.explicit,
+                ends_at: Some(from_time(known.ends_at)),
+            })
+        }),
+        missed: history.missed.map(nanos),
+    }
+}
+
+fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
+    let fired = message.fired.map(|status| Fired {
+        done: time(status.done),
+        period: status.period,
+        writer: Writer(status.writer),
+        sent: time(status.sent),
+        saw: status.saw.map(time),
+    });
+    let resolved = message.resolved.as_deref().map(|status| {
+        let (explicit, ends_at) = (status.explicit, to_time(status.ends_at.as_ref()));
+        let (done, sent, saw) = (time(status.done), time(status.sent), status.saw.map(time));
+        Resolved { done, period: status.period, writer: Writer(status.writer), explicit, ends_at, sent, saw }
+    });
+    let known = message.known.as_deref().map(|known| {
+        let ends_at = to_time(known.ends_at.as_ref());
+        Known { period: known.period, explicit: known.explicit, ends_at }
+    });
+    (AlertHash(message.hash), History { fired, resolved, known, missed: message.missed.map(time) })
+}
+
+impl MeshEntry {
+    /// For the snapshot file, on which Alertmanager has to start. The store has what is left out.
+    pub fn fitting_snapshot(mut self) -> Self {
+        let is_too_large = prost::Message::encoded_len(&self) > RECORD_BYTES_MAX;
+        if let Some(entry) = self.entry.as_mut().filter(|_| is_too_large) {
+            entry.history.clear();
+            let room = RECORD_BYTES_MAX.saturating_sub(entry.group_key.len() + SPARE_BYTES) / HASH_BYTES_MAX;
+            entry.firing_alerts.truncate(room);
+            entry.resolved_alerts.truncate(room - entry.firing_alerts.len());
+        }
+        self
+    }
+
+    /// See [`Nflog::without_old_resolutions`](super::Nflog::without_old_resolutions).
+    pub fn without_old_resolutions(mut self) -> Option<Self> {
+        let entry = self.entry.as_mut()?;
+        let horizon = to_time(entry.notified_at.as_ref()).checked_sub_signed(RECENT_RESOLUTION)?;
+        let is_old = |history: History| match history.last_status() {
+            LastStatus::Resolved(end) => end.done < horizon && history.missed < Some(end.done),
+            LastStatus::None | LastStatus::Fired(_) | LastStatus::Unsure => false,
+        };
+        let before = entry.history.len();
+        entry.history.retain(|history| !is_old(read_history(history).1));
+        (entry.history.len() < before).then_some(self)
+    }
+
+    /// Without the field that marks it as Carillon's.
+    #[cfg(test)]
+    pub fn unmarked(self) -> Self {
+        MeshEntry { entry: self.entry.map(|entry| EntryMessage { notified_at: None, ..entry }), ..self }
+    }
+}

@@ -1,0 +1,226 @@
+//! Incrementally updated digests of this node's records, so that a comparison costs the same however many there are.
+//!
+//! Silences and log entries report every change. Alerts do not report refreshes, which are frequent and leave the
+//! digest as it is; they are rechecked when they would expire.
+
+use parking_lot::{Mutex, MutexGuard};
+
+use super::{Kind, shared_until};
+use crate::{
+    alert::{Entry, Fingerprint},
+    base::clock::Time,
+    cluster::{Digest, Tally},
+    state::alert_store::Alerts,
+};
+
+/// If the queue of changed alerts exceeds the number of alerts by this much, the digest is rebuilt instead.
+const NOTED_MAX: usize = 4096;
+
+/// One digest per kind of record.
+#[derive(Debug, Default)]
+pub(crate) struct Digests(Mutex<Tallies>);
+
+#[derive(Debug, Default)]
+struct Tallies {
+    silences: Tally,
+    log: Tally,
+    /// Built on first use.
+    alerts: Option<Tally>,
+    /// Fingerprints of alerts changed since the last digest.
+    noted: Vec<u64>,
+}
+
+impl Digests {
+    fn tallies(&self) -> MutexGuard<'_, Tallies> {
+        self.0.lock()
+    }
+
+    /// Sets the content hash and expiry of a silence or log entry.
+    pub fn set(&self, kind: Kind, key: &[u8], content: u64, until: Time) {
+        let mut tallies = self.tallies();
+        let tally = match kind {
+            Kind::Silence => &mut tallies.silences,
+            Kind::Log => &mut tallies.log,
+            Kind::Alert => return,
+        };
+        tally.put(Digest::hash(key), Some(content), until.timestamp_millis());
+    }
+
+    /// An alert has changed, or is gone.
+    pub fn note(&self, alert: Fingerprint) {
+        let mut tallies = self.tallies();
+        let Some(known) = tallies.alerts.as_ref().map(Tally::len) else { return };
+        tallies.noted.push(alert.0);
+        if tallies.noted.len() > known + NOTED_MAX {
+            tallies.alerts = None;
+            tallies.noted = Vec::new();
+        }
+    }
+
+    /// The digest of silences or of the log.
+    pub fn digest(&self, kind: Kind, now: Time) -> Digest {
+        let mut tallies = self.tallies();
+        let tally = match kind {
+            Kind::Silence => &mut tallies.silences,
+            Kind::Log => &mut tallies.log,
+            Kind::Alert => return Digest::default(),
+        };
+        for over in tally.take_due(now.timestamp_millis()) {
+            tally.remove(over);
+        }
+        tally.digest()
+    }
+
+    /// The digest of the replicated alerts.
+    pub fn alerts_digest(&self, alerts: &Alerts, now: Time) -> Digest {
+        self.tallies().alerts_at(alerts, now).digest()
+    }
+
+    /// Fingerprints of the alerts that a peer with the digest `theirs` may lack.
+    pub fn alerts_lacking(&self, alerts: &Alerts, now: Time, theirs: &Digest) -> Vec<u64> {
+        let mut tallies = self.tallies();
+        let tally = tallies.alerts_at(alerts, now);
+        let differs = tally.digest().differs_from(theirs);
+        tally.keys().filter(|key| differs(*key)).collect()
+    }
+}
+
+impl Tallies {
+    fn alerts_at(&mut self, alerts: &Alerts, now: Time) -> &Tally {
+        let mut tally = self.alerts.take().unwrap_or_else(|| {
+            self.noted.clear();
+            let mut tally = Tally::default();
+            for entry in alerts.snapshot() {
+                recount(&mut tally, &entry, now);
+            }
+            tally
+        });
+        let due = tally.take_due(now.timestamp_millis());
+        for key in self.noted.drain(..).chain(due) {
+            match alerts.get(Fingerprint(key)) {
+                Some(entry) => recount(&mut tally, &entry, now),
+                None => tally.remove(key),
+            }
+        }
+        self.noted.shrink_to(NOTED_MAX);
+        self.alerts.insert(tally)
+    }
+}
+
+fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
+    let key = entry.fingerprint().0;
+    let (ends_at, period, explicit, shared_until) = {
+        let alert = entry.lock();
+        (alert.ends_at, alert.period, alert.explicit, shared_until(&alert))
+    };
+    let millis = |at: Time| at.timestamp_millis();
+    let (state, recheck_at) = match ends_at {
+        None => (1, i64::MAX),
+        Some(end) if end > now => (1, millis(end)),
+        Some(_) if shared_until < now => return tally.remove(key),
+        Some(_) => (if explicit { 2 } else { 0 }, millis(shared_until).saturating_add(1)),
+    };
+    tally.put(key, Some(period.saturating_mul(4).saturating_add(state)), recheck_at);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use chrono::TimeDelta;
+
+    use super::*;
+    use crate::{
+        alert::{Alert, Labels},
+        base::random::Random,
+        state::alert_store::AlertsConfig,
+    };
+
+    fn at(seconds: i64) -> Time {
+        Time::UNIX_EPOCH + TimeDelta::seconds(seconds)
+    }
+
+    fn alert(name: u64, now: i64, ends_in: i64, period: u64, random: &Random) -> Alert {
+        let ends_at = (ends_in < 900).then(|| at(now + ends_in));
+        Alert {
+            labels: [("alertname", name.to_string().as_str())].into_iter().collect(),
+            annotations: Labels::default(),
+            generator_url: "".into(),
+            starts_at: at(0),
+            ends_at,
+            updated_at: at(now),
+            timeout: ends_at.is_some() && random.next_u64().is_multiple_of(4),
+            period,
+            accepted_at: at(0),
+            explicit: ends_in <= 0,
+            zones: Default::default(),
+            bounds: None,
+        }
+    }
+
+    fn alerts() -> Alerts {
+        Alerts::new(
+            AlertsConfig {
+                per_alertname_limit: 0,
+                memory_max: usize::MAX,
+                retention: std::time::Duration::from_secs(3600),
+            },
+            &crate::base::clock::Clock::system(),
+        )
+    }
+
+    #[test]
+    fn the_digest_of_alerts_follows_what_changes_and_what_time_changes() {
+        for seed in 0..20 {
+            let (random, alerts, held) = (Random::seeded(seed), alerts(), Digests::default());
+            let any = |below: u64| random.next_u64() % below;
+            let mut period = 1;
+            for step in 0..400 {
+                let now = step * 7;
+                let length = i64::try_from(any(1000)).unwrap() - 100;
+                period += u64::from(any(50) == 0);
+                if let Some((entry, _)) = alerts.insert(&alert(any(60), now, length, period, &random), at(now)) {
+                    held.note(entry.fingerprint());
+                }
+                // A refresh moves the end without reporting a change.
+                if let Some(entry) = alerts.get(alert(any(60), now, 1, 1, &random).fingerprint()) {
+                    let mut alert = entry.lock();
+                    if alert.ends_at.is_some_and(|end| end > at(now)) {
+                        alert.ends_at = alert.ends_at.map(|end| end + TimeDelta::seconds(60));
+                    }
+                }
+                if step % 90 == 0 {
+                    alerts.gc(at(now), &|_| false).into_iter().for_each(|gone| held.note(gone));
+                }
+                if step % 3 == 0 {
+                    let followed = held.alerts_digest(&alerts, at(now));
+                    assert_eq!(followed, Digests::default().alerts_digest(&alerts, at(now)), "seed {seed}, {now}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_record_counts_until_its_time_is_up() {
+        let held = Digests::default();
+        held.set(Kind::Silence, b"a", 1, at(100));
+        held.set(Kind::Silence, b"b", 1, at(50));
+        held.set(Kind::Silence, b"a", 2, at(200));
+        let alone = Digest::of_hashes([(Digest::hash(b"a"), 2)]);
+        assert_ne!(held.digest(Kind::Silence, at(49)), alone);
+        assert_eq!(held.digest(Kind::Silence, at(150)), alone);
+        assert!(held.digest(Kind::Silence, at(200)).is_empty() && held.digest(Kind::Log, at(0)).is_empty());
+    }
+
+    #[test]
+    fn too_many_changes_rebuild_the_digest() {
+        let (alerts, held, random) = (alerts(), Digests::default(), Random::seeded(1));
+        held.alerts_digest(&alerts, at(0));
+        let entries: Vec<Arc<Entry>> = (0..5000)
+            .filter_map(|name| alerts.insert(&alert(name, 0, 500, 1, &random), at(0)).map(|(entry, _)| entry))
+            .collect();
+        entries.iter().for_each(|entry| held.note(entry.fingerprint()));
+        assert!(held.tallies().alerts.is_none());
+        assert_eq!(held.alerts_lacking(&alerts, at(1), &Digest::default()).len(), 5000);
+    }
+}

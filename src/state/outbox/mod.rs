@@ -1,0 +1,163 @@
+//! A bounded queue of local changes for the peers, and digests of all records that this node holds.
+
+mod digests;
+
+use std::{collections::VecDeque, sync::Arc};
+
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
+
+use self::digests::Digests;
+use crate::{
+    alert::{Alert, Entry, Fingerprint},
+    base::clock::{Time, delta},
+    state::alert_store::{HOLD, copies_fire_until},
+};
+
+/// Until when an alert is replicated: for as long as a peer may hold back its expiry, or have a copy that fires.
+pub(crate) fn shared_until(alert: &Alert) -> Time {
+    let end = alert.ends_at.and_then(|end| end.checked_add_signed(delta(HOLD)));
+    end.unwrap_or(Time::MAX_UTC).max(copies_fire_until(alert).unwrap_or(Time::MIN_UTC))
+}
+
+/// The kinds of replicated records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    Silence,
+    Log,
+    Alert,
+}
+
+/// A local change.
+#[derive(Clone, Debug)]
+pub enum Delta {
+    /// A silence or a log entry, encoded.
+    Record { kind: Kind, key: Box<[u8]>, bytes: Vec<u8> },
+    /// Encoded only when sent, in its latest state.
+    Alert(Arc<Entry>),
+}
+
+/// Changes not yet sent to the peers. When full it drops the oldest. Clones share the queue.
+#[derive(Clone, Default)]
+pub struct Outbox(Option<Arc<Queue>>);
+
+#[derive(Default)]
+struct Queue {
+    waiting: Mutex<Waiting>,
+    filled: Notify,
+    limit: usize,
+    held: Digests,
+}
+
+#[derive(Default)]
+struct Waiting {
+    deltas: VecDeque<Delta>,
+    dropped: bool,
+}
+
+impl Outbox {
+    /// Discards everything; for a node without clustering.
+    #[must_use]
+    pub fn none() -> Self {
+        Outbox(None)
+    }
+
+    /// Keeps at most `limit` changes.
+    #[must_use]
+    pub fn bounded(limit: usize) -> Self {
+        Outbox(Some(Arc::new(Queue { limit: limit.max(1), ..Queue::default() })))
+    }
+
+    /// Adds a change of the record `key`; it is encoded only if somebody will send it.
+    pub fn push(&self, kind: Kind, key: &[u8], encode: impl FnOnce() -> Vec<u8>) {
+        if let Some(queue) = &self.0 {
+            queue.add(Delta::Record { kind, key: key.into(), bytes: encode() });
+        }
+    }
+
+    /// Adds an alert that changed.
+    pub fn push_alert(&self, entry: &Arc<Entry>) {
+        if let Some(queue) = &self.0 {
+            queue.add(Delta::Alert(Arc::clone(entry)));
+        }
+    }
+
+    /// Updates the digest for a local or merged silence or log entry, which counts until `until`. `state` returns its
+    /// key and a hash of its content.
+    pub fn hold<K: AsRef<[u8]>>(&self, kind: Kind, state: impl FnOnce() -> (K, u64), until: Time) {
+        if let Some(queue) = &self.0 {
+            let (key, content) = state();
+            queue.held.set(kind, key.as_ref(), content, until);
+        }
+    }
+
+    /// Updates the digest for an alert that was changed, merged or removed.
+    pub fn note(&self, alert: Fingerprint) {
+        if let Some(queue) = &self.0 {
+            queue.held.note(alert);
+        }
+    }
+
+    /// `None` without clustering.
+    pub(crate) fn held(&self) -> Option<&Digests> {
+        self.0.as_ref().map(|queue| &queue.held)
+    }
+
+    /// Takes up to `max` changes, oldest first. Also returns whether any were dropped since the last call.
+    #[must_use]
+    pub fn drain(&self, max: usize) -> (Vec<Delta>, bool) {
+        let Some(queue) = &self.0 else { return (Vec::new(), false) };
+        let mut waiting = queue.lock();
+        let count = max.min(waiting.deltas.len());
+        (waiting.deltas.drain(..count).collect(), std::mem::take(&mut waiting.dropped))
+    }
+
+    /// Waits until something has been added since it was last waited for.
+    pub async fn filled(&self) {
+        match &self.0 {
+            Some(queue) => queue.filled.notified().await,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+impl Queue {
+    fn add(&self, delta: Delta) {
+        let mut waiting = self.lock();
+        if waiting.deltas.len() >= self.limit {
+            waiting.deltas.pop_front();
+            waiting.dropped = true;
+        }
+        waiting.deltas.push_back(delta);
+        drop(waiting);
+        self.filled.notify_one();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Waiting> {
+        self.waiting.lock()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outbox_that_nobody_drains_does_not_even_encode() {
+        Outbox::none().push(Kind::Log, b"", || unreachable!("nobody will send it"));
+    }
+
+    #[test]
+    fn a_full_outbox_drops_the_oldest_and_says_so_once() {
+        let outbox = Outbox::bounded(2);
+        (1..=3).for_each(|n| outbox.push(Kind::Log, b"key", || vec![n]));
+        let (deltas, dropped) = outbox.drain(10);
+        let first_byte = |delta: &Delta| match delta {
+            Delta::Record { bytes, .. } => bytes[0],
+            Delta::Alert(_) => 0,
+        };
+        assert_eq!((deltas.iter().map(first_byte).collect::<Vec<_>>(), dropped), (vec![2, 3], true));
+        let (deltas, dropped) = outbox.drain(10);
+        assert!(deltas.is_empty() && !dropped);
+    }
+}

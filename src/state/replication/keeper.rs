@@ -1,0 +1,398 @@
+//! Writes alerts to disk and to the outbox, and loads them at the start.
+//!
+//! An alert is written when it changes, and when its stored end is about to matter. That of an alert which is posted often
+//! is stale on disk, so a start does not take an expiry for an end (see `alert_store::Doubts`).
+//!
+//! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
+//! pages. With fingerprints as keys it would touch one page for each alert.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+use super::decode_alert;
+use crate::{
+    alert::{Alert, Change, Entry, Fingerprint, FingerprintMap},
+    base::{
+        clock::{Time, delta},
+        shrink::shrink,
+        storage::{OpenError, Record, SmallFiles, Store, Table, Value},
+    },
+    state::{
+        alert_store::{Alerts, END_DUE_MAX, GRACE_MAX, copies_fire_until},
+        nflog::{AlertHash, Logged, Nflog},
+        outbox::Outbox,
+    },
+};
+
+/// All alerts are written so often, so that a start can tell an end that is long past from one that is only stale.
+pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
+/// An alert that has expired for so long gets no grace period.
+const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
+/// When expired alerts last got a grace period, in seconds since 1970.
+const GRACE_FILE: &str = "carillon.grace";
+
+/// The keys of alerts in the store.
+#[derive(Default)]
+struct Keys {
+    last: u64,
+    by_alert: FingerprintMap<u64>,
+}
+
+impl Keys {
+    /// The record of an alert under its number.
+    fn record(&mut self, entry: &Arc<Entry>) -> (Box<[u8]>, Value) {
+        let number = *self.by_alert.entry(entry.fingerprint()).or_insert_with(|| {
+            self.last += 1;
+            self.last
+        });
+        let record: Arc<dyn Record> = Arc::clone(entry) as _;
+        (key(number), Value::Record(record))
+    }
+}
+
+fn key(number: u64) -> Box<[u8]> {
+    Box::from(number.to_be_bytes())
+}
+
+/// Keeps alerts on disk. Writes are queued and never block.
+#[derive(Clone)]
+pub struct AlertKeeper {
+    store: Store,
+    outbox: Outbox,
+    numbers: Arc<Mutex<Keys>>,
+    alerts: Weak<Alerts>,
+}
+
+impl AlertKeeper {
+    /// Puts the alerts on disk into the store, as far as they still matter and there is room, and deletes the others.
+    ///
+    /// # Errors
+    /// When the file is damaged. A single record that cannot be read is left out and logged.
+    pub fn open(
+        store: Store,
+        outbox: Outbox,
+        alerts: &Arc<Alerts>,
+        nflog: &Nflog,
+        now: Time,
+    ) -> Result<Self, OpenError> {
+        let keeper = AlertKeeper { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
+        keeper.restore(alerts, nflog, now)?;
+        // Only now: a damaged file is rebuilt as soon as every table has a source.
+        let (source, numbers) = (Arc::downgrade(alerts), Arc::clone(&keeper.numbers));
+        keeper.store.set_source(
+            Table::Alerts,
+            Box::new(move || {
+                let entries = source.upgrade().map_or_else(Vec::new, |alerts| alerts.snapshot());
+                let mut keys = numbers.lock();
+                entries.iter().map(|entry| keys.record(entry)).collect()
+            }),
+        );
+        Ok(keeper)
+    }
+
+    pub(super) fn outbox(&self) -> &Outbox {
+        &self.outbox
+    }
+
+    /// Queues the alerts that posts changed, for the disk and for the peers.
+    pub fn persist_changes(&self, changes: &[(Arc<Entry>, Change)]) {
+        let changed = || changes.iter().filter(|(_, change)| change.is_news()).map(|(entry, _)| entry);
+        for entry in changed() {
+            self.outbox.note(entry.fingerprint());
+            self.outbox.push_alert(entry);
+        }
+        self.write(changed());
+    }
+
+    /// Writes what a peer's record changed.
+    pub fn persist_merged(&self, entry: &Arc<Entry>, change: Change) {
+        self.outbox.note(entry.fingerprint());
+        if change.is_news() {
+            self.write(std::iter::once(entry));
+        }
+    }
+
+    /// Writes all entries, so that the next start has their current ends.
+    pub fn persist_all(&self, entries: &[Arc<Entry>]) {
+        self.write(entries.iter());
+    }
+
+    fn write<'a>(&self, entries: impl Iterator<Item = &'a Arc<Entry>>) {
+        let mut keys = self.numbers.lock();
+        let records: Vec<_> = entries.map(|entry| keys.record(entry)).collect();
+        // Queued under the lock, so that a removal that comes after is written after.
+        if !records.is_empty() {
+            self.store.write_unwatched(Table::Alerts, records);
+        }
+    }
+
+    /// Deletes garbage-collected alerts, except those that were posted again meanwhile.
+    pub fn remove(&self, fingerprints: &[Fingerprint]) {
+        let alerts = self.alerts.upgrade();
+        let is_back =
+            |fingerprint: Fingerprint| alerts.as_ref().is_some_and(|alerts| alerts.get(fingerprint).is_some());
+        let mut keys = self.numbers.lock();
+        fingerprints.iter().for_each(|fingerprint| self.outbox.note(*fingerprint));
+        let gone = fingerprints.iter().filter(|fingerprint| !is_back(**fingerprint));
+        let numbers = gone.filter_map(|fingerprint| keys.by_alert.remove(fingerprint));
+        let changes: Vec<_> = numbers.map(|number| (key(number), Value::Deleted)).collect();
+        if !changes.is_empty() {
+            self.store.write_unwatched(Table::Alerts, changes);
+        }
+    }
+
+    /// Has the file made smaller if most of it is free.
+    pub fn shrink(&self) {
+        shrink!(self.numbers.lock().by_alert);
+        self.store.shrink();
+    }
+
+    fn restore(&self, alerts: &Alerts, nflog: &Nflog, now: Time) -> Result<(), OpenError> {
+        let (log, mut from, mut keys) = (nflog.by_alert(), None, Keys::default());
+        let (mut dropped, mut left_out) = (Vec::new(), 0);
+        self.store.load_each(Table::Alerts, &mut |stored_key, bytes| {
+            let number = stored_key.try_into().map_or(0, u64::from_be_bytes);
+            // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one then.
+            let is_own = number > keys.last;
+            keys.last = keys.last.max(number);
+            let Ok(alert) = decode_alert(bytes)
+                .inspect_err(|error| tracing::error!(%error, "skipping an unreadable alert on disk"))
+            else {
+                return Ok(());
+            };
+            let logged = alert.resolved_at(now).then(|| log.get(&AlertHash::of(&alert.labels))).flatten();
+            let is_notified = || logged.and_then(|logged| logged.end.as_ref()).is_some_and(|end| end.is_end_of(&alert));
+            let grace = || {
+                (!is_notified() && !has_ended_before(&alert, now - delta(LONG_AGO)))
+                    .then(|| *from.get_or_insert_with(|| grace_begins(&**self.store.disk(), now)))
+            };
+            if is_long_over(&alert, logged, now) {
+                dropped.push(number);
+            } else if alerts.restore(&alert, now, grace) {
+                keys.by_alert.extend(is_own.then(|| (alert.fingerprint(), number)));
+            } else {
+                dropped.push(number);
+                left_out += 1;
+            }
+            // Those that gave way are freed at once.
+            for entry in alerts.take_evicted(0, now) {
+                dropped.extend(keys.by_alert.remove(&entry.fingerprint()));
+                left_out += 1;
+            }
+            Ok(())
+        })?;
+        *self.numbers.lock() = keys;
+        if left_out > 0 {
+            tracing::warn!(
+                alerts = left_out,
+                "alerts on disk are left out, because --alerts.max-memory has no room for them"
+            );
+        }
+        if !dropped.is_empty() {
+            self.store.write_unwatched(
+                Table::Alerts,
+                dropped.into_iter().map(|number| (key(number), Value::Deleted)).collect(),
+            );
+            self.store.shrink();
+        }
+        Ok(())
+    }
+}
+
+/// Whether a stored alert has ended long ago, and neither a receiver nor a peer's copy waits for that.
+fn is_long_over(alert: &Alert, logged: Option<&Logged>, now: Time) -> bool {
+    let kept_for = if logged.is_some_and(|logged| logged.is_missed) { END_DUE_MAX } else { delta(LONG_AGO) };
+    has_ended_before(alert, now - kept_for)
+        && !logged.is_some_and(|logged| logged.is_open)
+        && copies_fire_until(alert) <= Some(now)
+}
+
+fn has_ended_before(alert: &Alert, at: Time) -> bool {
+    alert.ends_at.is_some_and(|end| end.max(alert.updated_at) < at)
+}
+
+/// From when the grace period of expired alerts counts. In a restart loop that stays the first start, or dead sources would
+/// inhibit for ever.
+fn grace_begins(files: &dyn SmallFiles, now: Time) -> Time {
+    let text = files.read(GRACE_FILE).ok().flatten().and_then(|bytes| String::from_utf8(bytes).ok());
+    let last = text.and_then(|text| Time::from_timestamp(text.trim_end().parse().ok()?, 0));
+    last.filter(|last| *last <= now && now - *last < GRACE_MAX * 5).unwrap_or_else(|| {
+        // Without the file, each start has its grace period. The store reports a disk that fails.
+        let _ = files.replace(GRACE_FILE, &mut |out| writeln!(out, "{}", now.timestamp()));
+        now
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::{
+        base::{
+            clock::Clock,
+            metrics::Metrics,
+            storage::{MemoryDisk, WriterMode, testing},
+        },
+        state::{
+            alert_store::AlertsConfig,
+            nflog::{Delivered, End, LogKey, NflogConfig, Writer},
+            replication::wire::tests::{alert, at},
+        },
+    };
+
+    const RETENTION: Duration = Duration::from_secs(3600);
+
+    struct Node {
+        store: Store,
+        nflog: Arc<Nflog>,
+        alerts: Arc<Alerts>,
+        keeper: AlertKeeper,
+    }
+
+    fn start(disk: &MemoryDisk, now: i64) -> Node {
+        start_within(usize::MAX, disk, now)
+    }
+
+    fn start_within(memory_max: usize, disk: &MemoryDisk, now: i64) -> Node {
+        let metrics: Arc<Metrics> = testing::metrics();
+        let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task).unwrap();
+        let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
+        let nflog = Nflog::open(config, store.clone(), Outbox::none(), Clock::simulated(at(now)), metrics).unwrap();
+        let alerts = Arc::new(Alerts::new(
+            AlertsConfig { per_alertname_limit: 0, memory_max, retention: RETENTION },
+            &Clock::simulated(at(now)),
+        ));
+        let keeper = AlertKeeper::open(store.clone(), Outbox::none(), &alerts, &nflog, at(now)).unwrap();
+        Node { store, nflog, alerts, keeper }
+    }
+
+    impl Node {
+        fn insert(&self, alert: &Alert) -> Arc<Entry> {
+            let (entry, change) = self.alerts.insert(alert, at(0)).unwrap();
+            self.keeper.persist_changes(&[(Arc::clone(&entry), change)]);
+            entry
+        }
+
+        /// Name of each alert, and whether it is over at `now`.
+        fn states(&self, now: i64) -> Vec<(String, bool)> {
+            let entries = self.alerts.snapshot();
+            let mut states: Vec<_> =
+                entries.iter().map(|entry| (entry.alert().name().to_owned(), !entry.may_fire(at(now)))).collect();
+            states.sort();
+            states
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn alerts_come_back_after_a_loss_of_power_and_removed_ones_do_not() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        node.insert(&alert("kept", 1000));
+        let gone = node.insert(&alert("gone", 1000));
+        node.store.flush().await.unwrap();
+        // Still (or again) in the alert store: it stays.
+        node.keeper.remove(&[gone.fingerprint()]);
+        assert_eq!(start(&disk, 10).states(10).len(), 2);
+        node.alerts.gc(at(5000), &|entry| entry.fingerprint() != gone.fingerprint());
+        node.keeper.remove(&[gone.fingerprint()]);
+        node.store.flush().await.unwrap();
+        disk.lose_power(|| false);
+        let node = start(&disk, 20);
+        assert_eq!(node.states(20), [("kept".to_owned(), false)]);
+        // The sequence continues, so a new alert does not overwrite an old one.
+        node.insert(&alert("new", 1000));
+        node.store.flush().await.unwrap();
+        drop(node);
+        assert_eq!(start(&disk, 30).states(30).len(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_start_drops_what_expired_long_ago_and_what_has_no_room() {
+        let (disk, day) = (MemoryDisk::new(), 86_400);
+        let node = start(&disk, 10);
+        node.insert(&alert("expired", 1000));
+        for instance in 0..100 {
+            let labels = [("alertname", "storm".to_owned()), ("instance", instance.to_string())].into_iter().collect();
+            node.insert(&Alert { labels, ..alert("", 2 * day) });
+        }
+        node.insert(&alert("last", 2 * day));
+        node.store.flush().await.unwrap();
+        let node = start_within(10_000, &disk, day);
+        let states = node.states(day);
+        assert!(states[0].0 == "last" && (10..20).contains(&states.len()), "{states:?}");
+        node.store.flush().await.unwrap();
+        assert_eq!(node.store.load(Table::Alerts).unwrap().len(), states.len());
+    }
+
+    /// Logs a notification at 60 that the alert's first period expired at 50.
+    async fn notify_end(node: &Node, alert: &Entry) {
+        let end = End { alert: AlertHash::of(alert.labels()), period: 1, explicit: false, ends_at: at(50) };
+        let notification = Delivered {
+            seen: None,
+            due: at(60),
+            sent: at(60),
+            done: at(60),
+            firing: Vec::new(),
+            resolved: vec![end],
+            known: Vec::new(),
+            memory: None,
+            repeat_interval: RETENTION,
+        };
+        let key = LogKey { group_key: "g".into(), receiver: "r".into(), integration: "webhook".into(), index: 0 };
+        node.nflog.record(&key, &notification).1.await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_alert_that_expired_during_a_restart_gets_a_grace_period_unless_its_end_was_notified() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        node.insert(&alert("silent", 50));
+        let notified = node.insert(&alert("sent", 50));
+        notify_end(&node, &notified).await;
+        node.store.flush().await.unwrap();
+        drop(node);
+        let node = start(&disk, 100);
+        assert_eq!(node.states(101), [("sent".to_owned(), true), ("silent".to_owned(), false)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_restart_loop_does_not_renew_the_grace_period() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        node.insert(&alert("a", 50));
+        node.store.close().await.unwrap();
+        drop(node);
+        let is_over = [100, 105, 300, 600].map(|now| start(&disk, now).states(now + 1)[0].1);
+        assert_eq!(is_over, [false, false, true, true]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_notified_end_does_not_end_a_later_firing_with_the_same_period() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 70);
+        let again = node.insert(&alert("again", 110));
+        notify_end(&node, &again).await;
+        again.lock().accepted_at = at(70);
+        node.keeper.persist_all(&node.alerts.snapshot());
+        node.store.flush().await.unwrap();
+        drop(node);
+        assert_eq!(start(&disk, 120).states(121), [("again".to_owned(), false)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_clean_stop_keeps_the_true_ends() {
+        let disk = MemoryDisk::new();
+        let node = start(&disk, 10);
+        let entry = node.insert(&alert("a", 50));
+        entry.lock().ends_at = Some(at(5000));
+        node.keeper.persist_all(&node.alerts.snapshot());
+        node.store.close().await.unwrap();
+        drop(node);
+        assert_eq!(start(&disk, 100).alerts.snapshot()[0].alert().ends_at, Some(at(5000)));
+    }
+}

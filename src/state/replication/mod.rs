@@ -1,0 +1,144 @@
+//! The state that nodes replicate: silences, notification log entries and alerts.
+//!
+//! Each kind of record has an encoding, and a merge whose result does not depend on the order of arrival. Local changes
+//! go to the outbox, which also keeps the digests current; records of peers go to [`Replica::merge`]. [`AlertKeeper`]
+//! keeps alerts on disk. This module knows nothing
+//! of members, packets or timeouts.
+
+mod keeper;
+mod wire;
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
+
+use bytes::Bytes;
+
+pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
+pub use wire::{decode_alert, encode_alert};
+use wire::{decode_shared, encode_shared};
+
+use crate::{
+    alert::{Change, Entry, Fingerprint},
+    base::{
+        clock::{self, Time},
+        storage::snapshot::SnapshotError,
+    },
+    cluster::{Digest, Missing},
+    state::{
+        alert_store::Alerts,
+        nflog::{LogKey, Nflog},
+        outbox::{Kind, shared_until},
+        silence::Silences,
+    },
+};
+
+/// The annotations of an alert that peers get whole, and beyond that each value that they get.
+const SHARED_BYTES_MAX: usize = 4 << 20;
+const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
+
+/// The effect of merging a peer's record.
+#[derive(Clone, Debug)]
+pub enum Merged {
+    /// Nothing changed.
+    Known,
+    /// A silence changed.
+    Silence,
+    /// The log entry with this key changed.
+    Log(LogKey),
+    /// An alert changed: it has to pass the intake.
+    Alert(Arc<Entry>, Change),
+    /// An unknown alert of a node with another configuration, where the same receiver may be somebody else. It is not taken.
+    Foreign,
+}
+
+/// The state of this node as peers see it.
+pub struct Replica {
+    pub silences: Arc<Silences>,
+    pub nflog: Arc<Nflog>,
+    pub alerts: Arc<Alerts>,
+    pub keeper: AlertKeeper,
+    /// The hash of the configuration in force; 0 before there is one.
+    pub config_hash: Arc<AtomicU64>,
+}
+
+impl Replica {
+    /// Merges a peer's record. The record is not forwarded: its sender delivers it to all
+    /// peers.
+    ///
+    /// # Errors
+    /// The bytes are not a record of this kind.
+    pub fn merge(&self, kind: Kind, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
+        let silence = |changed| if changed { Merged::Silence } else { Merged::Known };
+        match kind {
+            Kind::Silence => self.silences.merge(bytes).map(silence),
+            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
+            Kind::Alert => {
+                let (alert, config_hash) = decode_shared(bytes)?;
+                let is_known = self.alerts.get(alert.fingerprint()).is_some();
+                // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
+                // A node whose clock is far ahead takes every post for an end.
+                if (!is_known && shared_until(&alert) < now) || alert.updated_at - now > clock::WRONG {
+                    return Ok(Merged::Known);
+                }
+                // Older releases do not say which configuration they have.
+                if !is_known && ![0, self.config_hash.load(Ordering::Relaxed)].contains(&config_hash) {
+                    return Ok(Merged::Foreign);
+                }
+                Ok(self
+                    .alerts
+                    .insert(&alert, now)
+                    .map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change)))
+            }
+        }
+    }
+
+    /// The record of an alert, for peers. They get one that is too large without its long annotations.
+    #[must_use]
+    pub fn share(&self, entry: &Entry) -> Vec<u8> {
+        let mut alert = entry.alert();
+        if alert.annotations.size() > SHARED_BYTES_MAX {
+            alert.annotations =
+                alert.annotations.iter().filter(|(_, value)| value.len() <= SHARED_VALUE_BYTES_MAX).collect();
+        }
+        encode_shared(&alert, self.config_hash.load(Ordering::Relaxed))
+    }
+
+    /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
+    #[must_use]
+    pub fn digest(&self, kind: Kind, now: Time) -> Digest {
+        let Some(held) = self.keeper.outbox().held() else { return Digest::default() };
+        match kind {
+            Kind::Silence | Kind::Log => held.digest(kind, now),
+            Kind::Alert => held.alerts_digest(&self.alerts, now),
+        }
+    }
+
+    /// The records of a kind that the holder of `theirs` lacks, or may lack. Each is encoded when it is taken.
+    #[must_use]
+    pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time) -> Missing<'_> {
+        match kind {
+            Kind::Silence => {
+                let (differs, mut silences) = (self.digest(kind, now).differs_from(theirs), self.silences.all());
+                silences.retain(|silence| {
+                    silence.expires_at > now && differs(Digest::hash(silence.id.as_str().as_bytes()))
+                });
+                Box::new(silences.into_iter().map(|silence| Silences::encode(&silence).into()))
+            }
+            Kind::Log => {
+                let (differs, mut entries) = (self.digest(kind, now).differs_from(theirs), self.nflog.all());
+                entries.retain(|(key, entry)| entry.expires_at > now && differs(Digest::hash(&Nflog::record_key(key))));
+                Box::new(
+                    entries.into_iter().flat_map(|(key, entry)| Nflog::encode_in_parts(&key, &entry)).map(Bytes::from),
+                )
+            }
+            Kind::Alert => {
+                let held = self.keeper.outbox().held();
+                let lacking = held.map(|held| held.alerts_lacking(&self.alerts, now, theirs)).unwrap_or_default();
+                let entries = lacking.into_iter().filter_map(|key| self.alerts.get(Fingerprint(key)));
+                Box::new(entries.map(|entry| self.share(&entry).into()))
+            }
+        }
+    }
+}

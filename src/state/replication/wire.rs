@@ -1,0 +1,301 @@
+//! The protobuf record of an alert, on disk and between nodes.
+
+use std::cell::Cell;
+
+use prost::Message;
+use prost_types::Timestamp;
+
+use crate::{
+    alert::{Alert, Bounds, Entry, Labels, Zone, Zones},
+    base::storage::{
+        Record,
+        snapshot::SnapshotError,
+        timestamp::{from_time, to_time},
+    },
+};
+
+/// The buffers of a larger record are freed after use.
+const REUSED_BYTES_MAX: usize = 8 << 10;
+
+/// Names and values alternate in the two lists.
+#[derive(Clone, PartialEq, prost::Message)]
+struct AlertMessage {
+    #[prost(string, repeated, tag = "1")]
+    labels: Vec<String>,
+    #[prost(string, repeated, tag = "2")]
+    annotations: Vec<String>,
+    #[prost(string, tag = "3")]
+    generator_url: String,
+    #[prost(message, optional, tag = "4")]
+    starts_at: Option<Timestamp>,
+    #[prost(message, optional, tag = "5")]
+    ends_at: Option<Timestamp>,
+    #[prost(message, optional, tag = "6")]
+    updated_at: Option<Timestamp>,
+    #[prost(bool, tag = "7")]
+    timeout: bool,
+    #[prost(uint64, tag = "8")]
+    period: u64,
+    #[prost(message, optional, tag = "9")]
+    accepted_at: Option<Timestamp>,
+    #[prost(bool, tag = "10")]
+    explicit: bool,
+    // Unknown to the first releases, which merge without them.
+    #[prost(message, optional, tag = "11")]
+    newest_start: Option<Timestamp>,
+    #[prost(message, optional, tag = "12")]
+    ended_through: Option<Timestamp>,
+    #[prost(message, optional, tag = "13")]
+    fires_until: Option<Timestamp>,
+    /// Minutes east of UTC.
+    #[prost(sint32, tag = "14")]
+    start_zone: i32,
+    #[prost(sint32, tag = "15")]
+    end_zone: i32,
+    /// Only between nodes: the hash of the sending node's configuration.
+    #[prost(fixed64, tag = "16")]
+    config_hash: u64,
+}
+
+impl AlertMessage {
+    /// The message of `alert`, in the buffers of this one.
+    fn refilled(mut self, alert: &Alert) -> Self {
+        (*alert.generator_url).clone_into(&mut self.generator_url);
+        let bounds = alert.bounds.as_deref();
+        AlertMessage {
+            labels: refill(self.labels, &alert.labels),
+            annotations: refill(self.annotations, &alert.annotations),
+            generator_url: self.generator_url,
+            starts_at: Some(from_time(alert.starts_at)),
+            ends_at: alert.ends_at.map(from_time),
+            updated_at: Some(from_time(alert.updated_at)),
+            timeout: alert.timeout,
+            period: alert.period,
+            accepted_at: Some(from_time(alert.accepted_at)),
+            explicit: alert.explicit,
+            newest_start: bounds.and_then(|bounds| bounds.newest_start).map(from_time),
+            ended_through: bounds.and_then(|bounds| bounds.ended_through).map(from_time),
+            fires_until: bounds.and_then(|bounds| bounds.fires_until).map(from_time),
+            start_zone: alert.zones.start.0.into(),
+            end_zone: alert.zones.end.0.into(),
+            config_hash: 0,
+        }
+    }
+}
+
+fn refill(mut texts: Vec<String>, labels: &Labels) -> Vec<String> {
+    texts.resize(2 * labels.len(), String::new());
+    for ([name, value], label) in texts.as_chunks_mut().0.iter_mut().zip(labels.iter()) {
+        label.0.clone_into(name);
+        label.1.clone_into(value);
+    }
+    texts
+}
+
+fn append(alert: &Alert, config_hash: u64, out: &mut Vec<u8>) {
+    thread_local! {
+        /// Allocating a string for every name and value would double the cost of encoding.
+        static REUSED: Cell<AlertMessage> = Cell::default();
+    }
+    let (message, start) = (AlertMessage { config_hash, ..REUSED.take().refilled(alert) }, out.len());
+    message.encode_raw(out);
+    if out.len() - start <= REUSED_BYTES_MAX {
+        REUSED.set(message);
+    }
+}
+
+/// The record of an alert, as it is stored.
+#[must_use]
+pub fn encode_alert(alert: &Alert) -> Vec<u8> {
+    encode_shared(alert, 0)
+}
+
+/// The same for peers.
+pub(super) fn encode_shared(alert: &Alert, config_hash: u64) -> Vec<u8> {
+    let mut out = Vec::with_capacity(512);
+    append(alert, config_hash, &mut out);
+    out
+}
+
+/// Reads a record.
+///
+/// # Errors
+/// The bytes are not a valid record.
+pub fn decode_alert(bytes: &[u8]) -> Result<Alert, SnapshotError> {
+    decode_shared(bytes).map(|(alert, _)| alert)
+}
+
+/// The same, with the hash of the sending node's configuration.
+pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, u64), SnapshotError> {
+    let message = AlertMessage::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
+    let labels = pairs(&message.labels);
+    if labels.is_empty() {
+        return Err(SnapshotError::InvalidState);
+    }
+    let time = |at: Option<Timestamp>| at.map(|at| to_time(Some(&at)));
+    let bounds = Bounds {
+        newest_start: time(message.newest_start),
+        ended_through: time(message.ended_through),
+        fires_until: time(message.fires_until),
+    };
+    let mut alert = Alert {
+        labels,
+        annotations: pairs(&message.annotations),
+        generator_url: message.generator_url.into(),
+        starts_at: to_time(message.starts_at.as_ref()),
+        ends_at: message.ends_at.as_ref().map(|at| to_time(Some(at))),
+        updated_at: to_time(message.updated_at.as_ref()),
+        timeout: message.timeout,
+        period: message.period.max(1),
+        accepted_at: to_time(message.accepted_at.as_ref()),
+        explicit: message.explicit,
+        zones: Zones { start: zone(message.start_zone), end: zone(message.end_zone) },
+        bounds: Bounds::boxed(bounds),
+    };
+    alert.normalize_bounds();
+    Ok((alert, message.config_hash))
+}
+
+fn zone(minutes: i32) -> Zone {
+    let zone = i16::try_from(minutes).map(Zone).unwrap_or_default();
+    if zone == Zone::LOCAL || minutes.unsigned_abs() < 24 * 60 { zone } else { Zone::default() }
+}
+
+fn pairs(texts: &[String]) -> Labels {
+    let (pairs, _) = texts.as_chunks::<2>();
+    pairs.iter().map(|[name, value]| (name, value)).collect()
+}
+
+/// An entry is encoded in the state it has when the writer reaches it.
+impl Record for Entry {
+    fn encode(&self, out: &mut Vec<u8>) {
+        append(&self.lock(), 0, out);
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use chrono::TimeDelta;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::base::clock::Time;
+
+    pub(crate) fn at(seconds: i64) -> Time {
+        Time::UNIX_EPOCH + TimeDelta::seconds(seconds)
+    }
+
+    pub(crate) fn alert(name: &str, ends_at: i64) -> Alert {
+        Alert {
+            labels: [("alertname", name)].into_iter().collect(),
+            annotations: Labels::default(),
+            generator_url: "".into(),
+            starts_at: at(0),
+            ends_at: Some(at(ends_at)),
+            updated_at: at(0),
+            timeout: false,
+            period: 1,
+            accepted_at: at(0),
+            explicit: false,
+            zones: Default::default(),
+            bounds: None,
+        }
+    }
+
+    prop_compose! {
+        fn an_alert()(
+            labels in proptest::collection::btree_map("[a-c]{1,2}", "[x-zü]{1,3}", 1..4),
+            annotations in proptest::collection::btree_map("[a-c]{1,2}", ".{0,9}", 0..3),
+            url in "[a-z]{0,5}",
+            times in proptest::array::uniform4(-70_000_000_000i64..250_000_000_000i64),
+            open in any::<bool>(), timeout in any::<bool>(), explicit in any::<bool>(), period in 1..u64::MAX,
+            bounds in proptest::array::uniform3(proptest::option::of(-70_000_000_000i64..250_000_000_000i64)),
+        ) -> Alert {
+            let time = |seconds| Time::from_timestamp(seconds, 123_456_789).unwrap();
+            let bounds = Bounds::boxed(Bounds {
+                newest_start: bounds[0].map(time),
+                ended_through: bounds[1].map(time),
+                fires_until: bounds[2].map(time),
+            });
+            let mut alert = Alert {
+                labels: labels.into_iter().collect(),
+                annotations: annotations.into_iter().collect(),
+                generator_url: url.into(),
+                starts_at: time(times[0]),
+                ends_at: (!open).then(|| time(times[1])),
+                updated_at: time(times[2]),
+                timeout,
+                period,
+                accepted_at: time(times[3]),
+                explicit,
+                zones: Zones { start: Zone((times[0] % 1440) as i16), end: Zone::LOCAL },
+                bounds,
+            };
+            alert.normalize_bounds();
+            alert
+        }
+    }
+
+    /// The record of the first releases.
+    #[derive(Clone, PartialEq, prost::Message)]
+    struct FirstMessage {
+        #[prost(string, repeated, tag = "1")]
+        labels: Vec<String>,
+        #[prost(message, optional, tag = "4")]
+        starts_at: Option<Timestamp>,
+        #[prost(message, optional, tag = "5")]
+        ends_at: Option<Timestamp>,
+        #[prost(uint64, tag = "8")]
+        period: u64,
+        #[prost(bool, tag = "10")]
+        explicit: bool,
+    }
+
+    #[test]
+    fn the_first_releases_read_our_records_and_we_read_theirs() {
+        let bounds = Bounds { newest_start: Some(at(40)), ended_through: Some(at(45)), fires_until: Some(at(90)) };
+        let ours = Alert { explicit: true, bounds: Bounds::boxed(bounds), ..alert("a", 44) };
+        let first = FirstMessage::decode(&*encode_alert(&ours)).unwrap();
+        assert_eq!((to_time(first.ends_at.as_ref()), first.period, first.explicit), (at(44), 1, true));
+        let theirs = decode_alert(&first.encode_to_vec()).unwrap();
+        assert_eq!((theirs.bounds.as_deref(), theirs.newest_start(), theirs.explicit), (None, at(0), true));
+        // Without bounds, an explicit end wins over a firing copy.
+        assert!(crate::alert::merge(&theirs, &alert("a", 900)).explicit);
+    }
+
+    #[test]
+    fn a_record_of_the_first_release_is_read_and_written_unchanged() {
+        let recorded = concat!(
+            "0a09616c6572746e616d650a0161120773756d6d6172791202c3bc1a062f677261706822",
+            "002a02082c320408011005380140ac024a02080250015a0208286202082d6a02085a"
+        );
+        let bounds = Bounds { newest_start: Some(at(40)), ended_through: Some(at(45)), fires_until: Some(at(90)) };
+        let alert = Alert {
+            annotations: [("summary", "ü")].into_iter().collect(),
+            generator_url: "/graph".into(),
+            updated_at: at(1) + TimeDelta::nanoseconds(5),
+            accepted_at: at(2),
+            period: 300,
+            timeout: true,
+            explicit: true,
+            bounds: Bounds::boxed(bounds),
+            ..alert("a", 44)
+        };
+        assert_eq!(hex::encode(encode_alert(&alert)), recorded);
+        assert_eq!(decode_alert(&hex::decode(recorded).unwrap()).unwrap(), alert);
+    }
+
+    proptest! {
+        #[test]
+        fn an_alert_survives_a_round_trip(alert in an_alert()) {
+            let bytes = encode_alert(&alert);
+            prop_assert_eq!(decode_alert(&bytes).unwrap(), alert);
+            prop_assert_eq!(AlertMessage::decode(&*bytes).unwrap().encode_to_vec(), bytes);
+        }
+
+        #[test]
+        fn garbage_is_refused_without_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+            let _ = decode_alert(&bytes);
+        }
+    }
+}

@@ -1,0 +1,376 @@
+//! All silences of this node, their states, and which alerts they match. Pure: no lock, no clock.
+//!
+//! States change with time alone. Two sets ordered by start and by end yield the silences whose state has changed since
+//! the last call, so counting by state and removing ended silences from the index need no scan.
+//!
+//! For each alert, the matching active and pending silences are cached with the last slot that was tried, so only newer
+//! silences have to be matched. A silence gets a new slot if its matchers change or it becomes active again. Start and
+//! end are checked at each query.
+//!
+//! Silences that ended within the last hour have a separate index (`ended`).
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    hint::black_box,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+};
+
+use chrono::TimeDelta;
+
+use super::{
+    ended::Ended,
+    index::{Index, Places, Slot},
+    model::{MatcherSets, Silence, SilenceId, fits},
+};
+use crate::{
+    alert::{Fingerprint, FingerprintMap, Labels},
+    base::{clock::Time, shrink::shrink},
+};
+
+/// Up to that many newer silences are tried one by one, without the index.
+const SCAN_MAX: u64 = 8;
+
+#[derive(Default)]
+pub(super) struct Ledger {
+    records: BTreeMap<Slot, Entry>,
+    by_id: HashMap<SilenceId, Slot>,
+    last_slot: Slot,
+    index: Index,
+    /// By start: not yet begun at `seen`.
+    pending: BTreeSet<(Time, Slot)>,
+    /// By end: begun, and not ended before `seen`.
+    active: BTreeSet<(Time, Slot)>,
+    /// Ended before `seen`, by up to an hour.
+    ended: Ended,
+    /// See [`Ledger::none_ends_until`].
+    none_ends_until: Arc<AtomicI64>,
+    /// The time up to which states have been advanced.
+    seen: Option<Time>,
+    known: FingerprintMap<Known>,
+    /// Acknowledgements and recurring silences.
+    renewable: BTreeSet<SilenceId>,
+}
+
+struct Entry {
+    silence: Arc<Silence>,
+    /// Its index keys; `None` if it has ended or is unusable.
+    places: Option<Places>,
+}
+
+/// The cached matches of one alert.
+struct Known {
+    /// Everything up to this slot has been tried.
+    up_to: Slot,
+    slots: Box<[Slot]>,
+    /// Since the last garbage collection.
+    is_used: bool,
+}
+
+/// The cost of one query.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Work {
+    pub scanned: u64,
+    pub skipped: u64,
+}
+
+/// Silences by state.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    pub active: usize,
+    pub pending: usize,
+    pub expired: usize,
+}
+
+impl Ledger {
+    pub fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    /// Silences in the index.
+    pub fn indexed(&self) -> usize {
+        self.index.len()
+    }
+
+    pub fn get(&self, id: &str) -> Option<&Arc<Silence>> {
+        let slot = self.by_id.get(id)?;
+        self.records.get(slot).map(|entry| &entry.silence)
+    }
+
+    /// The time up to which states have been advanced. Going back costs as much as loading all silences.
+    pub fn seen(&self) -> Option<Time> {
+        self.seen
+    }
+
+    /// Every silence, also those that cannot be used.
+    pub fn all(&self) -> impl ExactSizeIterator<Item = &Arc<Silence>> {
+        self.records.values().map(|entry| &entry.silence)
+    }
+
+    /// Acknowledgements and recurring silences in any state, by id.
+    pub fn renewable(&self) -> Vec<Arc<Silence>> {
+        self.renewable.iter().filter_map(|id| self.get(id.as_str())).cloned().collect()
+    }
+
+    pub fn counts(&mut self, now: Time) -> Counts {
+        self.advance(now);
+        // Those that end at this very moment silence still, but are shown as expired.
+        let ending = self.active.iter().take_while(|(end, _)| *end <= now).count();
+        let active = self.active.len() - ending;
+        Counts { active, pending: self.pending.len(), expired: self.records.len() - active - self.pending.len() }
+    }
+
+    /// Adds a silence, or replaces the one of the same id.
+    pub fn put(&mut self, silence: Arc<Silence>, now: Time) {
+        self.advance(now);
+        let slot = match self.by_id.get(&silence.id).copied() {
+            Some(slot) => self.slot_for_edit(slot, &silence, now),
+            None => self.next_slot(),
+        };
+        self.none_ends_until.store(0, Ordering::Relaxed);
+        self.by_id.insert(silence.id.clone(), slot);
+        if silence.is_renewable() {
+            self.renewable.insert(silence.id.clone());
+        } else {
+            self.renewable.remove(&silence.id);
+        }
+        let places = self.records.remove(&slot).and_then(|entry| entry.places);
+        self.records.insert(slot, Entry { silence, places });
+        self.enter_life(slot, now);
+    }
+
+    fn next_slot(&mut self) -> Slot {
+        self.last_slot += 1;
+        self.last_slot
+    }
+
+    /// The old slot, if the cached matches stay valid.
+    fn slot_for_edit(&mut self, slot: Slot, edited: &Silence, now: Time) -> Slot {
+        self.leave_life(slot);
+        let Some(entry) = self.records.get(&slot) else { return self.next_slot() };
+        let returns = entry.places.is_none() && edited.ends_at >= now;
+        if entry.silence.matcher_sets == edited.matcher_sets && !returns {
+            return slot;
+        }
+        self.unindex(slot);
+        self.records.remove(&slot);
+        self.next_slot()
+    }
+
+    /// Puts a silence into the set of its state, and into the index if it can still silence anything.
+    fn enter_life(&mut self, slot: Slot, now: Time) {
+        let Some(entry) = self.records.get_mut(&slot) else { return };
+        let silence = &entry.silence;
+        if !silence.has_begun(now) {
+            self.pending.insert((silence.starts_at, slot));
+        } else if now <= silence.ends_at {
+            self.active.insert((silence.ends_at, slot));
+        } else {
+            return self.retire(slot, now);
+        }
+        if entry.places.is_none() && silence.is_usable() {
+            entry.places = Some(self.index.insert(slot, silence));
+        }
+    }
+
+    fn leave_life(&mut self, slot: Slot) {
+        if let Some(entry) = self.records.get(&slot) {
+            self.pending.remove(&(entry.silence.starts_at, slot));
+            self.active.remove(&(entry.silence.ends_at, slot));
+            self.ended.remove(slot, &entry.silence);
+        }
+    }
+
+    /// Moves a silence that has ended out of the index.
+    fn retire(&mut self, slot: Slot, now: Time) {
+        self.unindex(slot);
+        if let Some(entry) = self.records.get(&slot) {
+            self.ended.insert(slot, &entry.silence, now);
+        }
+    }
+
+    fn unindex(&mut self, slot: Slot) {
+        if let Some(places) = self.records.get_mut(&slot).and_then(|entry| entry.places.take()) {
+            self.index.remove(slot, &places);
+        }
+    }
+
+    /// Applies the starts and ends up to `now`.
+    fn advance(&mut self, now: Time) {
+        match self.seen {
+            Some(seen) if now < seen => return self.live_again(now),
+            Some(seen) if now == seen => return,
+            _ => self.seen = Some(now),
+        }
+        while let Some(&(start, slot)) = self.pending.first()
+            && start <= now
+        {
+            self.pending.pop_first();
+            if let Some(entry) = self.records.get(&slot) {
+                self.active.insert((entry.silence.ends_at, slot));
+            }
+        }
+        while let Some(&(end, slot)) = self.active.first()
+            && end < now
+        {
+            self.active.pop_first();
+            self.retire(slot, now);
+        }
+        self.ended.drop_old(now);
+    }
+
+    /// Recomputes states after the clock was set back, since ended silences may be active again.
+    fn live_again(&mut self, now: Time) {
+        self.seen = Some(now);
+        self.pending.clear();
+        self.active.clear();
+        let silences: Vec<Arc<Silence>> = self.all().cloned().collect();
+        silences.into_iter().for_each(|silence| self.put(silence, now));
+    }
+
+    /// The active silences that match an alert.
+    pub fn silenced_by(
+        &mut self,
+        alert: Fingerprint,
+        labels: &Labels,
+        now: Time,
+        work: &mut Work,
+    ) -> Vec<Arc<Silence>> {
+        self.advance(now);
+        let up_to = self.known.get(&alert).map_or(0, |known| known.up_to);
+        if up_to < self.last_slot {
+            self.learn(alert, labels, up_to, work);
+        }
+        let Some(known) = self.known.get_mut(&alert) else { return Vec::new() };
+        known.is_used = true;
+        let fitting = known.slots.iter().filter_map(|slot| self.records.get(slot));
+        fitting.filter(|entry| entry.silence.silences_at(now)).map(|entry| Arc::clone(&entry.silence)).collect()
+    }
+
+    /// See [`super::Silences::matching`].
+    pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        let mut slots = BTreeSet::new();
+        self.index.candidates(labels, 0, |slot, sets| slots.extend(fits(sets, labels).then_some(slot)));
+        self.ended.candidates(labels, |slot| slots.extend([slot]));
+        let silences = slots.iter().filter_map(|slot| self.records.get(slot)).map(|entry| &entry.silence);
+        silences.filter(|silence| silence.matches(labels)).cloned().collect()
+    }
+
+    fn learn(&mut self, alert: Fingerprint, labels: &Labels, up_to: Slot, work: &mut Work) {
+        let mut fitting: Vec<Slot> = match self.known.get(&alert) {
+            Some(known) => known.slots.iter().copied().filter(|slot| self.is_indexed(*slot)).collect(),
+            None => Vec::new(),
+        };
+        let before = work.scanned;
+        let mut attempt = |slot: Slot, sets: &MatcherSets| {
+            work.scanned += 1;
+            if fits(sets, labels) && !fitting.contains(&slot) {
+                fitting.push(slot);
+            }
+        };
+        if self.last_slot - up_to <= SCAN_MAX {
+            let newer = self.records.range(up_to + 1..).filter(|(_, entry)| entry.places.is_some());
+            newer.for_each(|(slot, entry)| attempt(*slot, &entry.silence.matcher_sets));
+        } else {
+            self.index.candidates(labels, up_to, attempt);
+        }
+        work.skipped += (self.index.len() as u64).saturating_sub(work.scanned - before);
+        self.known.insert(alert, Known { up_to: self.last_slot, slots: fitting.into(), is_used: true });
+    }
+
+    /// Up to this moment [`Ledger::lifted`] finds nothing, for any alert: Unix time in milliseconds, 0 if that is not
+    /// known. To be read without the ledger's lock.
+    pub fn none_ends_until(&self) -> Arc<AtomicI64> {
+        Arc::clone(&self.none_ends_until)
+    }
+
+    /// See [`super::Silences::lifted`].
+    pub fn lifted(&mut self, labels: &Labels, notified: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
+        self.advance(now);
+        // Those that end at this very moment are still among the active.
+        let mut ending = self.active.iter().take_while(|(end, _)| *end <= now).peekable();
+        if self.ended.latest().is_none_or(|end| end <= notified) && ending.peek().is_none() {
+            self.note_next_end();
+            return None;
+        }
+        let mut last: Option<&Arc<Silence>> = None;
+        let mut attempt = |slot: Slot| {
+            let Some(Entry { silence, .. }) = self.records.get(&slot) else { return };
+            let is_later = last.is_none_or(|last| (last.ends_at, &last.id) < (silence.ends_at, &silence.id));
+            if is_later && silence.kept_quiet(notified, least) && silence.matches(labels) {
+                last = Some(silence);
+            }
+        };
+        ending.for_each(|(_, slot)| attempt(*slot));
+        self.ended.candidates(labels, attempt);
+        last
+    }
+
+    fn note_next_end(&self) {
+        if self.ended.is_empty() {
+            // A pending silence cannot end before its start.
+            let next =
+                [&self.active, &self.pending].into_iter().filter_map(|set| set.first()).map(|(time, _)| *time).min();
+            let next = next.map_or(i64::MAX, |time| time.timestamp_millis());
+            self.none_ends_until.store(next, Ordering::Relaxed);
+        }
+    }
+
+    fn is_indexed(&self, slot: Slot) -> bool {
+        self.records.get(&slot).is_some_and(|entry| entry.places.is_some())
+    }
+
+    /// See [`super::Silences::prefetch`].
+    pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
+        black_box(alerts.filter_map(|alert| self.known.get(&alert)).fold(0, |sum, known| sum ^ known.up_to));
+    }
+
+    /// Drops an alert's cached matches.
+    pub fn forget(&mut self, alert: Fingerprint) {
+        self.known.remove(&alert);
+        shrink!(self.known);
+    }
+
+    /// Removes what is past its `expires_at`, and the cached matches that were not used since the last call.
+    pub fn collect_garbage(&mut self, now: Time) -> Vec<SilenceId> {
+        self.advance(now);
+        // A group or a page may still ask about an alert after it was forgotten.
+        self.known.retain(|_, known| std::mem::take(&mut known.is_used));
+        shrink!(self.known);
+        shrink!(self.by_id);
+        let garbage: Vec<Slot> =
+            self.records.iter().filter(|(_, entry)| entry.silence.expires_at <= now).map(|(slot, _)| *slot).collect();
+        garbage.into_iter().filter_map(|slot| self.remove(slot)).collect()
+    }
+
+    fn remove(&mut self, slot: Slot) -> Option<SilenceId> {
+        self.leave_life(slot);
+        self.unindex(slot);
+        let entry = self.records.remove(&slot)?;
+        self.by_id.remove(&entry.silence.id);
+        self.renewable.remove(&entry.silence.id);
+        Some(entry.silence.id.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_matches_of_an_alert_that_nobody_asks_about_are_dropped() {
+        let (mut ledger, now) = (Ledger { last_slot: 1, ..Ledger::default() }, Time::default());
+        let labels = Labels::from_pairs([("a", "b")]);
+        let ask =
+            |ledger: &mut Ledger, alert| ledger.silenced_by(Fingerprint(alert), &labels, now, &mut Work::default());
+        ask(&mut ledger, 1);
+        ask(&mut ledger, 2);
+        ledger.collect_garbage(now);
+        assert_eq!(ledger.known.len(), 2);
+        ask(&mut ledger, 2);
+        ledger.collect_garbage(now);
+        assert!(ledger.known.keys().eq([&Fingerprint(2)]));
+    }
+}

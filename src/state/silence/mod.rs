@@ -1,0 +1,689 @@
+//! Silences: creating, editing, expiring and listing them, and matching them with alerts.
+//!
+//! `model` has the rules for one silence, `ledger` the collection (with `index` and `ended`), and `wire` the protobuf
+//! form. This file is the shared handle: it reads the clock, stores each change before acknowledging it, sends it to
+//! the peers, updates metrics and collects garbage. It depends on labels and matchers, not on groups or HTTP.
+//!
+//! `renewal` and `schedule` have the rules for acknowledgements and recurring silences.
+
+mod ended;
+mod index;
+mod label_names;
+mod ledger;
+mod model;
+mod renewal;
+mod schedule;
+mod wire;
+
+use std::{
+    io,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
+
+use chrono::TimeDelta;
+pub use ended::END_KEPT_FOR;
+pub use label_names::{LABEL_NAMES, limits_label_names, matches};
+pub use ledger::Counts;
+use ledger::{Ledger, Work};
+use model::{Checked, Refusal};
+pub use model::{Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State};
+use parking_lot::{Mutex, MutexGuard};
+use renewal::Recurrence;
+pub use renewal::{ACK_MAX, ACK_PREFIX};
+pub use schedule::{Days, Schedule, ScheduleError, Window};
+use wire::MeshSilence;
+
+use crate::{
+    alert::{
+        Fingerprint, Labels,
+        matcher::{Matcher, ParseMode},
+    },
+    base::{
+        clock::{Clock, Time, delta},
+        metrics::Metrics,
+        random::Random,
+        storage::{
+            Changes, Durable, OpenError, Store, Table, Value, WriteError,
+            snapshot::{self, SnapshotError, Stored},
+        },
+    },
+    state::outbox::{Kind, Outbox},
+};
+
+/// The snapshot file that Alertmanager reads and writes.
+const SNAPSHOT: &str = "silences";
+
+/// How long a request waits for the disk. After a timeout the change stays in effect and is written later.
+const DISK_MAX: Duration = Duration::from_secs(5);
+
+/// Settings of the silences.
+#[derive(Clone, Copy, Debug)]
+pub struct SilencesConfig {
+    /// `--data.retention`: how long an ended silence stays visible.
+    pub retention: Duration,
+    /// `--silences.max-silences`, expired ones included; 0: no limit.
+    pub count_max: usize,
+    /// `--silences.max-silence-size-bytes`, as stored; 0: no limit.
+    pub size_bytes_max: usize,
+    /// `--log.silences`: an INFO line for each change.
+    pub log_changes: bool,
+    /// Which label names are valid.
+    pub mode: ParseMode,
+}
+
+/// Why the silences cannot be loaded. Fatal, as in Alertmanager: starting without them would notify silenced alerts.
+#[derive(Debug, thiserror::Error)]
+pub enum LoadError {
+    #[error(transparent)]
+    Store(#[from] OpenError),
+    #[error("cannot read {path}: {source}")]
+    Read { path: String, source: io::Error },
+    #[error("{path} is damaged: {source}; move it away to start without it")]
+    Snapshot { path: String, source: SnapshotError },
+}
+
+/// Why a silence was not created or edited. The API returns these messages (docs/alertmanager/api.md).
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum SetError {
+    #[error("Failed to create silence: start time must be before end time")]
+    StartNotBeforeEnd,
+    #[error("Failed to create silence: end time can't be in the past")]
+    EndInPast,
+    #[error("invalid silence: {0}")]
+    Invalid(InvalidSilence),
+    /// Status 404; all others but the last are 400.
+    #[error("silence not found")]
+    NotFound,
+    #[error("exceeded maximum number of silences: {count} (limit: {limit})")]
+    TooMany { count: usize, limit: usize },
+    #[error("silence exceeded maximum size: {size} bytes (limit: {limit} bytes)")]
+    TooLarge { size: usize, limit: usize },
+    /// Status 500.
+    #[error(transparent)]
+    NotDurable(#[from] NotDurable),
+}
+
+/// The change is in effect on this node, and will be written when the disk takes it; a crash before that
+/// undoes it.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("silence {id} is in effect, but could not be written to disk yet: {source}")]
+pub struct NotDurable {
+    pub id: SilenceId,
+    pub source: WriteError,
+}
+
+/// Why a silence was not expired.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ExpireError {
+    #[error("silence not found")]
+    NotFound,
+    #[error(transparent)]
+    NotDurable(#[from] NotDurable),
+}
+
+/// What to list. The default is everything.
+#[derive(Clone, Debug)]
+pub struct Query {
+    /// Each must literally be a matcher of the silence.
+    pub filters: Vec<Matcher>,
+    pub active: bool,
+    pub pending: bool,
+    pub expired: bool,
+}
+
+impl Default for Query {
+    fn default() -> Self {
+        Query { filters: Vec::new(), active: true, pending: true, expired: true }
+    }
+}
+
+/// A query that is older than the previous one by less than this is taken to be reordered, without checking whether the
+/// clock was set back. That saves a clock read for each alert of each flush.
+const OVERTAKEN: TimeDelta = TimeDelta::seconds(1);
+
+/// The kind of a change to a silence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SilenceChange {
+    Created,
+    Updated,
+}
+
+/// Called for each local change.
+pub type Watcher = Box<dyn Fn(SilenceChange, &Silence) + Send + Sync>;
+
+/// All silences. Shared by reference; only [`Silences::set`] and [`Silences::expire`] wait, for the disk.
+pub struct Silences {
+    ledger: Mutex<Ledger>,
+    /// See [`Ledger::none_ends_until`].
+    none_ends_until: Arc<AtomicI64>,
+    watcher: OnceLock<Watcher>,
+    config: SilencesConfig,
+    store: Store,
+    outbox: Outbox,
+    clock: Clock,
+    random: Random,
+    metrics: Arc<Metrics>,
+}
+
+/// The services that [`Silences`] uses.
+pub struct Dependencies {
+    pub store: Store,
+    pub outbox: Outbox,
+    pub clock: Clock,
+    pub random: Random,
+    pub metrics: Arc<Metrics>,
+}
+
+impl Silences {
+    /// Loads the store, and merges the snapshot file into it: Alertmanager may have run since.
+    ///
+    /// # Errors
+    /// When either is damaged.
+    pub fn open(config: SilencesConfig, around: Dependencies) -> Result<Arc<Self>, LoadError> {
+        let Dependencies { store, outbox, clock, random, metrics } = around;
+        let ledger = Ledger::default();
+        let silences = Arc::new(Silences {
+            none_ends_until: ledger.none_ends_until(),
+            ledger: Mutex::new(ledger),
+            watcher: OnceLock::new(),
+            config,
+            store,
+            outbox,
+            clock,
+            random,
+            metrics,
+        });
+        silences.load_snapshot(&silences.load_store()?)?;
+        silences.note_sizes(&silences.ledger());
+        let source = Arc::downgrade(&silences);
+        silences.store.set_source(
+            Table::Silences,
+            Box::new(move || source.upgrade().map_or_else(Vec::new, |silences| silences.all_changes())),
+        );
+        Ok(silences)
+    }
+
+    fn load_store(&self) -> Result<Stored, LoadError> {
+        let mut stored = Stored::default();
+        let (mut ledger, now) = self.ledger_at(self.clock.now());
+        for (_, bytes) in self.store.load(Table::Silences)? {
+            let silence = wire::decode(&bytes).map_err(|error| self.store.damaged(&error))?;
+            self.note_broken(&silence, "load_snapshot");
+            self.hold(&silence);
+            ledger.put(Arc::new(silence), now);
+            stored.add(&bytes);
+        }
+        Ok(stored)
+    }
+
+    fn load_snapshot(&self, stored: &Stored) -> Result<(), LoadError> {
+        let path = self.store.disk().path_of(SNAPSHOT);
+        let file = self.store.disk().read(SNAPSHOT);
+        let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
+        let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
+        let mut changes = Vec::new();
+        let (mut ledger, now) = self.ledger_at(self.clock.now());
+        for message in snapshot::decode_new::<MeshSilence>(&bytes, stored).map_err(damaged)? {
+            let silence = wire::read(message).map_err(damaged)?;
+            if ledger.get(silence.id.as_str()).is_none_or(|mine| is_newer(&silence, mine)) {
+                self.note_broken(&silence, "load_snapshot");
+                changes.push(change(&silence));
+                self.hold(&silence);
+                ledger.put(Arc::new(silence), now);
+            }
+        }
+        drop(ledger);
+        if !changes.is_empty() {
+            self.store.write_unwatched(Table::Silences, changes);
+        }
+        Ok(())
+    }
+
+    fn note_broken(&self, silence: &Silence, stage: &str) {
+        if !silence.is_usable() {
+            self.metrics.silences_matcher_compile_errors_total.with_label_values(&[stage]).inc();
+            tracing::error!(id = %silence.id, "a silence has matchers that cannot be used; it is kept, but silences nothing");
+        }
+    }
+
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        // Held while silences are matched.
+        crate::base::blocking::lock(&self.ledger)
+    }
+
+    /// Locks the ledger and returns the time to query it at: `now`, or the later time that it has advanced to. Requests
+    /// can be reordered, so an older `now` is used only if the clock confirms that it was set back.
+    fn ledger_at(&self, now: Time) -> (MutexGuard<'_, Ledger>, Time) {
+        let ledger = self.ledger();
+        let now = match ledger.seen().filter(|seen| now < *seen) {
+            None => now,
+            Some(seen) if seen - now < OVERTAKEN => seen,
+            Some(_) => self.clock.now(),
+        };
+        (ledger, now)
+    }
+
+    fn note_sizes(&self, ledger: &Ledger) {
+        let size = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
+        self.metrics.silences_state_size.set(size(ledger.len()));
+        self.metrics.silences_matcher_index_size.set(size(ledger.indexed()));
+        self.metrics.silences_version_index_size.set(size(ledger.len()));
+    }
+
+    /// Makes a silence, or changes one, by the rules of docs/alertmanager/api.md. Returns when it is on disk.
+    /// A schedule that is new to the silence replaces the draft's times.
+    ///
+    /// # Errors
+    /// When the draft is refused (nothing has changed then), or when the write fails (see [`NotDurable`]).
+    pub async fn set(&self, mut draft: Draft) -> Result<SilenceId, SetError> {
+        let now = self.clock.now();
+        let old = draft.id.as_deref().and_then(|id| self.find(id));
+        let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
+            .map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
+        let checked = model::check(draft, self.config.mode, now).map_err(|refusal| match refusal {
+            Refusal::StartNotBeforeEnd => SetError::StartNotBeforeEnd,
+            Refusal::EndInPast => SetError::EndInPast,
+            Refusal::Invalid(problem) => SetError::Invalid(problem),
+        })?;
+        let (id, durable) = self.apply(checked, is_scheduled, now)?;
+        match durable.within(DISK_MAX).await {
+            Ok(()) => Ok(id),
+            Err(source) => Err(NotDurable { id, source }.into()),
+        }
+    }
+
+    fn apply(&self, mut checked: Checked, is_scheduled: bool, now: Time) -> Result<(SilenceId, Durable), SetError> {
+        let (mut ledger, now) = self.ledger_at(now);
+        if is_scheduled {
+            // Only the rest of a window that has begun.
+            checked.starts_at = checked.starts_at.max(now);
+        }
+        let old = match checked.id.as_deref() {
+            Some(id) => Some(Arc::clone(ledger.get(id).ok_or(SetError::NotFound)?)),
+            None => None,
+        };
+        let mut changed = Vec::with_capacity(2);
+        match old {
+            Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, now)?),
+            old => {
+                let made = self.made(checked, &ledger, now)?;
+                if let Some(old) = old.filter(|old| old.state(now) != State::Expired) {
+                    changed.push(old.expired(now, self.config.retention));
+                }
+                changed.push(made);
+            }
+        }
+        let Some(posted) = changed.pop() else { return Err(SetError::NotFound) };
+        let id = posted.id.clone();
+        match self.recur(&posted, &ledger, now) {
+            Some(records) => changed.extend(records),
+            None => changed.push(posted),
+        }
+        self.pass_on(&changed);
+        let durable = self.commit(&mut ledger, changed, now);
+        Ok((id, durable))
+    }
+
+    fn edited(&self, old: &Silence, edit: Checked, now: Time) -> Result<Silence, SetError> {
+        let edited = old.touched(now, self.config.retention, |silence| {
+            silence.starts_at = edit.starts_at;
+            silence.ends_at = edit.ends_at;
+            silence.created_by = edit.created_by;
+            silence.comment = edit.comment;
+            silence.annotations = edit.annotations;
+        });
+        self.check_size(&edited)?;
+        self.log(&edited, "updated");
+        self.notify(SilenceChange::Updated, &edited);
+        Ok(edited)
+    }
+
+    fn made(&self, checked: Checked, ledger: &Ledger, now: Time) -> Result<Silence, SetError> {
+        let (count, limit) = (ledger.len(), self.config.count_max);
+        if limit > 0 && count >= limit {
+            return Err(SetError::TooMany { count, limit });
+        }
+        let made = Silence {
+            id: SilenceId::from(self.random.uuid_v4()),
+            matcher_sets: Arc::from([checked.matchers]),
+            starts_at: checked.starts_at.max(now),
+            ends_at: checked.ends_at,
+            updated_at: now,
+            expires_at: model::end_of_life(checked.ends_at, self.config.retention),
+            created_by: checked.created_by,
+            comment: checked.comment,
+            annotations: checked.annotations,
+            foreign: None,
+        };
+        self.check_size(&made)?;
+        self.log(&made, "created");
+        self.notify(SilenceChange::Created, &made);
+        Ok(made)
+    }
+
+    fn check_size(&self, silence: &Silence) -> Result<(), SetError> {
+        let limit = self.config.size_bytes_max;
+        if limit == 0 {
+            return Ok(());
+        }
+        let size = prost::Message::encoded_len(&wire::message(silence));
+        if size > limit { Err(SetError::TooLarge { size, limit }) } else { Ok(()) }
+    }
+
+    fn notify(&self, act: SilenceChange, silence: &Silence) {
+        if let Some(watcher) = self.watcher.get() {
+            watcher(act, silence);
+        }
+    }
+
+    fn log(&self, silence: &Silence, what: &str) {
+        if self.config.log_changes {
+            tracing::info!(
+                id = %silence.id,
+                matchers = ?silence.matcher_sets,
+                starts_at = %silence.starts_at,
+                ends_at = %silence.ends_at,
+                created_by = %silence.created_by,
+                comment = %silence.comment,
+                "silence {what}"
+            );
+        }
+    }
+
+    /// Sends local changes to the peers. Called under the lock, to keep their order.
+    fn pass_on(&self, changed: &[Silence]) {
+        for silence in changed {
+            self.outbox.push(Kind::Silence, silence.id.as_str().as_bytes(), || wire::encode(silence));
+        }
+    }
+
+    /// Updates the digest that is compared with peers. Called under the lock, so that the latest version wins.
+    fn hold(&self, silence: &Silence) {
+        let updated = silence.updated_at.timestamp_nanos_opt().unwrap_or_default();
+        self.outbox.hold(Kind::Silence, || (silence.id.as_str(), updated.cast_unsigned()), silence.expires_at);
+    }
+
+    /// Applies changes and queues them for the disk. Called under the lock, to keep their order.
+    fn commit(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) -> Durable {
+        let mut changes = Changes::with_capacity(changed.len());
+        for silence in changed {
+            changes.push(change(&silence));
+            self.hold(&silence);
+            ledger.put(Arc::new(silence), now);
+        }
+        self.note_sizes(ledger);
+        self.store.write(Table::Silences, changes)
+    }
+
+    /// Ends a silence now; one that is over already stays as it is. Returns when that is on disk.
+    ///
+    /// # Errors
+    /// When there is no such silence, or the write fails.
+    pub async fn expire(&self, id: &str) -> Result<(), ExpireError> {
+        let (id, durable) = {
+            let (mut ledger, now) = self.ledger_at(self.clock.now());
+            let old = Arc::clone(ledger.get(id).ok_or(ExpireError::NotFound)?);
+            if old.state(now) == State::Expired {
+                return Ok(());
+            }
+            let ended = old.expired(now, self.config.retention);
+            self.log(&ended, "expired");
+            let (id, changed) = (ended.id.clone(), vec![ended]);
+            self.pass_on(&changed);
+            (id, self.commit(&mut ledger, changed, now))
+        };
+        durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
+    }
+
+    /// Extends the acknowledgements that match a firing alert, and continues the recurring silences that have begun.
+    /// `firing` is called without a lock, and only if needed.
+    ///
+    /// Every node does this, so the results are treated like records of peers: no limit applies, the watcher is not
+    /// called, and a newer change wins.
+    pub fn renew(&self, now: Time, firing: impl FnOnce() -> Vec<Labels>) {
+        let renewable = self.ledger().renewable();
+        if renewable.is_empty() {
+            return;
+        }
+        let mut changed = renewal::extensions(&renewable, firing, self.config.retention, now);
+        let (mut ledger, now) = self.ledger_at(now);
+        changed.retain(|extended| is_news(extended, &ledger, now));
+        self.commit_renewed(&mut ledger, changed, now);
+        for silence in ledger.renewable() {
+            let records = self.recur(&silence, &ledger, now).unwrap_or_default();
+            self.commit_renewed(&mut ledger, records, now);
+        }
+    }
+
+    fn commit_renewed(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) {
+        if !changed.is_empty() {
+            self.pass_on(&changed);
+            drop(self.commit(ledger, changed, now));
+        }
+    }
+
+    /// The records that replace a recurring silence, if it has begun. The next silence comes first: a peer that had
+    /// only the other record could not continue the series.
+    fn recur(&self, silence: &Silence, ledger: &Ledger, now: Time) -> Option<Vec<Silence>> {
+        let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
+        if next.is_none() {
+            tracing::warn!(
+                id = %silence.id,
+                comment = %silence.comment,
+                "a recurring silence is not continued, because its last window ended more than --data.retention ago"
+            );
+        }
+        let next = next.filter(|next| is_news(next, ledger, now)).inspect(|next| self.log(next, "created"));
+        Some(next.into_iter().chain([current]).collect())
+    }
+
+    /// Registers the callback for silences that are created or edited on this node.
+    pub fn set_watcher(&self, watcher: Watcher) {
+        // Only the first watcher is kept.
+        let _ = self.watcher.set(watcher);
+    }
+
+    /// One silence, whatever its state.
+    #[must_use]
+    pub fn find(&self, id: &str) -> Option<Arc<Silence>> {
+        self.ledger().get(id).cloned()
+    }
+
+    /// One silence with its state.
+    #[must_use]
+    pub fn get(&self, id: &str) -> Option<(Arc<Silence>, State)> {
+        self.metrics.silences_queries_total.inc();
+        let now = self.clock.now();
+        let ledger = self.ledger();
+        let silence = ledger
+            .get(id)
+            .filter(|silence| silence.is_usable() && !silence.is_tombstone(self.config.retention, now))?;
+        Some((Arc::clone(silence), silence.state(now)))
+    }
+
+    /// The silences that a query asks for, in the order of lists.
+    #[must_use]
+    pub fn query(&self, query: &Query) -> Vec<(Arc<Silence>, State)> {
+        let (began, now) = (self.clock.monotonic(), self.clock.now());
+        let list = model::list(self.all(), now, |silence, state| {
+            let wanted = match state {
+                State::Active => query.active,
+                State::Pending => query.pending,
+                State::Expired => query.expired && !silence.is_tombstone(self.config.retention, now),
+            };
+            wanted && silence.has_all(&query.filters)
+        });
+        self.metrics.silences_queries_total.inc();
+        self.metrics
+            .silences_query_duration_seconds
+            .observe(self.clock.monotonic().duration_since(began).as_secs_f64());
+        list
+    }
+
+    /// The ids of the active silences that match an alert. Matches are cached while used, until [`Silences::forget`].
+    #[must_use]
+    pub fn silenced_by(&self, alert: Fingerprint, labels: &Labels, now: Time) -> Vec<SilenceId> {
+        let mut work = Work::default();
+        let (mut ledger, now) = self.ledger_at(now);
+        let found = ledger.silenced_by(alert, labels, now, &mut work);
+        drop(ledger);
+        if work != Work::default() {
+            self.metrics.silences_query_silences_scanned_total.inc_by(work.scanned);
+            self.metrics.silences_query_silences_skipped_total.inc_by(work.skipped);
+        }
+        let mut ids: Vec<SilenceId> = found.iter().map(|silence| silence.id.clone()).collect();
+        ids.sort_unstable();
+        ids
+    }
+
+    /// The silences that match these labels and are pending, active, or ended within [`END_KEPT_FOR`].
+    #[must_use]
+    pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        self.ledger().matching(labels)
+    }
+
+    /// Whether [`Silences::lifted`] can return a silence for any alert. Takes no lock.
+    #[must_use]
+    pub fn may_be_lifted(&self, now: Time) -> bool {
+        now.timestamp_millis() >= self.none_ends_until.load(Ordering::Relaxed)
+    }
+
+    /// The silence whose end makes an alert due again: it matches these labels, ended after `notified` (the last
+    /// notification that the alert fires), and was active for at least `least` since then. Of several, the one that
+    /// ended last. Ends are kept for an hour, or until the silence is removed.
+    ///
+    /// Another silence may still be active: see [`Silences::silenced_by`].
+    #[must_use]
+    pub fn lifted(&self, labels: &Labels, notified: Time, least: Duration, now: Time) -> Option<SilenceId> {
+        if !self.may_be_lifted(now) {
+            return None;
+        }
+        let (mut ledger, now) = self.ledger_at(now);
+        ledger.lifted(labels, notified, delta(least), now).map(|silence| silence.id.clone())
+    }
+
+    /// Loads the cached matches of these alerts into the CPU cache, ahead of queries.
+    pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
+        self.ledger().prefetch(alerts);
+    }
+
+    /// Drops the cached matches of an alert that has left the alert store.
+    pub fn forget(&self, alert: Fingerprint) {
+        self.ledger().forget(alert);
+    }
+
+    /// Silences by state. Costs nothing per silence.
+    #[must_use]
+    pub fn counts(&self, now: Time) -> Counts {
+        let (mut ledger, now) = self.ledger_at(now);
+        ledger.counts(now)
+    }
+
+    /// Merges a peer's record; the newer one wins. Returns whether anything changed.
+    ///
+    /// # Errors
+    /// When the bytes are not a valid silence.
+    pub fn merge(&self, bytes: &[u8]) -> Result<bool, SnapshotError> {
+        let silence = wire::decode(bytes)?;
+        let (mut ledger, now) = self.ledger_at(self.clock.now());
+        if !is_news(&silence, &ledger, now) {
+            return Ok(false);
+        }
+        self.note_broken(&silence, "index");
+        self.metrics.silences_gossip_messages_propagated_total.inc();
+        let old = ledger.get(silence.id.as_str());
+        let void = old.map(|old| renewal::void_successors(old, &silence, ledger.all(), self.config.retention, now));
+        drop(self.commit(&mut ledger, vec![silence], now));
+        self.commit_renewed(&mut ledger, void.unwrap_or_default(), now);
+        Ok(true)
+    }
+
+    /// The record of a silence, for peers.
+    #[must_use]
+    pub fn encode(silence: &Silence) -> Vec<u8> {
+        wire::encode(silence)
+    }
+
+    /// Every silence, in no particular order.
+    #[must_use]
+    pub fn all(&self) -> Vec<Arc<Silence>> {
+        self.ledger().all().cloned().collect()
+    }
+
+    fn all_changes(&self) -> Changes {
+        self.all().iter().map(|silence| change(silence)).collect()
+    }
+
+    /// Removes silences past their retention and writes the snapshot file. Blocks on the disk.
+    ///
+    /// # Errors
+    /// When the snapshot cannot be written; the old one stays.
+    pub fn maintain(&self, now: Time) -> io::Result<()> {
+        self.metrics.silences_maintenance_total.inc();
+        let began = self.clock.monotonic();
+        self.collect_garbage(now);
+        self.metrics.silences_gc_duration_seconds.observe(self.clock.monotonic().duration_since(began));
+        let written = self.write_snapshot();
+        if written.is_err() {
+            self.metrics.silences_maintenance_errors_total.inc();
+        }
+        written
+    }
+
+    fn collect_garbage(&self, now: Time) {
+        let (mut ledger, now) = self.ledger_at(now);
+        let gone = ledger.collect_garbage(now);
+        self.note_sizes(&ledger);
+        if !gone.is_empty() {
+            let changes = gone.iter().map(|id| (key(id), Value::Deleted)).collect();
+            self.store.write_unwatched(Table::Silences, changes);
+        }
+    }
+
+    fn write_snapshot(&self) -> io::Result<()> {
+        let began = self.clock.monotonic();
+        let silences = self.all();
+        let mut buffer = Vec::new();
+        let size = self.store.disk().replace(SNAPSHOT, &mut |out| {
+            silences.iter().try_for_each(|silence| snapshot::encode(&wire::message(silence), &mut buffer, out))
+        })?;
+        self.metrics.silences_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
+        self.metrics.silences_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
+        Ok(())
+    }
+}
+
+/// Whether a record is to be added to the ledger, or to replace the one there.
+fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
+    match ledger.get(silence.id.as_str()) {
+        Some(mine) => is_newer(silence, mine),
+        // Peers collect garbage at other times, and must not bring back a removed silence.
+        None => silence.expires_at >= now,
+    }
+}
+
+/// Last write wins. Ties are broken by content, so that all nodes agree.
+fn is_newer(theirs: &Silence, mine: &Silence) -> bool {
+    theirs
+        .updated_at
+        .cmp(&mine.updated_at)
+        .then_with(|| {
+            if theirs == mine { std::cmp::Ordering::Equal } else { wire::encode(theirs).cmp(&wire::encode(mine)) }
+        })
+        .is_gt()
+}
+
+fn key(id: &SilenceId) -> Box<[u8]> {
+    id.as_str().as_bytes().into()
+}
+
+fn change(silence: &Silence) -> (Box<[u8]>, Value) {
+    (key(&silence.id), Value::Bytes(wire::encode(silence).into()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,191 @@
+//! Silences that renew themselves: acknowledgements (`ACK!`) and recurring silences (`EVERY!`). Pure.
+//!
+//! Every node renews them, without an election. A renewed record depends only on the record that it comes from, and is
+//! one nanosecond newer. So all nodes write the same bytes, and a person's change wins even if it arrives late.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use chrono::TimeDelta;
+use sha2::{Digest as _, Sha256};
+
+use super::{
+    index::Index,
+    model::{Draft, MatcherText, Silence, SilenceId, State, fits},
+    schedule::{EVERY_PREFIX, Schedule, ScheduleError},
+};
+use crate::{alert::Labels, base::clock::Time};
+
+/// The start of an acknowledgement's comment, as karma writes it and kthxbye reads it.
+pub const ACK_PREFIX: &str = "ACK!";
+/// An acknowledgement is not extended beyond this time after its start.
+pub const ACK_MAX: TimeDelta = TimeDelta::hours(24);
+/// An acknowledgement with less than this left is extended by this.
+const ACK_STEP: TimeDelta = TimeDelta::minutes(5);
+
+impl Silence {
+    /// The text after `ACK!`, if this is an acknowledgement.
+    #[must_use]
+    pub fn acknowledgement(&self) -> Option<&str> {
+        self.comment.strip_prefix(ACK_PREFIX).map(str::trim)
+    }
+
+    /// The schedule and the text after it, if this is a recurring silence.
+    #[must_use]
+    pub fn schedule(&self) -> Option<(Schedule, &str)> {
+        Schedule::parse(&self.comment).ok().flatten()
+    }
+
+    pub(super) fn is_renewable(&self) -> bool {
+        [ACK_PREFIX, EVERY_PREFIX].iter().any(|prefix| self.comment.starts_with(prefix)) && self.is_usable()
+    }
+
+    fn derived(&self, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {
+        self.touched(self.updated_at, retention, edit)
+    }
+}
+
+impl Draft {
+    /// A new acknowledgement of the alerts that match.
+    #[must_use]
+    pub fn acknowledgement(matchers: Vec<MatcherText>, created_by: String, note: &str, now: Time) -> Draft {
+        let note = Some(note.trim()).filter(|note| !note.is_empty()).unwrap_or("acknowledged");
+        Draft {
+            id: None,
+            matchers,
+            starts_at: None,
+            ends_at: Some(now + ACK_STEP * 2),
+            created_by,
+            comment: format!("{ACK_PREFIX} {note}"),
+            annotations: BTreeMap::new(),
+        }
+    }
+}
+
+/// Replaces the draft's times by those of its schedule, unless the silence that it edits has that schedule already.
+/// Returns whether it did.
+pub(super) fn apply_schedule(draft: &mut Draft, old: Option<&Silence>, now: Time) -> Result<bool, ScheduleError> {
+    let Some((schedule, _)) = Schedule::parse(&draft.comment)? else { return Ok(false) };
+    let known = old.filter(|old| old.state(now) != State::Expired).and_then(Silence::schedule);
+    // The export of a series that was ended has such times. Importing it must fail, as for any expired silence.
+    let was_ended = draft.starts_at == draft.ends_at && draft.ends_at.is_some_and(|end| end < now);
+    if was_ended || known.is_some_and(|(known, _)| known == schedule) {
+        return Ok(false);
+    }
+    let window = schedule.window_at(now);
+    draft.starts_at = window.map(|window| window.starts_at);
+    draft.ends_at = window.map(|window| window.ends_at);
+    Ok(true)
+}
+
+/// The extended records of the acknowledgements that end soon and match a firing alert. Calls `firing` only if one ends
+/// soon.
+pub(super) fn extensions(
+    silences: &[Arc<Silence>],
+    firing: impl FnOnce() -> Vec<Labels>,
+    retention: Duration,
+    now: Time,
+) -> Vec<Silence> {
+    let extended: Vec<Silence> = silences.iter().filter_map(|silence| extension(silence, retention, now)).collect();
+    if extended.is_empty() {
+        return extended;
+    }
+    let mut index = Index::default();
+    for (slot, silence) in (1..).zip(&extended) {
+        index.insert(slot, silence);
+    }
+    let mut matched = BTreeSet::new();
+    for labels in firing() {
+        index.candidates(&labels, 0, |slot, sets| {
+            if !matched.contains(&slot) && fits(sets, &labels) {
+                matched.insert(slot);
+            }
+        });
+    }
+    (1..).zip(extended).filter(|(slot, _)| matched.contains(slot)).map(|(_, silence)| silence).collect()
+}
+
+fn extension(silence: &Silence, retention: Duration, now: Time) -> Option<Silence> {
+    if silence.acknowledgement().is_none() || !silence.silences_at(now) || silence.ends_at - now >= ACK_STEP {
+        return None;
+    }
+    let ends_at = (silence.ends_at + ACK_STEP).min(silence.starts_at.checked_add_signed(ACK_MAX)?);
+    (ends_at > silence.ends_at).then(|| silence.derived(retention, |extended| extended.ends_at = ends_at))
+}
+
+/// What becomes of a recurring silence when it has begun.
+pub(super) struct Recurrence {
+    /// The same silence without `EVERY!`.
+    pub current: Silence,
+    /// The silence for the next window. `None` if the current one is past its retention: a record that ended the series
+    /// may have been removed by now.
+    pub next: Option<Silence>,
+}
+
+/// `None` if the silence has no schedule, is still pending, or was expired while it was pending.
+pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> Option<Recurrence> {
+    if !silence.has_begun(now) || silence.starts_at >= silence.ends_at {
+        return None;
+    }
+    let (schedule, _) = silence.schedule()?;
+    let comment = silence.comment.strip_prefix(EVERY_PREFIX)?.trim_start();
+    let following = schedule.window_after(silence.ends_at)?;
+    let window = if following.ends_at > now { following } else { schedule.window_at(now)? };
+    let next = silence.derived(retention, |next| {
+        next.id = next_id(silence, window.starts_at);
+        (next.starts_at, next.ends_at) = (window.starts_at, window.ends_at);
+    });
+    let current = silence.derived(retention, |current| current.comment = comment.into());
+    Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
+}
+
+/// The ends of the silences that were derived from `old`, if `changed` shows that a person changed the recurring silence
+/// without knowing that it had begun. Their windows are those of the old schedule.
+pub(super) fn void_successors<'a>(
+    old: &Silence,
+    changed: &Silence,
+    all: impl Iterator<Item = &'a Arc<Silence>>,
+    retention: Duration,
+    now: Time,
+) -> Vec<Silence> {
+    let was_continued = changed.schedule().is_some()
+        && !old.is_renewable()
+        && Schedule::parse(&format!("{EVERY_PREFIX} {}", old.comment)).is_ok_and(|found| found.is_some());
+    if !was_continued {
+        return Vec::new();
+    }
+    // Each generation is a nanosecond newer.
+    let is_derived = |silence: &&Arc<Silence>| {
+        let age = silence.updated_at - old.updated_at;
+        silence.id != old.id
+            && silence.matcher_sets == old.matcher_sets
+            && age >= TimeDelta::zero()
+            && age < TimeDelta::microseconds(10)
+    };
+    all.filter(is_derived)
+        .filter(|silence| silence.state(now) != State::Expired)
+        .map(|silence| silence.expired(now, retention))
+        .collect()
+}
+
+/// A UUID from the content, so that nodes agree even if one of them has missed a window. Nodes of different releases
+/// must compute the same.
+fn next_id(silence: &Silence, starts_at: Time) -> SilenceId {
+    let mut hash = Sha256::new_with_prefix(starts_at.timestamp().to_be_bytes());
+    let matchers = silence.matcher_sets.iter().flatten();
+    let texts = matchers.flat_map(|matcher| [matcher.name(), matcher.op().as_str(), matcher.value()]);
+    for text in texts.chain([&*silence.created_by, &*silence.comment]) {
+        hash.update(text);
+        hash.update([0xff]);
+    }
+    let hash: [u8; 32] = hash.finalize().into();
+    let [first, second] = [0, 16].map(|from| {
+        let bytes = std::array::from_fn(|i| hash[from + i]);
+        SilenceId::from(uuid::Builder::from_random_bytes(bytes).into_uuid().to_string())
+    });
+    // A silence that was moved to before its window has the id of that window.
+    if first == silence.id { second } else { first }
+}

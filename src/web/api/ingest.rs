@@ -1,0 +1,165 @@
+//! `POST /alerts`.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
+
+use http::{HeaderValue, StatusCode, header};
+use prometheus::IntCounter;
+
+use super::{
+    Handles, alerts_body,
+    answer::{self, Answer, Fault, refused},
+    body::ReadBody,
+    body_text,
+};
+use crate::{
+    alert::{Posted, matcher::ParseMode},
+    base::{
+        clock::{Clock, Time},
+        metrics::Metrics,
+    },
+    pipeline::intake::{Intake, is_new_minute},
+    state::alert_store::Alerts,
+};
+
+/// Counters for each request, looked up once.
+struct Counters {
+    firing: IntCounter,
+    resolved: IntCounter,
+    invalid: IntCounter,
+    /// When alerts were last posted, in milliseconds since 1970; 0: never.
+    last_received_ms: AtomicI64,
+    /// The minute (since 1970) in which a warning was last logged.
+    last_warning_minute: AtomicI64,
+}
+
+fn log_invalid(why: &str) {
+    tracing::error!(component = "api", version = "v2", err = why, "Failed to validate alerts");
+}
+
+impl Counters {
+    /// Logs at most once a minute, because senders repeat their mistakes.
+    fn warn(&self, warning: &str, now: Time) {
+        if is_new_minute(&self.last_warning_minute, now) {
+            tracing::warn!(component = "api", "{warning}");
+        }
+    }
+
+    fn new(metrics: &Metrics) -> Self {
+        let received = |status| metrics.alerts_received_total.with_label_values(&[status, "v2"]);
+        // Exists from the start.
+        metrics.alerts_subscriber_channel_writes_total.with_label_values(&["inhibitor"]);
+        Counters {
+            firing: received("firing"),
+            resolved: received("resolved"),
+            invalid: metrics.alerts_invalid_total.with_label_values(&["v2"]),
+            last_received_ms: AtomicI64::new(0),
+            last_warning_minute: AtomicI64::new(0),
+        }
+    }
+}
+
+/// The invalid alerts of one request that its answer names.
+const ERRORS_MAX: usize = 1000;
+
+const NOT_STORED: HeaderValue =
+    HeaderValue::from_static("199 - \"alerts are held in memory only: the disk cannot be written\"");
+
+/// Validates posted alerts and passes them to the intake.
+pub(super) struct Ingest {
+    clock: Clock,
+    mode: ParseMode,
+    metrics: Arc<Metrics>,
+    alerts: Arc<Alerts>,
+    intake: Intake,
+    counters: Counters,
+}
+
+impl Ingest {
+    pub fn new(handles: &Handles) -> Self {
+        Ingest {
+            clock: handles.clock.clone(),
+            mode: handles.mode,
+            metrics: Arc::clone(&handles.metrics),
+            alerts: Arc::clone(&handles.alerts),
+            intake: handles.intake.clone(),
+            counters: Counters::new(&handles.metrics),
+        }
+    }
+
+    pub fn post(&self, body: &ReadBody, resolve_timeout: Duration) -> Result<Answer, Fault> {
+        let text = body_text(body);
+        let now = self.clock.now();
+        let (mut warning, mut errors, mut no_room) = (None, Vec::new(), 0);
+        let read = alerts_body::read(&text, &mut |drafts| {
+            warning = warning.take().or_else(|| drafts.iter().find_map(|draft| draft.warning(now)));
+            self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
+            self.alerts.note_post();
+            no_room += self.intake.accept(&self.validate(drafts, now, resolve_timeout, &mut errors), now);
+        });
+        let bad_link = read.inspect_err(|fault| log_invalid(&fault.message))?;
+        if no_room > 0 {
+            return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.intake.refusal(no_room)));
+        }
+        if let Some(fault) = bad_link {
+            // The alerts were accepted without the invalid links.
+            log_invalid(&fault.message);
+            return Err(fault);
+        }
+        if !errors.is_empty() {
+            let errors = errors.join("\n");
+            log_invalid(&errors);
+            return Ok(refused(StatusCode::BAD_REQUEST, &errors));
+        }
+        let mut answer = answer::ok();
+        if let Some(warning) = warning {
+            self.counters.warn(&warning, now);
+            let text = warning.replace(|c: char| c == '"' || c == '\\' || c.is_control(), "'");
+            if let Ok(value) = HeaderValue::from_bytes(format!("199 - \"{text}\"").as_bytes()) {
+                answer.headers_mut().append(header::WARNING, value);
+            }
+        }
+        if self.metrics.store_degraded.get() != 0 {
+            answer.headers_mut().append(header::WARNING, NOT_STORED);
+        }
+        Ok(answer)
+    }
+
+    /// When alerts were last posted to this node since its start.
+    pub fn last_received_at(&self) -> Option<Time> {
+        let at = self.counters.last_received_ms.load(Ordering::Relaxed);
+        (at != 0).then(|| Time::from_timestamp_millis(at)).flatten()
+    }
+
+    /// Returns the valid alerts, adds the errors of the others to `errors`, and counts both.
+    fn validate<'a>(
+        &self,
+        drafts: Vec<alerts_body::Draft<'a>>,
+        now: Time,
+        resolve_timeout: Duration,
+        errors: &mut Vec<String>,
+    ) -> Vec<Posted<'a>> {
+        let mut batch = Vec::with_capacity(drafts.len());
+        let (mut firing, mut resolved) = (0, 0);
+        // A sender's start must not lie after the default end because this node follows a peer's slow clock.
+        let resolve_timeout = resolve_timeout.saturating_add((-self.clock.correction()).to_std().unwrap_or_default());
+        for draft in drafts {
+            let posted = draft.complete(now, resolve_timeout);
+            *(if posted.ends_at > now { &mut firing } else { &mut resolved }) += 1;
+            match alerts_body::check(&posted, self.mode) {
+                Ok(()) => batch.push(posted),
+                Err(error) if errors.len() < ERRORS_MAX => errors.push(error),
+                Err(_) => {}
+            }
+        }
+        self.counters.firing.inc_by(firing);
+        self.counters.resolved.inc_by(resolved);
+        self.counters.invalid.inc_by(firing + resolved - batch.len() as u64);
+        batch
+    }
+}

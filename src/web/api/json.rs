@@ -1,0 +1,103 @@
+//! Writes JSON exactly as Go does, directly into a buffer.
+//!
+//! As in Alertmanager, `<`, `>` and `&` are escaped in alerts and silences but not elsewhere (docs/alertmanager/api.md).
+//! U+2028 and U+2029 are always escaped.
+
+use chrono::{Datelike as _, Timelike as _};
+
+pub(super) use crate::go::json::{push_text as push_html_safe, push_text_keeping_html as push_string};
+use crate::{alert::Labels, base::clock::Time};
+
+/// Writes a label set as an object; `push` writes the strings.
+pub(super) fn push_labels(out: &mut Vec<u8>, labels: &Labels, push: fn(&mut Vec<u8>, &str)) {
+    push_object(out, labels.iter(), push);
+}
+
+/// Writes an object of strings, in the order of `pairs`.
+pub(super) fn push_object<'a>(
+    out: &mut Vec<u8>,
+    pairs: impl Iterator<Item = (&'a str, &'a str)>,
+    push: fn(&mut Vec<u8>, &str),
+) {
+    out.push(b'{');
+    for (index, (name, value)) in pairs.enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        push(out, name);
+        out.push(b':');
+        push(out, value);
+    }
+    out.push(b'}');
+}
+
+/// Writes an array; `push` writes the items.
+pub(super) fn push_array<T>(
+    out: &mut Vec<u8>,
+    items: impl IntoIterator<Item = T>,
+    mut push: impl FnMut(&mut Vec<u8>, T),
+) {
+    out.push(b'[');
+    for (index, item) in items.into_iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        push(out, item);
+    }
+    out.push(b']');
+}
+
+/// Writes a time in UTC with milliseconds, not rounded.
+pub(super) fn push_time(out: &mut Vec<u8>, time: Time) {
+    // The zeros are replaced by digits, which is faster than formatting.
+    let mut text = *b"\"0000-00-00T00:00:00.000Z\"";
+    // `DateTime` would apply its time zone again for each field.
+    let time = time.naive_utc();
+    let year = time.year().clamp(0, 9999).unsigned_abs();
+    let ms = time.nanosecond().min(999_999_999) / 1_000_000;
+    let fields = [
+        (1, year / 100),
+        (3, year % 100),
+        (6, time.month()),
+        (9, time.day()),
+        (12, time.hour()),
+        (15, time.minute()),
+        (18, time.second()),
+        (21, ms / 10),
+    ];
+    for (at, value) in fields {
+        text[at] = digit(value / 10);
+        text[at + 1] = digit(value);
+    }
+    text[23] = digit(ms);
+    out.extend_from_slice(&text);
+}
+
+fn digit(value: u32) -> u8 {
+    b'0' + (value % 10) as u8
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::DateTime;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn a_time_is_cut_off_to_milliseconds() {
+        let mut out = Vec::new();
+        push_time(&mut out, DateTime::from_timestamp(1_715_000_049, 123_999_999).unwrap());
+        assert_eq!(String::from_utf8(out).unwrap(), "\"2024-05-06T12:54:09.123Z\"");
+    }
+
+    proptest! {
+        #[test]
+        fn times_agree_with_the_text_module(seconds in -62_135_596_800i64..253_402_300_799, nanos in 0u32..1_000_000_000) {
+            let time = DateTime::from_timestamp(seconds, nanos).unwrap();
+            let mut out = Vec::new();
+            push_time(&mut out, time);
+            prop_assert_eq!(String::from_utf8(out).unwrap(), format!("\"{}\"", crate::go::text::format_api_time(time)));
+        }
+    }
+}

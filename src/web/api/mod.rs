@@ -1,0 +1,326 @@
+//! Alertmanager's HTTP API, version 2, and Carillon's additions below `/carillon` (docs/alertmanager/api.md).
+//!
+//! Turns a request whose path is below `/api/v2` into an [`Answer`]. Handlers reach the other modules through
+//! [`Handles`]. Sockets, TLS, authentication, the route prefix and limits of requests are the business of `web`. JSON
+//! is read and written by hand, because requests may contain hundreds of thousands of alerts.
+//!
+//! After a 200, a silence is on disk; if it cannot be written, the response is a 500. Alerts are accepted in memory and
+//! written in the background, because they are notified with or without a disk and senders repeat them. While the disk
+//! cannot be written, the response to posted alerts has a `Warning` header.
+
+mod alerts;
+mod alerts_body;
+mod answer;
+mod body;
+mod decisions;
+mod filter;
+mod gotime;
+mod groups;
+mod ingest;
+mod json;
+mod json_reader;
+mod list;
+mod media;
+mod query;
+mod reachability;
+mod receiver_test;
+mod receivers;
+mod silence_body;
+mod silences;
+mod status;
+
+#[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;
+
+use std::sync::{Arc, OnceLock};
+
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, header, request::Parts};
+use hyper::body::Body as HttpBody;
+use percent_encoding::percent_decode_str;
+
+pub use answer::{Answer, Body};
+pub use body::BODY_TIME;
+pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
+pub use receiver_test::{
+    Authenticated, ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport,
+    TestRequest,
+};
+pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus};
+
+use self::{
+    answer::Fault,
+    body::{BodyBudget, ReadBody},
+    ingest::Ingest,
+    query::Query,
+    status::StatusText,
+};
+use crate::{
+    alert::matcher::ParseMode,
+    base::{
+        clock::{Clock, Time},
+        metrics::{BuildInfo, Metrics},
+    },
+    config::Loaded,
+    history::{decision_log::Reader, event_recorder::Events},
+    net::trace::{self, Tracer},
+    pipeline::{dispatch::Dispatcher, intake::Intake},
+    state::{alert_store::Alerts, silence::Silences},
+};
+
+/// The modules that handlers use.
+#[derive(Clone)]
+pub struct Handles {
+    pub clock: Clock,
+    pub started_at: Time,
+    pub build: BuildInfo,
+    pub mode: ParseMode,
+    pub metrics: Arc<Metrics>,
+    /// Replaced by a reload.
+    pub config: Arc<ArcSwap<Loaded>>,
+    pub alerts: Arc<Alerts>,
+    pub silences: Arc<Silences>,
+    pub dispatcher: Dispatcher,
+    pub intake: Intake,
+    /// `--web.max-request-size`.
+    pub body_bytes_max: usize,
+    pub decisions: Reader,
+    pub events: Events,
+    pub tracer: Tracer,
+    /// Called for each `GET /status`.
+    pub cluster: Arc<dyn Fn() -> ClusterStatus + Send + Sync>,
+}
+
+/// Routes requests to the handlers, one file for each resource.
+pub struct Api {
+    handles: Handles,
+    budget: BodyBudget,
+    ingest: Ingest,
+    status_text: StatusText,
+    receiver_tests: OnceLock<ReceiverTests>,
+    reachability: OnceLock<ReachabilitySource>,
+}
+
+impl std::ops::Deref for Api {
+    type Target = Handles;
+
+    fn deref(&self) -> &Handles {
+        &self.handles
+    }
+}
+
+/// A known path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Endpoint<'p> {
+    Status,
+    Receivers,
+    Alerts,
+    Groups,
+    Silences,
+    Decisions,
+    Reachability,
+    /// With the receiver's name, still escaped.
+    ReceiverTest(&'p str),
+    /// With the silence's id, still escaped.
+    Silence(&'p str),
+}
+
+impl<'p> Endpoint<'p> {
+    /// `path` is the part after `/api/v2`, still escaped. One trailing slash is ignored.
+    fn of(path: &'p str) -> Option<Self> {
+        match path.strip_suffix('/').unwrap_or(path) {
+            "/status" => Some(Endpoint::Status),
+            "/receivers" => Some(Endpoint::Receivers),
+            "/alerts" => Some(Endpoint::Alerts),
+            "/alerts/groups" => Some(Endpoint::Groups),
+            "/silences" => Some(Endpoint::Silences),
+            "/carillon/decisions" => Some(Endpoint::Decisions),
+            "/carillon/reachability" => Some(Endpoint::Reachability),
+            path => {
+                let of_receiver = path.strip_prefix("/carillon/receivers/").and_then(|rest| rest.strip_suffix("/test"));
+                if let Some(name) = of_receiver {
+                    return (!name.is_empty() && !name.contains('/')).then_some(Endpoint::ReceiverTest(name));
+                }
+                let id = path.strip_prefix("/silence/")?;
+                (!id.is_empty() && !id.contains('/')).then_some(Endpoint::Silence(id))
+            }
+        }
+    }
+
+    /// The label `handler` of the request metrics.
+    fn label(self) -> &'static str {
+        match self {
+            Endpoint::Status => "/api/v2/status",
+            Endpoint::Receivers => "/api/v2/receivers",
+            Endpoint::Alerts => "/api/v2/alerts",
+            Endpoint::Groups => "/api/v2/alerts/groups",
+            Endpoint::Silences => "/api/v2/silences",
+            Endpoint::Decisions => "/api/v2/carillon/decisions",
+            Endpoint::Reachability => "/api/v2/carillon/reachability",
+            Endpoint::ReceiverTest(_) => "/api/v2/carillon/receivers/{name}/test",
+            Endpoint::Silence(_) => "/api/v2/silence/{silenceID}",
+        }
+    }
+
+    /// The name of the request's span, as in Alertmanager.
+    fn handler(self, method: &Method) -> &'static str {
+        match (self, method) {
+            (Endpoint::Status, _) => "api.getStatusHandler",
+            (Endpoint::Receivers, _) => "api.getReceiversHandler",
+            (Endpoint::Alerts, &Method::POST) => "api.postAlertsHandler",
+            (Endpoint::Alerts, _) => "api.getAlertsHandler",
+            (Endpoint::Groups, _) => "api.getAlertGroupsHandler",
+            (Endpoint::Silences, &Method::POST) => "api.postSilencesHandler",
+            (Endpoint::Silences, _) => "api.getSilencesHandler",
+            (Endpoint::Silence(_), &Method::DELETE) => "api.deleteSilenceHandler",
+            (Endpoint::Silence(_), _) => "api.getSilenceHandler",
+            (Endpoint::Decisions, _) => "api.getDecisionsHandler",
+            (Endpoint::Reachability, _) => "api.getReachabilityHandler",
+            (Endpoint::ReceiverTest(_), _) => "api.postReceiverTestHandler",
+        }
+    }
+
+    fn methods(self) -> &'static [Method] {
+        match self {
+            Endpoint::Alerts | Endpoint::Silences => &[Method::GET, Method::POST],
+            Endpoint::Silence(_) => &[Method::DELETE, Method::GET],
+            Endpoint::ReceiverTest(_) => &[Method::POST],
+            _ => &[Method::GET],
+        }
+    }
+}
+
+/// The label `handler` of the request metrics. Unknown paths share one, so that clients cannot create series.
+#[must_use]
+pub fn handler_label(path: &str) -> &'static str {
+    Endpoint::of(path).map_or("/api/v2/{unknown}", Endpoint::label)
+}
+
+impl Api {
+    #[must_use]
+    pub fn new(handles: Handles) -> Arc<Self> {
+        let budget = BodyBudget::new(handles.body_bytes_max, &handles.metrics);
+        let ingest = Ingest::new(&handles);
+        Arc::new(Api {
+            handles,
+            budget,
+            ingest,
+            status_text: StatusText::default(),
+            receiver_tests: OnceLock::new(),
+            reachability: OnceLock::new(),
+        })
+    }
+
+    /// Enables receiver tests. Later calls have no effect.
+    pub fn enable_receiver_tests(&self, tests: ReceiverTests) {
+        let _ = self.receiver_tests.set(tests);
+    }
+
+    /// How to test a receiver; `None` if tests need a login and the caller has none.
+    pub fn receiver_tester(&self, is_authenticated: bool) -> Option<&TestReceiver> {
+        self.receiver_tests.get().filter(|tests| tests.open || is_authenticated).map(|tests| &tests.run)
+    }
+
+    /// Sets how the nodes are asked for their reports. Later calls have no effect.
+    pub fn set_reachability_source(&self, source: ReachabilitySource) {
+        let _ = self.reachability.set(source);
+    }
+
+    /// The reports of all nodes that answer within a second. Empty without a cluster.
+    pub async fn reachability_reports(&self) -> Vec<ReachabilityReport> {
+        match self.reachability.get() {
+            Some(ask) => ask().await,
+            None => Vec::new(),
+        }
+    }
+
+    /// When alerts were last posted to this node since its start.
+    pub fn last_received_at(&self) -> Option<Time> {
+        self.ingest.last_received_at()
+    }
+
+    /// Answers a request. `path` is the part after `/api/v2`, `full_path` the whole path, for error texts.
+    pub async fn handle<B>(&self, path: &str, full_path: &str, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let (parts, body) = request.into_parts();
+        let endpoint = if self.tracer.is_on() { Endpoint::of(path) } else { None };
+        let span = endpoint.map_or_else(Default::default, |endpoint| trace::child(endpoint.handler(&parts.method)));
+        let answer = span.enter(self.answer(path, full_path, &parts, body)).await;
+        let mut answer = answer.unwrap_or_else(|fault| {
+            span.fail(&fault.message);
+            fault.answer()
+        });
+        answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        answer.headers_mut().insert(header::VARY, HeaderValue::from_static("Origin"));
+        answer
+    }
+
+    async fn answer<B>(&self, path: &str, full_path: &str, parts: &Parts, body: B) -> Result<Answer, Fault>
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let endpoint = Endpoint::of(path).ok_or_else(|| Fault::new(404, format!("path {full_path} was not found")))?;
+        if !endpoint.methods().contains(&parts.method) {
+            return Ok(not_allowed(&parts.method, endpoint.methods()));
+        }
+        if body.is_end_stream() {
+            media::check_accept(&parts.headers)?;
+        } else {
+            media::check_content_type(&parts.headers)?;
+        }
+        let query = parts.uri.query().unwrap_or_default();
+        let query = || Query::parse(query);
+        let Handles { clock, mode, config, alerts, silences, decisions, .. } = &self.handles;
+        let answer = match (endpoint, &parts.method) {
+            (Endpoint::Status, _) => Ok(status::get(&self.handles, &self.status_text)),
+            (Endpoint::Receivers, _) => receivers::get(Arc::clone(&config.load().config), *mode, &query()),
+            (Endpoint::Groups, _) => groups::get(&self.handles, &query()),
+            (Endpoint::Alerts, &Method::POST) => {
+                let body = self.budget.read(body).await?;
+                let resolve_timeout = config.load().config.global.resolve_timeout;
+                Ok(self.ingest.post(&body, resolve_timeout)?)
+            }
+            (Endpoint::Alerts, _) => alerts::get(&self.handles, &query()).await,
+            (Endpoint::Silences, &Method::POST) => Ok(silences::post(silences, &self.budget.read(body).await?).await?),
+            (Endpoint::Silences, _) => silences::get_all(silences, *mode, &query()),
+            (Endpoint::Decisions, _) => decisions::get(decisions, alerts, *mode, clock.now(), &query()).await,
+            (Endpoint::Reachability, _) => Ok(reachability::get(&self.reachability_reports().await)),
+            (Endpoint::ReceiverTest(name), _) => {
+                Ok(receiver_test::post(self.receiver_tests.get(), name, parts, &self.budget.read(body).await?).await?)
+            }
+            (Endpoint::Silence(id), &Method::DELETE) => Ok(silences::delete(silences, &silence_id(id)?).await),
+            (Endpoint::Silence(id), _) => Ok(silences::get(silences, &silence_id(id)?)),
+        };
+        Ok(answer.unwrap_or_else(|bad| bad.answer()))
+    }
+}
+
+/// Reads the id in the path of a silence, a UUID with or without hyphens, and returns it in the usual form.
+fn silence_id(escaped: &str) -> Result<String, Fault> {
+    let id = percent_decode_str(escaped).decode_utf8_lossy();
+    let parsed = uuid::Uuid::try_parse(&id).ok().filter(|_| !id.starts_with(['{', 'u']));
+    parsed.map(|uuid| uuid.to_string()).ok_or_else(|| {
+        let quoted = crate::go::text::quote(&id);
+        Fault::new(601, format!("silenceID in path must be of type uuid: {quoted}"))
+    })
+}
+
+fn not_allowed(method: &Method, allowed: &[Method]) -> Answer {
+    let allowed = allowed.iter().map(Method::as_str).collect::<Vec<_>>().join(",");
+    let mut answer = Fault::new(405, format!("method {method} is not allowed, but [{allowed}] are")).answer();
+    if let Ok(value) = HeaderValue::from_str(&allowed) {
+        answer.headers_mut().insert(header::ALLOW, value);
+    }
+    answer
+}
+
+/// The body as text. Invalid UTF-8 is replaced by U+FFFD, as in Go.
+fn body_text(body: &ReadBody) -> std::borrow::Cow<'_, str> {
+    // The check alone is several times as fast as `from_utf8_lossy`.
+    std::str::from_utf8(&body.bytes).map_or_else(|_| String::from_utf8_lossy(&body.bytes), Into::into)
+}

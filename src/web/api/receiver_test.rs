@@ -1,0 +1,195 @@
+//! `POST /carillon/receivers/{name}/test`: sends a test notification, marked as such, through a receiver of the running
+//! configuration. Alertmanager does not have this.
+//!
+//! A caller can make this server send notifications, so the request needs a login of the web configuration file, unless
+//! the server was started with `--web.enable-receiver-test`. Requests from browsers (with an `Origin`) are always
+//! refused, because a page of another site might have caused them.
+
+use std::{collections::BTreeMap, future::Future, pin::Pin, sync::Arc, time::Duration};
+
+use http::{StatusCode, header::ORIGIN, request::Parts};
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    ReadBody,
+    answer::{Answer, Body, Fault, json_body, refused},
+};
+
+/// An extension of requests with a valid login.
+#[derive(Clone, Copy, Debug)]
+pub struct Authenticated;
+
+const DISABLED: &str = "receiver tests are allowed only to users of basic_auth_users in --web.config.file, or to \
+                        everybody with the flag --web.enable-receiver-test";
+
+/// The body of the request. All keys are optional.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct TestRequest {
+    /// Labels of the test alert, in addition to `alertname`.
+    pub labels: BTreeMap<String, String>,
+    pub annotations: BTreeMap<String, String>,
+    /// Send the test alert as resolved, not as firing.
+    pub resolved: bool,
+    /// Report what would be sent, with secrets masked, and send nothing.
+    pub dry_run: bool,
+}
+
+/// The response.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct TestReport {
+    pub receiver: String,
+    pub attempts: Vec<TestAttempt>,
+}
+
+/// One attempt of one integration.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct TestAttempt {
+    pub integration: &'static str,
+    pub index: usize,
+    /// Counted from 1.
+    pub attempt: usize,
+    pub outcome: TestOutcome,
+    /// The error, why nothing was sent, or what would be sent.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub message: String,
+    pub seconds: f64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TestOutcome {
+    Sent,
+    Failed,
+    /// A dry run. The message is the request that would be sent.
+    Rehearsed,
+    /// This integration does not send resolved alerts.
+    Skipped,
+}
+
+/// The test could not be run.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TestError {
+    #[error("there is no receiver {0:?} in the running configuration")]
+    NoSuchReceiver(String),
+    #[error("{0}")]
+    Unusable(String),
+}
+
+pub type TestFuture = Pin<Box<dyn Future<Output = Result<TestReport, TestError>> + Send>>;
+
+/// Sends a test notification through the receiver of this name.
+pub type TestReceiver = Arc<dyn Fn(String, TestRequest) -> TestFuture + Send + Sync>;
+
+/// How `app` tests receivers, and who may ask for it.
+pub struct ReceiverTests {
+    /// Whether requests need no login.
+    pub open: bool,
+    pub run: TestReceiver,
+}
+
+/// Limit of the time for all attempts together, because a person waits for the response.
+pub const TEST_TIME_MAX: Duration = Duration::from_secs(25);
+
+pub(super) async fn post(
+    tests: Option<&ReceiverTests>,
+    name: &str,
+    parts: &Parts,
+    body: &ReadBody,
+) -> Result<Answer, Fault> {
+    let is_authenticated = parts.extensions.get::<Authenticated>().is_some();
+    if parts.headers.contains_key(ORIGIN) {
+        return Ok(refused(StatusCode::FORBIDDEN, "receiver tests are not for browsers"));
+    }
+    let tests = tests.filter(|tests| tests.open || is_authenticated);
+    let Some(tests) = tests else { return Ok(refused(StatusCode::FORBIDDEN, DISABLED)) };
+    let request = if body.bytes.is_empty() { Ok(TestRequest::default()) } else { serde_json::from_slice(&body.bytes) };
+    let request = match request {
+        Ok(request) => request,
+        Err(error) => return Ok(refused(StatusCode::BAD_REQUEST, &error.to_string())),
+    };
+    let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
+    Ok(match (tests.run)(name, request).await {
+        Ok(report) => {
+            let text = serde_json::to_vec(&report).map_err(|error| Fault::new(500, error.to_string()))?;
+            json_body(StatusCode::OK, Body::whole(text))
+        }
+        Err(error @ TestError::NoSuchReceiver(_)) => refused(StatusCode::NOT_FOUND, &error.to_string()),
+        Err(error @ TestError::Unusable(_)) => refused(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use http::Request;
+    use http_body_util::Full;
+
+    use super::*;
+    use crate::web::api::{Api, testing};
+
+    const CONFIG: &str = "route: {receiver: r}\nreceivers: [{name: r}]\n";
+
+    async fn post(api: &Arc<Api>, path: &str, login: bool, body: &'static str) -> (u16, String) {
+        let mut request = Request::post(format!("http://h/api/v2{path}"))
+            .header("content-type", "application/json")
+            .body(Full::new(Bytes::from_static(body.as_bytes())))
+            .unwrap();
+        if login {
+            request.extensions_mut().insert(Authenticated);
+        }
+        testing::text(api.handle(path, path, request).await).await
+    }
+
+    fn enable(api: &Api, open: bool) {
+        let run: TestReceiver = Arc::new(|receiver, request| {
+            Box::pin(async move {
+                if receiver != "a/b" {
+                    return Err(TestError::NoSuchReceiver(receiver));
+                }
+                let outcome = if request.dry_run { TestOutcome::Rehearsed } else { TestOutcome::Sent };
+                let message = String::new();
+                let attempt =
+                    TestAttempt { integration: "webhook", index: 0, attempt: 1, outcome, message, seconds: 0.5 };
+                Ok(TestReport { receiver, attempts: vec![attempt] })
+            })
+        });
+        api.enable_receiver_tests(ReceiverTests { open, run });
+    }
+
+    #[tokio::test]
+    async fn a_test_needs_a_login_or_the_flag() {
+        let api = testing::api(CONFIG);
+        assert_eq!(post(&api, "/carillon/receivers/a%2Fb/test", true, "{}").await.0, 403);
+        enable(&api, false);
+        let (status, text) = post(&api, "/carillon/receivers/a%2Fb/test", false, "{}").await;
+        assert_eq!(status, 403);
+        assert!(text.contains("--web.enable-receiver-test"), "{text}");
+        assert_eq!(post(&api, "/carillon/receivers/a%2Fb/test", true, "{}").await.0, 200);
+        let api = testing::api(CONFIG);
+        enable(&api, true);
+        assert_eq!(post(&api, "/carillon/receivers/a%2Fb/test", false, "").await.0, 200);
+    }
+
+    #[tokio::test]
+    async fn requests_from_pages_of_other_sites_are_refused() {
+        let api = testing::api(CONFIG);
+        enable(&api, true);
+        let request = Request::post("http://h/x").header("origin", "http://evil.example").body(Full::new(Bytes::new()));
+        let answer = api.handle("/carillon/receivers/a%2Fb/test", "/x", request.unwrap()).await;
+        assert_eq!(answer.status(), StatusCode::FORBIDDEN);
+    }
+
+    #[tokio::test]
+    async fn the_report_lists_each_attempt() {
+        let api = testing::api(CONFIG);
+        enable(&api, true);
+        assert_eq!(
+            post(&api, "/carillon/receivers/a%2Fb/test", false, "{\"dryRun\":true}").await.1,
+            r#"{"receiver":"a/b","attempts":[{"integration":"webhook","index":0,"attempt":1,"outcome":"rehearsed","seconds":0.5}]}"#
+        );
+        assert_eq!(post(&api, "/carillon/receivers/x/test", false, "{}").await.0, 404);
+        assert_eq!(post(&api, "/carillon/receivers/x/test", false, "{\"nothing\":1}").await.0, 400);
+    }
+}

@@ -1,0 +1,263 @@
+//! `GET /status`, and the state of the cluster as the API and the web interface show it.
+
+use std::{sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+use http::StatusCode;
+use parking_lot::Mutex;
+
+use super::{
+    Handles,
+    answer::{Answer, Body, json_body},
+    json::{push_array, push_string, push_time},
+};
+use crate::{
+    base::{clock::Time, metrics::BuildInfo},
+    cluster::{Absent, Program},
+    pipeline::dispatch::HeldEnds,
+};
+
+/// The current state of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterStatus {
+    /// This node's name; `None` without a cluster.
+    pub name: Option<String>,
+    pub settled: bool,
+    /// The members that are alive or suspect, this node included, by name.
+    pub peers: Vec<PeerStatus>,
+    /// All known members in detail, under a key that Alertmanager does not have.
+    pub members: Vec<MemberStatus>,
+    /// Configured peers that are not members. For the web interface only.
+    pub absent: Vec<Absent>,
+    /// Also under a key of its own, only while there are any.
+    pub held_ends: Option<HeldEnds>,
+    /// Peers with another configuration, whose alerts are not taken. For the web interface only.
+    pub foreign: Vec<String>,
+    pub setup: ClusterSetup,
+}
+
+/// How this node finds its cluster. For the web interface only.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterSetup {
+    /// `--cluster.label`; nodes with another label are rejected.
+    pub label: String,
+    /// Whether `--cluster.secret-file` is set.
+    pub is_sealed: bool,
+    /// Whether `--cluster.tls-config` is set.
+    pub has_tls: bool,
+    /// The number of `--cluster.peer` flags.
+    pub peers: usize,
+    /// The peers that are host names.
+    pub names: Vec<PeerName>,
+    /// After this time the node notifies even if it has not exchanged state.
+    pub settle_timeout: Duration,
+    /// Rejected packets and streams since the start: label `reason` of `alertmanager_cluster_strangers_total`, and the
+    /// count.
+    pub strangers: Vec<(&'static str, u64)>,
+}
+
+/// A host name in `--cluster.peer`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerName {
+    pub host: String,
+    pub addresses: usize,
+    /// Whether the last lookup failed.
+    pub is_failing: bool,
+}
+
+/// A member as seen by this node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts to show")]
+pub struct MemberStatus {
+    pub name: String,
+    pub address: String,
+    pub program: Program,
+    /// Empty while it is not known.
+    pub version: String,
+    pub state: &'static str,
+    pub is_self: bool,
+    /// The position among live members, from 0.
+    pub position: Option<u64>,
+    /// The time since the last exchange of state.
+    pub last_exchange: Option<Duration>,
+    pub round_trip: Option<Duration>,
+    /// The member's clock minus this node's.
+    pub clock_offset: Option<TimeDelta>,
+    /// Changes sent to the member that it has not acknowledged.
+    pub unacknowledged: u64,
+    /// Whether it answers over UDP, and over TCP. `None`: not known yet.
+    pub udp: Option<bool>,
+    pub tcp: Option<bool>,
+}
+
+impl MemberStatus {
+    fn push(&self, out: &mut Vec<u8>) {
+        let mut text = |key: &str, value: &str| {
+            out.extend_from_slice(key.as_bytes());
+            push_string(out, value);
+        };
+        text("{\"name\":", &self.name);
+        text(",\"address\":", &self.address);
+        text(",\"state\":", self.state);
+        let program = match self.program {
+            Program::Carillon => "carillon",
+            Program::Alertmanager => "alertmanager",
+        };
+        text(",\"program\":", program);
+        if !self.version.is_empty() {
+            text(",\"version\":", &self.version);
+        }
+        let seconds = |duration: Duration| format!("{:.3}", duration.as_secs_f64());
+        let offset = self.clock_offset.map(|offset| format!("{}", offset.num_milliseconds()));
+        let numbers = [
+            ("self", Some(self.is_self.to_string())),
+            ("position", self.position.map(|position| position.to_string())),
+            ("lastExchangeSeconds", self.last_exchange.map(seconds)),
+            ("roundTripSeconds", self.round_trip.map(|time| format!("{:.6}", time.as_secs_f64()))),
+            ("clockOffsetMilliseconds", offset),
+            ("unacknowledgedDeltas", (!self.is_self).then(|| self.unacknowledged.to_string())),
+            ("udp", self.udp.filter(|_| !self.is_self).map(|works| works.to_string())),
+            ("tcp", self.tcp.filter(|_| !self.is_self).map(|works| works.to_string())),
+        ];
+        for (key, value) in numbers {
+            if let Some(value) = value {
+                out.extend_from_slice(format!(",\"{key}\":{value}").as_bytes());
+            }
+        }
+        out.push(b'}');
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerStatus {
+    pub name: String,
+    /// `ip:port`.
+    pub address: String,
+}
+
+impl ClusterStatus {
+    fn push(&self, out: &mut Vec<u8>) {
+        out.push(b'{');
+        if let Some(name) = &self.name {
+            out.extend_from_slice(b"\"name\":");
+            push_string(out, name);
+            out.push(b',');
+        }
+        out.extend_from_slice(b"\"peers\":");
+        push_array(out, &self.peers, |out, peer| {
+            out.extend_from_slice(b"{\"address\":");
+            push_string(out, &peer.address);
+            out.extend_from_slice(b",\"name\":");
+            push_string(out, &peer.name);
+            out.push(b'}');
+        });
+        out.extend_from_slice(b",\"status\":");
+        push_string(
+            out,
+            match (&self.name, self.settled) {
+                (None, _) => "disabled",
+                (Some(_), false) => "settling",
+                (Some(_), true) => "ready",
+            },
+        );
+        if !self.members.is_empty() {
+            out.extend_from_slice(b",\"members\":");
+            push_array(out, &self.members, |out, member| member.push(out));
+        }
+        if let Some(held) = &self.held_ends {
+            out.extend_from_slice(b",\"heldEnds\":{\"until\":");
+            push_time(out, held.until);
+            out.extend_from_slice(b",\"peersOutOfSight\":");
+            push_array(out, &held.peers, |out, peer| push_string(out, peer));
+            out.push(b'}');
+        }
+        out.push(b'}');
+    }
+}
+
+/// The part of the response after the cluster, cached until the configuration changes.
+#[derive(Default)]
+pub(super) struct StatusText(Mutex<Option<Cached>>);
+
+/// The configuration, and the text made from it.
+type Cached = (Arc<str>, Arc<[u8]>);
+
+impl StatusText {
+    fn get(&self, original: &Arc<str>, make: impl FnOnce() -> Vec<u8>) -> Arc<[u8]> {
+        let mut cached = self.0.lock();
+        match &*cached {
+            Some((of, text)) if Arc::ptr_eq(of, original) => Arc::clone(text),
+            _ => {
+                let text: Arc<[u8]> = make().into();
+                *cached = Some((Arc::clone(original), Arc::clone(&text)));
+                text
+            }
+        }
+    }
+}
+
+fn rest(original: &str, started_at: Time, build: BuildInfo) -> Vec<u8> {
+    let mut out = Vec::with_capacity(original.len() + original.len() / 8 + 256);
+    out.extend_from_slice(b",\"config\":{\"original\":");
+    push_string(&mut out, original);
+    out.extend_from_slice(b"},\"uptime\":");
+    push_time(&mut out, started_at);
+    out.extend_from_slice(b",\"versionInfo\":{");
+    for (index, (name, value)) in [
+        ("branch", build.branch),
+        ("buildDate", build.build_date),
+        ("buildUser", build.build_user),
+        ("goVersion", build.go_version),
+        ("revision", build.revision),
+        ("version", build.version),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        if index > 0 {
+            out.push(b',');
+        }
+        push_string(&mut out, name);
+        out.push(b':');
+        push_string(&mut out, value);
+    }
+    out.extend_from_slice(b"}}\n");
+    out
+}
+
+pub(super) fn get(handles: &Handles, cache: &StatusText) -> Answer {
+    let loaded = handles.config.load();
+    let rest = cache.get(&loaded.original, || rest(&loaded.original, handles.started_at, handles.build));
+    let mut out = Vec::with_capacity(rest.len() + 128);
+    out.extend_from_slice(b"{\"cluster\":");
+    let held_ends = handles.dispatcher.held_ends(handles.clock.now());
+    ClusterStatus { held_ends, ..(handles.cluster)() }.push(&mut out);
+    out.extend_from_slice(&rest);
+    json_body(StatusCode::OK, Body::whole(out))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(cluster: &ClusterStatus) -> String {
+        let mut out = Vec::new();
+        cluster.push(&mut out);
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn without_a_cluster_there_is_no_name() {
+        assert_eq!(text(&ClusterStatus::default()), r#"{"peers":[],"status":"disabled"}"#);
+    }
+
+    #[test]
+    fn a_cluster_shows_its_members() {
+        let peers = vec![PeerStatus { name: "a".into(), address: "127.0.0.1:9094".into() }];
+        let cluster = ClusterStatus { name: Some("a".into()), settled: true, peers, ..ClusterStatus::default() };
+        assert_eq!(
+            text(&cluster),
+            r#"{"name":"a","peers":[{"address":"127.0.0.1:9094","name":"a"}],"status":"ready"}"#
+        );
+    }
+}

@@ -1,0 +1,65 @@
+//! An API with all modules that it uses, in memory, for tests of `api`, `web` and `ui`.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body_util::{BodyExt as _, Full};
+
+use super::{Answer, Api, ClusterStatus, Handles};
+use crate::{
+    app::{Machine, Node},
+    base::{
+        clock::Clock,
+        storage::{MemoryDisk, WriterMode},
+    },
+    config::server_flags::Options,
+    net::trace::Tracer,
+};
+
+/// An API with this configuration. No notifications are sent.
+pub(crate) fn api(config: &str) -> Arc<Api> {
+    clustered_api(config, ClusterStatus::default())
+}
+
+/// The same, with tracing.
+pub(crate) fn traced_api(config: &str, tracer: &Tracer) -> Arc<Api> {
+    api_of(Machine { tracer: tracer.clone(), ..machine(MemoryDisk::new(), config) }, ClusterStatus::default())
+}
+
+/// The same, on this disk, which a thread writes as in production.
+pub(crate) fn api_on(disk: MemoryDisk, config: &str) -> Arc<Api> {
+    api_of(Machine { writer: WriterMode::Thread, ..machine(disk, config) }, ClusterStatus::default())
+}
+
+/// The same, showing this cluster.
+pub(crate) fn clustered_api(config: &str, cluster: ClusterStatus) -> Arc<Api> {
+    api_of(machine(MemoryDisk::new(), config), cluster)
+}
+
+fn machine(disk: MemoryDisk, config: &str) -> Machine {
+    let config = config.to_owned();
+    Machine::in_memory(Clock::system(), 1, disk, move || config.clone())
+}
+
+fn api_of(machine: Machine, cluster: ClusterStatus) -> Arc<Api> {
+    let options = Options::of_line(
+        "--cluster.listen-address= --data.retention=1h --decisions.max-age=0 --alerts.max-memory=64MB",
+    )
+    .unwrap();
+    let node = Node::open(options, machine, "http://am.example").unwrap();
+    Api::new(Handles { cluster: Arc::new(move || cluster.clone()), ..node.api.handles.clone() })
+}
+
+/// Status and body.
+pub(crate) async fn text(answer: Answer) -> (u16, String) {
+    let (parts, body) = Response::into_parts(answer);
+    let bytes = body.collect().await.unwrap().to_bytes();
+    (parts.status.as_u16(), String::from_utf8(bytes.to_vec()).unwrap())
+}
+
+/// A request with a JSON body, or none.
+pub(crate) fn request(method: &str, path: &str, body: &str) -> Request<Full<Bytes>> {
+    let builder = Request::builder().method(method).uri(path).header("content-type", "application/json");
+    builder.body(Full::from(body.to_owned())).unwrap()
+}

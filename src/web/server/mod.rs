@@ -1,0 +1,151 @@
+//! The HTTP server: listeners, TLS, authentication, limits, and the pages outside the API and the web interface.
+//!
+//! Requests go on to [`Api`] and [`Ui`]. This module knows nothing else of the program, apart from its metrics and a
+//! channel on which it asks for a reload. See docs/alertmanager/server.md.
+//!
+//! Start-up has two steps, so that a port in use or an invalid web configuration file is reported before anything else
+//! starts: [`Web::bind`] opens the sockets, [`Web::serve`] answers requests.
+
+mod auth;
+mod client_stream;
+mod cors;
+mod framing;
+mod limits;
+mod listen;
+mod pages;
+mod repoll;
+mod routes;
+mod serve;
+mod service;
+
+#[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;
+
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+
+use tokio::{
+    net::TcpListener,
+    sync::{Semaphore, mpsc, oneshot, watch},
+    task::JoinSet,
+};
+
+pub use self::{listen::ListenError, serve::CONNECTIONS_MAX};
+use self::{
+    serve::Server,
+    service::{OpenFile, Service},
+};
+use crate::{
+    go::re2::Anchored,
+    net::web_file::{Acceptor, WebFileError},
+    web::{api::Api, ui::Ui},
+};
+
+/// The settings of the flags.
+#[derive(Clone, Debug, Default)]
+pub struct WebOptions {
+    /// `host:port`; the host may be empty or in brackets.
+    pub listen_addresses: Vec<String>,
+    /// Use the sockets that systemd passes on instead.
+    pub systemd_socket: bool,
+    pub config_file: Option<PathBuf>,
+    /// `--web.route-prefix`, or the path of the external URL.
+    pub route_prefix: String,
+    /// Origins whose pages may use the API. `None`: no other origin.
+    pub cors_origin: Option<Anchored>,
+    /// Limit of concurrent GET requests. 0: the number of CPUs, at least 8.
+    pub get_concurrency: usize,
+    /// Limit of the time for one request. `None` or zero: unlimited.
+    pub timeout: Option<Duration>,
+    /// Limit of file descriptors of the process. `None`: unlimited.
+    pub open_files_max: Option<u64>,
+    /// Check the addresses, but open no socket.
+    pub is_rehearsal: bool,
+}
+
+/// A request to reload the configuration; the result is sent back on the channel.
+pub type ReloadRequest = oneshot::Sender<Result<(), ReloadFailed>>;
+
+/// Why the configuration could not be reloaded.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct ReloadFailed(pub String);
+
+/// The server cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum WebError {
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    #[error(transparent)]
+    File(#[from] WebFileError),
+}
+
+/// A server that listens, but does not answer yet.
+pub struct Web {
+    options: WebOptions,
+    listeners: Vec<TcpListener>,
+    file: Option<OpenFile>,
+    tls: Option<Acceptor>,
+}
+
+impl Web {
+    /// Reads the web configuration file and the files that it names, and opens the sockets.
+    ///
+    /// # Errors
+    /// A file is unreadable or invalid, or an address cannot be bound; the text names it.
+    pub async fn bind(options: WebOptions) -> Result<Self, WebError> {
+        let file = service::open_file(options.config_file.as_ref())?;
+        let tls = file.as_ref().and_then(|(file, settings)| {
+            settings.tls.is_some().then(|| Acceptor::new(Arc::clone(file), settings.http2))
+        });
+        if let Some(tls) = &tls {
+            tls.current()?;
+        }
+        let listeners = match (options.systemd_socket, options.is_rehearsal) {
+            (true, false) => listen::from_systemd()?,
+            (false, false) => listen::open(&options.listen_addresses).await?,
+            (true, true) => Vec::new(),
+            (false, true) => listen::rehearse(&options.listen_addresses).await.map(|()| Vec::new())?,
+        };
+        Ok(Web { options, listeners, file, tls })
+    }
+
+    /// The addresses it listens on, in the order of the flags.
+    #[must_use]
+    pub fn addresses(&self) -> Vec<SocketAddr> {
+        self.listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect()
+    }
+
+    /// Answers requests until `stop` is true or its sender is dropped. Requests in flight may then finish within
+    /// `drain`; idle connections are closed at once.
+    pub async fn serve(
+        self,
+        api: Arc<Api>,
+        ui: Arc<Ui>,
+        reload: mpsc::Sender<ReloadRequest>,
+        stop: watch::Receiver<bool>,
+        drain: Duration,
+    ) {
+        let http2 = self.tls.is_some() && self.file.as_ref().is_some_and(|(_, settings)| settings.http2);
+        let encryption = if self.tls.is_some() { "TLS is enabled." } else { "TLS is disabled." };
+        for address in self.addresses() {
+            tracing::info!(%address, "Listening on");
+            tracing::info!(http2, %address, "{encryption}");
+        }
+        let metrics = Arc::clone(&api.metrics);
+        let service = Arc::new(Service::new(&self.options, self.file, api, Arc::clone(&ui), reload));
+        let permits = Arc::new(Semaphore::new(serve::connections_max(self.options.open_files_max)));
+        let server = Arc::new(Server { service, tls: self.tls, metrics, permits });
+        let mut loops = JoinSet::new();
+        for listener in self.listeners {
+            loops.spawn(Arc::clone(&server).run(listener, stop.clone(), drain));
+        }
+        let mut stopping = stop;
+        loops.spawn(async move {
+            serve::stopped(&mut stopping).await;
+            ui.close_streams();
+        });
+        loops.join_all().await;
+    }
+}

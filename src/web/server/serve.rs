@@ -1,0 +1,268 @@
+//! Accepts connections, does their TLS handshakes, serves them, and ends them at shutdown.
+//!
+//! HTTP/1.1 always, HTTP/2 over TLS only. Each connection is a task, so a panic in a handler ends that connection only.
+//! There are limits for the number of connections, the time for a TLS handshake, and the time and size of a request's
+//! head. The time for the head includes idle time between requests, so it is longer than any client's keep-alive.
+
+use std::{convert::Infallible, future::ready, io, net::SocketAddr, sync::Arc, time::Duration};
+
+use futures_util::future::Either;
+use hyper::{
+    Request,
+    body::Incoming,
+    server::conn::{http1, http2},
+    service::{Service as _, service_fn},
+};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::{TcpListener, TcpStream},
+    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    task::JoinSet,
+};
+
+use super::{client_stream::ClientStream, repoll::Repoll, service::Service};
+use crate::{base::metrics::Metrics, net::web_file::Acceptor};
+
+/// Limit of connections over all listeners. Further ones wait to be accepted.
+pub const CONNECTIONS_MAX: usize = 4096;
+
+/// Limit of connections for a process that may have `open_files_max` files open: at most half of them, because storage,
+/// peers and receivers need some too.
+pub(super) fn connections_max(open_files_max: Option<u64>) -> usize {
+    let half = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 2).unwrap_or(usize::MAX));
+    half.clamp(1, CONNECTIONS_MAX)
+}
+
+const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
+/// From the end of one request to the end of the next one's head. Prometheus keeps idle connections for 5 minutes.
+const HEAD_TIME: Duration = Duration::from_secs(15 * 60);
+const HEAD_BYTES_MAX: usize = 512 << 10;
+/// hyper's default of 100 is too low behind proxies that add many.
+const HEADERS_MAX: usize = 1000;
+const HTTP2_STREAMS_MAX: u32 = 250;
+const HTTP2_HEADERS_BYTES_MAX: u32 = 64 << 10;
+/// A connection is closed when its client acknowledges no data for this long, so that it does not occupy a permit for
+/// ever.
+#[cfg(target_os = "linux")]
+const STALL_TIME: Duration = Duration::from_secs(60);
+/// The pause after a failure to accept, because file descriptors may have run out.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Shared by all connections.
+pub(super) struct Server {
+    pub service: Arc<Service>,
+    /// `None`: plain HTTP.
+    pub tls: Option<Acceptor>,
+    pub metrics: Arc<Metrics>,
+    pub permits: Arc<Semaphore>,
+}
+
+impl Server {
+    /// Serves `listener` until `stop` is true, then gives open connections `drain` to finish.
+    pub async fn run(self: Arc<Self>, listener: TcpListener, mut stop: watch::Receiver<bool>, drain: Duration) {
+        let mut connections = JoinSet::new();
+        loop {
+            let accepted = tokio::select! {
+                biased;
+                () = stopped(&mut stop) => break,
+                accepted = self.accept(&listener) => accepted,
+            };
+            match accepted {
+                Ok((stream, from, permit)) => {
+                    let task = Arc::clone(&self).connection(stream, from, permit, stop.clone());
+                    connections.spawn(task);
+                }
+                Err(error) => {
+                    tracing::warn!(err = %error, "Failed to accept connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            }
+            while let Some(ended) = connections.try_join_next() {
+                report(&ended);
+            }
+        }
+        drop(listener);
+        let finished = async {
+            while let Some(ended) = connections.join_next().await {
+                report(&ended);
+            }
+        };
+        if tokio::time::timeout(drain, finished).await.is_err() {
+            tracing::warn!(connections = connections.len(), "Closing connections that did not finish in time");
+            connections.shutdown().await;
+        }
+    }
+
+    /// Gets a permit before it accepts, so that further connections stay in the system's queue.
+    async fn accept(&self, listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
+        let permit = match Arc::clone(&self.permits).try_acquire_owned() {
+            Ok(permit) => permit,
+            Err(_) => {
+                self.metrics.http_limit_reached_total.with_label_values(&["connections"]).inc();
+                Arc::clone(&self.permits).acquire_owned().await.map_err(io::Error::other)?
+            }
+        };
+        let (stream, from) = listener.accept().await?;
+        Ok((stream, crate::base::sockets::unmapped(from), permit))
+    }
+
+    async fn connection(
+        self: Arc<Self>,
+        stream: TcpStream,
+        from: SocketAddr,
+        _permit: OwnedSemaphorePermit,
+        stop: watch::Receiver<bool>,
+    ) {
+        // Avoids delays of small responses. Failures are ignored, because the connection works without it.
+        let _ = stream.set_nodelay(true);
+        #[cfg(target_os = "linux")]
+        let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(STALL_TIME));
+        let Some(acceptor) = &self.tls else { return self.http1(stream, from, stop).await };
+        let config = match acceptor.current() {
+            Ok(config) => config,
+            Err(error) => return tracing::error!(%from, err = %error, "Loading TLS configuration failed"),
+        };
+        match tokio::time::timeout(HANDSHAKE_TIME, config.accept(stream)).await {
+            Ok(Ok(stream)) if stream.is_http2() => self.http2(stream, from, stop).await,
+            Ok(Ok(stream)) => self.http1(stream, from, stop).await,
+            Ok(Err(error)) => acceptor.refusals.log("web", from.ip(), &error),
+            Err(_) => tracing::debug!(%from, "TLS handshake timed out"),
+        }
+    }
+
+    async fn http1<S>(&self, stream: S, from: SocketAddr, mut stop: watch::Receiver<bool>)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let service = self.hyper_service();
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(HEAD_TIME)
+            .max_buf_size(HEAD_BYTES_MAX)
+            .max_headers(HEADERS_MAX)
+            // A client may close its sending side after the request, and wait for the response.
+            .half_close(true)
+            .title_case_headers(true)
+            .serve_connection(TokioIo::new(ClientStream::new(stream)), service);
+        let mut connection = Repoll::new(connection);
+        let ended = tokio::select! {
+            ended = &mut connection => ended,
+            () = stopped(&mut stop) => {
+                std::pin::Pin::new(connection.inner()).graceful_shutdown();
+                connection.await
+            }
+        };
+        log_end(from, ended);
+    }
+
+    async fn http2<S>(&self, stream: S, from: SocketAddr, mut stop: watch::Receiver<bool>)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let (request_seen, mut requests) = watch::channel(());
+        let service = self.hyper_service();
+        let service = service_fn(move |request| {
+            request_seen.send_replace(());
+            service.call(request)
+        });
+        let connection = http2::Builder::new(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .max_concurrent_streams(HTTP2_STREAMS_MAX)
+            .max_header_list_size(HTTP2_HEADERS_BYTES_MAX)
+            .keep_alive_interval(HEAD_TIME)
+            .serve_connection(TokioIo::new(stream), service);
+        let mut connection = std::pin::pin!(connection);
+        let ended = tokio::select! {
+            ended = &mut connection => ended,
+            () = stopped_or_idle(&mut stop, &mut requests) => {
+                // Requests in flight are still answered.
+                connection.as_mut().graceful_shutdown();
+                connection.await
+            }
+        };
+        log_end(from, ended);
+    }
+
+    fn hyper_service(
+        &self,
+    ) -> impl hyper::service::Service<
+        Request<Incoming>,
+        Response = crate::web::api::Answer,
+        Error = Infallible,
+        Future: Future<Output = Result<crate::web::api::Answer, Infallible>> + Send + 'static,
+    > + Send
+    + 'static {
+        let service = Arc::clone(&self.service);
+        service_fn(move |request| {
+            if let Some(answer) = service.at_once(&request) {
+                return Either::Left(ready(Ok(answer)));
+            }
+            let service = Arc::clone(&service);
+            // Boxed, because the future is large and moved several times before it runs.
+            Either::Right(Box::pin(async move { Ok(service.answer(request).await) }))
+        })
+    }
+}
+
+/// Waits until `stop` is true or its sender is dropped.
+pub(super) async fn stopped(stop: &mut watch::Receiver<bool>) {
+    let _ = stop.wait_for(|stop| *stop).await;
+}
+
+/// Waits until the server stops, or the connection has had no request for as long as HTTP/1.1 waits for a head.
+async fn stopped_or_idle(stop: &mut watch::Receiver<bool>, requests: &mut watch::Receiver<()>) {
+    let idle = async { while let Ok(Ok(())) = tokio::time::timeout(HEAD_TIME, requests.changed()).await {} };
+    tokio::select! {
+        () = stopped(stop) => {}
+        () = idle => {}
+    }
+}
+
+/// At level `debug`, because clients may close connections at any time.
+fn log_end(from: SocketAddr, ended: Result<(), hyper::Error>) {
+    if let Err(error) = ended {
+        tracing::debug!(%from, err = %error, "Connection ended");
+    }
+}
+
+/// Logs a panic that ended a connection. The panic hook has logged its message.
+fn report(ended: &Result<(), tokio::task::JoinError>) {
+    if let Err(error) = ended
+        && error.is_panic()
+    {
+        tracing::error!(err = %error, "Connection closed because a request handler panicked");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_is_idle_after_a_time_without_requests() {
+        let (_keep, mut stop) = watch::channel(false);
+        let (request_seen, mut requests) = watch::channel(());
+        let began = crate::base::clock::Clock::system().monotonic();
+        let client = async {
+            for _ in 0..3 {
+                tokio::time::sleep(HEAD_TIME / 2).await;
+                request_seen.send_replace(());
+            }
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            () = client => {}
+            () = stopped_or_idle(&mut stop, &mut requests) => {}
+        }
+        assert_eq!(began.elapsed(), HEAD_TIME * 5 / 2);
+    }
+
+    #[test]
+    fn connections_use_at_most_half_of_the_files_that_may_be_open() {
+        assert_eq!(connections_max(Some(1024)), 512);
+        assert_eq!(connections_max(Some(65_536)), CONNECTIONS_MAX);
+        assert_eq!(connections_max(None), CONNECTIONS_MAX);
+        assert_eq!(connections_max(Some(0)), 1);
+    }
+}

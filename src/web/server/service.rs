@@ -1,0 +1,395 @@
+//! Handles one request: checks rate, login, concurrency and time, and passes it to the API, the web interface or one of
+//! the server's own pages. It knows nothing of sockets.
+
+use std::{collections::HashMap, path::PathBuf, pin::pin, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use hyper::body::Body as HttpBody;
+use parking_lot::Mutex;
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::Instant,
+};
+
+use super::{
+    ReloadRequest, WebOptions,
+    auth::{self, Passwords},
+    cors::{self, Permission},
+    limits::{GetLimit, GetPermit, RateLimit},
+    pages,
+    routes::{Page, Routes, Target},
+};
+use crate::{
+    base::{
+        clock::{Clock, delta},
+        metrics::Metrics,
+    },
+    go::{re2::Anchored, text::format_go_duration},
+    net::web_file::{Settings, WebFile, WebFileError},
+    web::{
+        api::{self, Answer, Api, Body},
+        ui::{Ui, Visitor},
+    },
+};
+
+const V1_LOG_INTERVAL: Duration = Duration::from_mins(1);
+
+/// Answers requests. Shared by all connections.
+pub(super) struct Service {
+    api: Arc<Api>,
+    ui: Arc<Ui>,
+    clock: Clock,
+    metrics: Arc<Metrics>,
+    routes: Routes,
+    cors_origin: Option<Anchored>,
+    gets: GetLimit,
+    timeout: Option<Duration>,
+    guard: Option<Guard>,
+    reload: mpsc::Sender<ReloadRequest>,
+    /// By route, and whether it was a POST.
+    v1_logged_at: Mutex<HashMap<(&'static str, bool), Instant>>,
+}
+
+/// What the web configuration file demands of requests.
+struct Guard {
+    file: Arc<WebFile>,
+    passwords: Passwords,
+    rate: Option<RateLimit>,
+}
+
+impl Service {
+    pub fn new(
+        options: &WebOptions,
+        file: Option<OpenFile>,
+        api: Arc<Api>,
+        ui: Arc<Ui>,
+        reload: mpsc::Sender<ReloadRequest>,
+    ) -> Self {
+        let (clock, metrics) = (api.clock.clone(), Arc::clone(&api.metrics));
+        let guard = file.map(|(file, settings)| Guard {
+            file,
+            passwords: Passwords::default(),
+            rate: settings.rate.map(|(interval, burst)| RateLimit::new(interval, burst, clock.monotonic())),
+        });
+        Service {
+            routes: Routes::new(&options.route_prefix),
+            cors_origin: options.cors_origin.clone(),
+            gets: GetLimit::new(options.get_concurrency, &metrics),
+            timeout: options.timeout.filter(|timeout| !timeout.is_zero()),
+            guard,
+            api,
+            ui,
+            clock,
+            metrics,
+            reload,
+            v1_logged_at: Mutex::default(),
+        }
+    }
+
+    /// The response, if it needs neither waiting nor the web configuration file nor a trace. Most requests are probes;
+    /// this way they cost no future.
+    pub fn at_once<B>(&self, request: &Request<B>) -> Option<Answer> {
+        if self.guard.is_some() || self.api.tracer.is_on() {
+            return None;
+        }
+        let started = self.clock.monotonic();
+        let (method, headers) = (request.method(), request.headers());
+        let (page, label) = self.routes.page(method, request.uri().path())?;
+        match self.permit(method, Some(page)) {
+            Ok(_permit) => self.page(page, label, method, headers, started),
+            Err(text) => Some(pages::error(StatusCode::SERVICE_UNAVAILABLE, &text)),
+        }
+    }
+
+    pub async fn answer<B>(&self, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        // A question about the server itself. Go answers it before any login.
+        if request.method() == Method::OPTIONS && request.uri().path() == "*" {
+            return pages::empty_ok();
+        }
+        let is_head = request.method() == Method::HEAD;
+        let span = self.api.tracer.incoming(&request, || self.routes.label(request.method(), request.uri().path()));
+        let is_api = || matches!(self.routes.target(request.method(), request.uri().path()), Target::Api(_));
+        let mut answer = match &self.cors_origin {
+            Some(allowed) if is_api() => span.enter(Box::pin(self.with_cors(allowed, request))).await,
+            _ => span.enter(self.admitted(request)).await,
+        };
+        if is_head {
+            remove_body(&mut answer);
+        }
+        span.answered(answer.status());
+        if span.is_recording() && answer.body().is_generated() {
+            answer.body_mut().hold(span);
+        }
+        answer
+    }
+
+    /// Applies `--web.cors.origin`. This comes before the login, because browsers send preflights without one.
+    async fn with_cors<B>(&self, allowed: &Anchored, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let permission = Permission::of(allowed, request.headers());
+        let preflight = permission.as_ref().and_then(|_| cors::preflight(&request));
+        let mut answer = match preflight {
+            Some(answer) => answer,
+            None => self.admitted(request).await,
+        };
+        cors::add_headers(&mut answer, permission);
+        answer
+    }
+
+    /// Applies the web configuration file, if there is one.
+    async fn admitted<B>(&self, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        match &self.guard {
+            Some(guard) => Box::pin(self.guarded(guard, request)).await,
+            None => self.limited(request).await,
+        }
+    }
+
+    async fn guarded<B>(&self, guard: &Guard, mut request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        if guard.rate.as_ref().is_some_and(|rate| !rate.admit(self.clock.monotonic())) {
+            self.metrics.http_limit_reached_total.with_label_values(&["rate"]).inc();
+            return pages::error(StatusCode::TOO_MANY_REQUESTS, "Too Many Requests");
+        }
+        let Ok(settings) = guard.file.current() else {
+            return pages::error(StatusCode::INTERNAL_SERVER_ERROR, "Internal Server Error");
+        };
+        // Kubernetes sends no password, and would restart the program again and again.
+        let page = self.routes.page(request.method(), request.uri().path());
+        let is_open = !settings.probes_need_login && page.is_some_and(|(page, _)| is_probe(page));
+        let needs_login = !settings.users.is_empty() && !is_open;
+        let admitted = !needs_login || guard.passwords.admit(&settings.users, request.headers()).await;
+        let login = auth::name(request.headers()).filter(|_| needs_login);
+        let visitor =
+            Visitor { read_only: login.as_ref().is_some_and(|name| settings.read_only.contains(name)), login };
+        let mut answer = if !admitted {
+            unauthorized()
+        } else if visitor.read_only && !request.method().is_safe() {
+            pages::error(StatusCode::FORBIDDEN, "This login may read only.")
+        } else {
+            if visitor.login.is_some() {
+                request.extensions_mut().insert(api::Authenticated);
+            }
+            request.extensions_mut().insert(visitor);
+            self.limited(request).await
+        };
+        for (name, value) in &settings.headers {
+            answer.headers_mut().entry(name).or_insert_with(|| value.clone());
+        }
+        answer
+    }
+
+    /// Applies the limits of concurrency and time.
+    async fn limited<B>(&self, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let page = self.routes.page(request.method(), request.uri().path()).map(|(page, _)| page);
+        let permit = match self.permit(request.method(), page) {
+            Ok(permit) => permit,
+            Err(text) => return pages::error(StatusCode::SERVICE_UNAVAILABLE, &text),
+        };
+        let routed = pin!(self.routed(request));
+        let mut answer = match self.timeout {
+            None => routed.await,
+            Some(timeout) => tokio::time::timeout(timeout, routed).await.unwrap_or_else(|_| {
+                let text = format!("Exceeded configured timeout of {}.\n", format_go_duration(delta(timeout)));
+                pages::text(StatusCode::SERVICE_UNAVAILABLE, text)
+            }),
+        };
+        if answer.body().is_generated() {
+            answer.body_mut().hold(permit);
+        }
+        answer
+    }
+
+    /// A permit for requests that need one, or the error text for the client.
+    fn permit(&self, method: &Method, page: Option<Page>) -> Result<Option<GetPermit>, String> {
+        if method == Method::GET && !page.is_some_and(is_probe) { self.gets.enter().map(Some) } else { Ok(None) }
+    }
+
+    async fn routed<B>(&self, request: Request<B>) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let started = self.clock.monotonic();
+        let method = request.method().clone();
+        let uri = request.uri().clone();
+        // Large futures are boxed, because this one is moved several times before it runs.
+        match self.routes.target(&method, uri.path()) {
+            Target::Api(path) => {
+                let answer = Box::pin(self.api.handle(path, uri.path(), request)).await;
+                self.observed(api::handler_label(path), &method, started, answer)
+            }
+            Target::Ui(endpoint) => {
+                let visitor = request.extensions().get::<Visitor>().cloned().unwrap_or_default();
+                let compress = pages::takes_gzip(request.headers());
+                let (label, answer) = (endpoint.label(), Box::pin(self.ui.handle(endpoint, request, visitor)).await);
+                let answer = if compress { Box::pin(pages::compressed(answer)).await } else { answer };
+                self.observed_with_size(label, &method, started, answer)
+            }
+            Target::Page(page, label) => match self.page(page, label, &method, request.headers(), started) {
+                Some(answer) => answer,
+                None => {
+                    let answer = Box::pin(self.reload()).await;
+                    self.observed_with_size(label, &method, started, answer)
+                }
+            },
+            Target::Moved(path) => pages::redirect(StatusCode::MOVED_PERMANENTLY, &method, &path, uri.query()),
+            Target::Near(path) => {
+                let status =
+                    if method == Method::GET { StatusCode::MOVED_PERMANENTLY } else { StatusCode::TEMPORARY_REDIRECT };
+                pages::redirect(status, &method, &path, uri.query())
+            }
+            Target::Prefix(path) => pages::redirect(StatusCode::FOUND, &method, &path, None),
+            Target::Methods(allowed) => pages::methods(&method, &allowed),
+            Target::NotFound => pages::not_found(),
+            Target::Malformed => pages::text(StatusCode::BAD_REQUEST, "400 Bad Request"),
+        }
+    }
+
+    /// A page that needs no waiting; `None` for a reload.
+    fn page(
+        &self,
+        page: Page,
+        label: &'static str,
+        method: &Method,
+        headers: &HeaderMap,
+        started: Instant,
+    ) -> Option<Answer> {
+        let answer = match page {
+            Page::Favicon => pages::favicon(),
+            Page::Metrics => {
+                self.metrics.promhttp_requests_in_flight.inc();
+                let answer = pages::metrics(&self.metrics, headers);
+                self.metrics.promhttp_requests_in_flight.dec();
+                answer
+            }
+            Page::Healthy | Page::Ready => pages::ok(method),
+            Page::V1Gone => {
+                self.log_v1(method, label);
+                pages::v1_gone()
+            }
+            Page::Reload if cors::is_cross_origin(headers) => {
+                pages::error(StatusCode::FORBIDDEN, "Pages of other origins may not reload the configuration.")
+            }
+            Page::Reload => return None,
+        };
+        Some(self.observed_with_size(label, method, started, answer))
+    }
+
+    /// A sender that posts here loses all its alerts, and often does not say so.
+    fn log_v1(&self, method: &Method, label: &'static str) {
+        let (now, key) = (self.clock.monotonic(), (label, method == Method::POST));
+        let mut logged = self.v1_logged_at.lock();
+        if logged.get(&key).is_none_or(|at| now >= *at + V1_LOG_INTERVAL) {
+            logged.insert(key, now);
+            tracing::warn!(path = format!("/api/v1{label}"), %method,
+                "v1 API received a request on a removed endpoint: let the client use /api/v2");
+        }
+    }
+
+    /// Asks for a reload and waits for its result.
+    async fn reload(&self) -> Answer {
+        let (request, result) = oneshot::channel();
+        let result = match self.reload.send(request).await {
+            Ok(()) => result.await.ok(),
+            Err(_) => None,
+        };
+        match result {
+            Some(Ok(())) => pages::empty_ok(),
+            Some(Err(why)) => {
+                pages::error(StatusCode::INTERNAL_SERVER_ERROR, &format!("failed to reload config: {why}"))
+            }
+            None => {
+                pages::error(StatusCode::SERVICE_UNAVAILABLE, "failed to reload config: the server is shutting down")
+            }
+        }
+    }
+
+    /// Records size and duration.
+    fn observed_with_size(&self, label: &'static str, method: &Method, started: Instant, answer: Answer) -> Answer {
+        let size = answer.body().known_len().unwrap_or_default();
+        let sizes = self.metrics.http_response_size_bytes.with_label_values(&[label, method_label(method)]);
+        sizes.observe(size as f64);
+        self.observed(label, method, started, answer)
+    }
+
+    /// Records the duration when the response is complete, which for a generated body is when it has been sent.
+    fn observed(&self, handler: &'static str, method: &Method, started: Instant, mut answer: Answer) -> Answer {
+        let status = answer.status();
+        let labels = [handler, method_label(method), status.as_str()];
+        let duration = self.metrics.http_request_duration_seconds.with_label_values(&labels);
+        let clock = self.clock.clone();
+        let done = OnDrop(move || duration.observe(clock.monotonic().saturating_duration_since(started).as_secs_f64()));
+        if answer.body().is_generated() {
+            answer.body_mut().hold(done);
+        }
+        answer
+    }
+}
+
+/// Probes need neither a permit nor (by default) a login.
+fn is_probe(page: Page) -> bool {
+    matches!(page, Page::Healthy | Page::Ready)
+}
+
+/// Calls a function when it is dropped.
+struct OnDrop<F: Fn()>(F);
+
+impl<F: Fn()> Drop for OnDrop<F> {
+    fn drop(&mut self) {
+        (self.0)();
+    }
+}
+
+/// The label `method`. Unknown methods share one, so that clients cannot create series.
+pub(super) fn method_label(method: &Method) -> &'static str {
+    match *method {
+        Method::GET => "get",
+        Method::POST => "post",
+        Method::PUT => "put",
+        Method::DELETE => "delete",
+        Method::HEAD => "head",
+        Method::OPTIONS => "options",
+        Method::PATCH => "patch",
+        Method::CONNECT => "connect",
+        Method::TRACE => "trace",
+        _ => "unknown",
+    }
+}
+
+/// For a response to HEAD. Over HTTP/2 hyper would send the body, which is a protocol error.
+fn remove_body(answer: &mut Answer) {
+    if let Some(length) = answer.body().known_len().filter(|length| *length > 0) {
+        answer.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+    }
+    *answer.body_mut() = Body::empty();
+}
+
+fn unauthorized() -> Answer {
+    let mut answer = pages::error(StatusCode::UNAUTHORIZED, "Unauthorized");
+    answer.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic"));
+    answer
+}
+
+/// The web configuration file, and its settings at start.
+pub(super) type OpenFile = (Arc<WebFile>, Arc<Settings>);
+
+/// Opens and checks the web configuration file.
+pub(super) fn open_file(path: Option<&PathBuf>) -> Result<Option<OpenFile>, WebFileError> {
+    let Some(path) = path else { return Ok(None) };
+    let file = Arc::new(WebFile::new(path.clone()));
+    let settings = file.current()?;
+    Ok(Some((file, settings)))
+}

@@ -1,0 +1,107 @@
+//! What every page gets: the request, the alerts and the configuration of this moment, and the layout.
+
+use std::sync::Arc;
+
+use askama::Template;
+use http::StatusCode;
+
+use super::{
+    done::Done,
+    failing,
+    html::{self, number},
+    layout::{Health, Layout, Tab},
+    request::PageRequest,
+    response::{ADD_SLASH, assets_version, render},
+    snapshot::Snapshot,
+};
+use crate::{
+    alert::{Labels, matcher::ParseMode},
+    base::clock::Time,
+    config::Config,
+    state::{alert_store::Usage, silence::Silence},
+    web::api::{Answer, ClusterStatus, Handles},
+};
+
+/// Read-only. A page that needs a store or the dispatcher gets it as an argument from the router.
+pub struct Context<'a> {
+    pub request: &'a PageRequest,
+    pub snapshot: &'a Snapshot,
+    pub config: &'a Config,
+    pub mode: ParseMode,
+    /// When this process started.
+    pub started_at: Time,
+    handles: &'a Handles,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(handles: &'a Handles, config: &'a Config, request: &'a PageRequest, snapshot: &'a Snapshot) -> Self {
+        Context { request, snapshot, config, mode: handles.mode, started_at: handles.started_at, handles }
+    }
+
+    pub fn memory(&self) -> Usage {
+        self.handles.alerts.usage()
+    }
+
+    pub fn cluster(&self) -> ClusterStatus {
+        (self.handles.cluster)()
+    }
+
+    /// A silence in any state, as long as it is retained.
+    pub fn silence(&self, id: &str) -> Option<Arc<Silence>> {
+        self.handles.silences.get(id).map(|(silence, _)| silence)
+    }
+
+    /// See [`crate::state::silence::Silences::matching`].
+    pub fn matching_silences(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        self.handles.silences.matching(labels)
+    }
+
+    /// Whether writes to the disk fail.
+    pub fn store_is_degraded(&self) -> bool {
+        self.handles.metrics.store_degraded.get() != 0
+    }
+
+    pub fn layout(&self, tab: Tab, title: impl Into<String>) -> Layout {
+        let Context { request, snapshot, .. } = *self;
+        let cluster = self.cluster();
+        Layout {
+            title: title.into(),
+            root: request.root,
+            tab,
+            done: Done::of(self, &self.handles.silences, &self.handles.dispatcher),
+            assets: assets_version(),
+            failing: failing::badge(&snapshot.failing),
+            firing: number(snapshot.firing()),
+            silences: number(self.handles.silences.counts(snapshot.now).active),
+            health: Health::of(&cluster, self.store_is_degraded()),
+            login: request.visitor.login.clone(),
+            read_only: request.visitor.read_only,
+            token: request.token.clone(),
+            hosts: request.hosts.clone(),
+            inline_script: if request.is_start_page { ADD_SLASH } else { "" },
+            node: cluster.name,
+            made: request.time.clock(request.time.now),
+            zone: request.time.zone_text(),
+            zone_name: request.time.zone.name(),
+            version: env!("CARGO_PKG_VERSION"),
+        }
+    }
+
+    /// A 404 page with an explanation.
+    pub fn not_found(&self, text: &str) -> Answer {
+        let layout = self.layout(Tab::None, "Not found");
+        render(StatusCode::NOT_FOUND, &MissingPage { layout, text: text.to_owned() })
+    }
+
+    /// The names of the nodes that may have written into the log.
+    pub fn node_names(&self) -> Vec<String> {
+        self.cluster().members.into_iter().map(|member| member.name).collect()
+    }
+}
+
+#[derive(Template)]
+#[template(path = "missing.html")]
+struct MissingPage {
+    layout: Layout,
+    text: String,
+}

@@ -1,0 +1,151 @@
+//! Protection against cross-site request forgery.
+//!
+//! A change must pass two checks. It must come from this origin ([`is_same_origin`]), and the form's token must match
+//! the browser's cookie. The token is not enough, because a page at another port or in a sibling domain can set that
+//! cookie. It is masked differently on each page, so that compression does not leak it. The server keeps no state, so
+//! every node accepts the forms of every other.
+
+use http::{HeaderMap, header};
+
+use super::request::cookie;
+use crate::base::random::Random;
+
+/// `SameSite=Lax`, so that following a link from another site does not replace the cookie and invalidate open forms.
+pub const COOKIE: &str = "carillon_csrf";
+
+/// What the cookie holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Secret([u8; 16]);
+
+impl Secret {
+    #[must_use]
+    pub fn new(random: &Random) -> Self {
+        Secret(u128_of(random))
+    }
+
+    #[must_use]
+    pub fn of(headers: &HeaderMap) -> Option<Self> {
+        unhex(cookie(headers, COOKIE)?).map(Secret)
+    }
+
+    /// The value of `Set-Cookie`.
+    #[must_use]
+    pub fn cookie(&self) -> String {
+        format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax", hex::encode(self.0))
+    }
+
+    /// A newly masked token for one page.
+    #[must_use]
+    pub fn token(&self, random: &Random) -> String {
+        let pad = u128_of(random);
+        hex::encode(pad) + &hex::encode(xor(pad, self.0))
+    }
+
+    #[must_use]
+    pub fn accepts(&self, token: &str) -> bool {
+        let halves = token.split_at_checked(32);
+        let read = halves.and_then(|(pad, masked)| Some(xor(unhex(pad)?, unhex(masked)?)));
+        // Constant-time comparison.
+        read.is_some_and(|read| read.iter().zip(self.0).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0)
+    }
+}
+
+fn u128_of(random: &Random) -> [u8; 16] {
+    (u128::from(random.next_u64()) << 64 | u128::from(random.next_u64())).to_be_bytes()
+}
+
+fn xor(mut a: [u8; 16], b: [u8; 16]) -> [u8; 16] {
+    a.iter_mut().zip(b).for_each(|(a, b)| *a ^= b);
+    a
+}
+
+fn unhex(text: &str) -> Option<[u8; 16]> {
+    hex::FromHex::from_hex(text).ok()
+}
+
+/// Sent by the pages' script. Another origin can set a header only after a preflight, which the pages never grant.
+const SCRIPT_HEADER: &str = "x-carillon-form";
+
+/// The hosts under which the browser addresses this server, as far as the request tells. A form cannot set these
+/// headers.
+pub fn request_hosts(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let values = ["host", "x-forwarded-host"].into_iter().flat_map(|name| headers.get_all(name));
+    values.filter_map(|value| value.to_str().ok()).flat_map(|list| list.split(',')).map(str::trim)
+}
+
+/// Whether the page at `origin` (scheme, host and port), which made this request, is known to be this server's.
+#[must_use]
+pub fn is_own_page(origin: &str, headers: &HeaderMap, external_origin: &str) -> bool {
+    // Browsers send it only over HTTPS and to the local host.
+    if let Some(site) = headers.get("sec-fetch-site") {
+        return site == "same-origin";
+    }
+    let is_own_host = |(_, host)| request_hosts(headers).any(|own| own == host);
+    origin == external_origin
+        || origin.split_once("://").is_some_and(is_own_host)
+        || headers.contains_key(SCRIPT_HEADER)
+}
+
+/// False if the request may come from another origin.
+#[must_use]
+pub fn is_same_origin(headers: &HeaderMap, external_origin: &str) -> bool {
+    let origin = headers.get(header::ORIGIN);
+    // With neither it is an old browser or no browser, and the token decides.
+    (origin.is_none() && !headers.contains_key("sec-fetch-site"))
+        || is_own_page(origin.and_then(|origin| origin.to_str().ok()).unwrap_or("null"), headers, external_origin)
+}
+
+#[cfg(test)]
+mod tests {
+    use http::{HeaderName, HeaderValue};
+
+    use super::*;
+
+    fn headers(pairs: &[(&'static str, &'static str)]) -> HeaderMap {
+        pairs.iter().map(|(n, v)| (HeaderName::from_static(n), HeaderValue::from_static(v))).collect()
+    }
+
+    #[test]
+    fn a_token_is_accepted_by_its_secret_alone_and_never_the_same_twice() {
+        let random = Random::seeded(1);
+        let (mine, other) = (Secret::new(&random), Secret::new(&random));
+        let (one, two) = (mine.token(&random), mine.token(&random));
+        assert!(mine.accepts(&one) && mine.accepts(&two) && one != two);
+        assert!(!other.accepts(&one));
+        for bad in ["", "x", &one[1..], &one.replace(&one[..1], "ü"), &format!("{one}0")] {
+            assert!(!mine.accepts(bad), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_secret_is_read_back_from_its_cookie() {
+        let secret = Secret::new(&Random::seeded(2));
+        let cookie = secret.cookie();
+        let value = HeaderValue::from_str(cookie.split(';').next().unwrap()).unwrap();
+        assert_eq!(Secret::of(&HeaderMap::from_iter([(header::COOKIE, value)])), Some(secret));
+        assert_eq!(Secret::of(&headers(&[("cookie", "carillon_csrf=zz")])), None);
+    }
+
+    #[test]
+    fn either_header_reveals_another_origin() {
+        let external = "https://am.example";
+        for (pairs, want) in [
+            (&[("sec-fetch-site", "same-origin")][..], true),
+            (&[("sec-fetch-site", "cross-site"), ("origin", "http://h:1"), ("host", "h:1")], false),
+            (&[("sec-fetch-site", "same-site")], false),
+            (&[("sec-fetch-site", "none")], false),
+            (&[("origin", "http://h:1"), ("host", "h:1")], true),
+            (&[("origin", "https://am.example"), ("host", "10.0.0.1:9093")], true),
+            (&[("origin", "https://evil.example"), ("host", "h:1")], false),
+            (&[("origin", "null"), ("host", "h:1")], false),
+            (&[("origin", "http://am"), ("host", "10.0.0.1:9093"), ("x-forwarded-host", "am, inner")], true),
+            (&[("origin", "http://am:81"), ("host", "am"), ("x-forwarded-host", "am")], false),
+            (&[("origin", "http://am"), ("host", "upstream")], false),
+            (&[("origin", "http://am"), ("host", "upstream"), ("x-carillon-form", "1")], true),
+            (&[("sec-fetch-site", "same-site"), ("x-carillon-form", "1")], false),
+            (&[], true),
+        ] {
+            assert_eq!(is_same_origin(&headers(pairs), external), want, "{pairs:?}");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The Help page: keyboard shortcuts, the time zone setting and the legend of icons.
+
+use askama::Template;
+use http::{HeaderValue, StatusCode, header};
+
+use super::{
+    CHOSEN_ZONE_COOKIE,
+    context::Context,
+    html,
+    layout::{Layout, Tab},
+    request::{PageRequest, escaped},
+    response::{render, see_other},
+    times::LocalTime,
+};
+use crate::web::api::Answer;
+
+#[derive(Template)]
+#[template(path = "help.html")]
+struct HelpPage {
+    layout: Layout,
+    /// The input, if it is not a time zone.
+    unknown_zone: Option<String>,
+}
+
+pub fn page(cx: &Context<'_>) -> Answer {
+    let request = cx.request;
+    let wanted = request.query.last("zone").map(str::trim);
+    if let Some(zone) = wanted.filter(|zone| zone.is_empty() || LocalTime::knows(zone)) {
+        return chosen(request, zone);
+    }
+    let layout = cx.layout(Tab::None, "Help");
+    render(StatusCode::OK, &HelpPage { layout, unknown_zone: wanted.map(str::to_owned) })
+}
+
+/// Stores the zone in a cookie. An empty name returns to the browser's zone.
+fn chosen(request: &PageRequest, zone: &str) -> Answer {
+    let mut answer = see_other(&format!("{}#zone", request.to("help").done()));
+    let age = if zone.is_empty() { 0 } else { 31_536_000 };
+    let cookie = format!("{CHOSEN_ZONE_COOKIE}={}; Path=/; Max-Age={age}; SameSite=Lax", escaped(zone));
+    if let Ok(value) = HeaderValue::from_str(&cookie) {
+        answer.headers_mut().append(header::SET_COOKIE, value);
+    }
+    answer
+}

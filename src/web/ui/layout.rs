@@ -1,0 +1,134 @@
+//! The frame of every page: tabs, cluster health, login and time.
+
+use crate::{cluster::Absent, web::api::ClusterStatus};
+
+/// The tabs; [`Tab::None`] is a page beside them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tab {
+    Alerts,
+    Silences,
+    Why,
+    Cluster,
+    Routes,
+    Status,
+    None,
+}
+
+/// For `layout.html`.
+pub struct Layout {
+    pub title: String,
+    pub root: &'static str,
+    pub tab: Tab,
+    /// Confirms the change that led to this page.
+    pub done: Option<super::done::Done>,
+    pub assets: &'static str,
+    pub firing: String,
+    pub silences: String,
+    /// Empty if all receivers work.
+    pub failing: String,
+    pub health: Health,
+    pub login: Option<String>,
+    pub read_only: bool,
+    pub token: String,
+    /// For `proxied.js`.
+    pub hosts: String,
+    /// Runs before any link is followed; empty on most pages.
+    pub inline_script: &'static str,
+    /// This node's name; `None` without a cluster.
+    pub node: Option<String>,
+    pub made: super::times::Moment,
+    pub zone: String,
+    /// As it is called in cookies and forms.
+    pub zone_name: &'static str,
+    pub version: &'static str,
+}
+
+impl Layout {
+    /// For `aria-current`.
+    pub fn is(&self, tab: Tab) -> bool {
+        self.tab == tab
+    }
+}
+
+/// The cluster's state in the header.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Health {
+    pub is_bad: bool,
+    pub icon: &'static str,
+    pub tint: &'static str,
+    pub short: String,
+    pub long: String,
+}
+
+impl Health {
+    pub fn of(cluster: &ClusterStatus, store_is_degraded: bool) -> Self {
+        let bad = |icon, short: String, long: String| Health { is_bad: true, icon, tint: "warn", short, long };
+        if store_is_degraded {
+            return bad("fail", "disk refuses writes".into(), "silences made now may be lost; see Status".into());
+        }
+        if cluster.name.is_none() {
+            return good("1 node", "clustering is off");
+        }
+        if !cluster.settled {
+            return bad("wait", "catching up".into(), "nothing is sent until state was exchanged".into());
+        }
+        let total = cluster.members.len() + cluster.absent.len();
+        let down = cluster.members.iter().filter(|member| member.state == "down").map(|member| member.name.clone());
+        let name =
+            |peer: &Absent| peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone());
+        let gone: Vec<String> = down.chain(cluster.absent.iter().map(name)).collect();
+        match &*gone {
+            [] if total <= 1 => good("1 node", "no peers"),
+            [] => good(&format!("{total} nodes"), "all alive"),
+            [name] => bad("half", format!("{} of {total} nodes", total - 1), format!("{name} is unreachable")),
+            _ => bad("half", format!("{} of {total} nodes", total - gone.len()), "the others are unreachable".into()),
+        }
+    }
+}
+
+fn good(short: &str, long: &str) -> Health {
+    Health { is_bad: false, icon: "up", tint: "good", short: short.to_owned(), long: long.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::web::api::MemberStatus;
+
+    fn member(name: &str, state: &'static str) -> MemberStatus {
+        MemberStatus {
+            program: crate::cluster::Program::Carillon,
+            name: name.into(),
+            address: String::new(),
+            version: String::new(),
+            state,
+            is_self: false,
+            position: None,
+            last_exchange: None,
+            round_trip: None,
+            clock_offset: None,
+            unacknowledged: 0,
+            udp: Some(true),
+            tcp: Some(true),
+        }
+    }
+
+    #[test]
+    fn health_summarizes_the_cluster() {
+        let of = |settled, members: Vec<MemberStatus>| {
+            let name = Some("a".to_owned());
+            Health::of(&ClusterStatus { name, settled, members, ..ClusterStatus::default() }, false)
+        };
+        assert_eq!(Health::of(&ClusterStatus::default(), false).short, "1 node");
+        assert!(Health::of(&ClusterStatus::default(), true).is_bad);
+        assert_eq!(of(false, vec![]).short, "catching up");
+        assert_eq!(of(true, vec![member("a", "alive"), member("b", "suspect")]).short, "2 nodes");
+        let one_gone = of(true, vec![member("a", "alive"), member("b", "down"), member("c", "alive")]);
+        assert_eq!((one_gone.short.as_str(), one_gone.is_bad), ("2 of 3 nodes", true));
+        assert!(one_gone.long.starts_with("b is unreachable"));
+        let left = Absent { address: ([10, 0, 0, 3], 9094).into(), left: Some(("c".into(), Default::default())) };
+        let name = Some("a".to_owned());
+        let status = ClusterStatus { name, settled: true, absent: vec![left], ..ClusterStatus::default() };
+        assert_eq!(Health::of(&status, false).long, "c is unreachable");
+    }
+}

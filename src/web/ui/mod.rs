@@ -1,0 +1,304 @@
+//! The web pages, rendered on the server from compiled-in templates.
+//!
+//! [`Ui`] is the router. It parses a request, checks permissions and calls a handler with a `context::Context` and the
+//! parts that the handler needs. Each page is one file: `alerts`, `silences`, `editor`, `expire`, `why`, `why_search`,
+//! `cluster`, `routes`, `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is
+//! silenced, inhibited or muted; the pages call a flush a *check*.
+//!
+//! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
+//! the page that it came from (`back`), which confirms it (`done`).
+//!
+//! Every page works without a script. The one in `assets` adds live updates (`stream`, `live`), suggestions (`suggest`)
+//! and shortcuts. Links are relative, so that they work below any prefix and behind proxies. Sockets and authentication
+//! belong to `web`.
+//!
+//! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
+//! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
+
+mod acknowledge;
+mod actions;
+mod alerts;
+mod back;
+mod cluster;
+mod context;
+mod csrf;
+mod decision_text;
+mod deliveries;
+mod distinct;
+mod done;
+mod editor;
+mod editor_form;
+mod empty_lists;
+mod expire;
+mod failing;
+mod filter;
+mod forecast;
+mod form_body;
+mod full;
+mod group_scopes;
+mod grouping;
+mod help;
+mod history;
+mod html;
+mod last_silenced;
+mod layout;
+mod lines;
+mod list_query;
+mod live;
+mod overview;
+mod paths;
+mod preview;
+mod reachability;
+mod ready;
+mod receivers;
+mod repeat;
+mod request;
+mod reschedule;
+mod response;
+mod routes;
+mod rows;
+mod saving;
+mod selection;
+mod send_test;
+mod severities;
+mod silences;
+mod snapshot;
+mod status;
+mod stream;
+mod suggest;
+mod times;
+mod title;
+mod undo;
+mod untouched;
+mod why;
+mod why_results;
+mod why_search;
+
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use hyper::body::Body as HttpBody;
+
+use self::{
+    back::Back,
+    context::Context,
+    csrf::{Secret, is_same_origin, request_hosts},
+    form_body::FormReader,
+    request::{PageRequest, Pairs, cookie_text},
+    response::{SCRIPT, STYLE, asset, not_allowed, plain, see_other},
+    snapshot::SnapshotCache,
+    stream::Listeners,
+    times::LocalTime,
+};
+pub use self::{paths::Endpoint, request::Visitor};
+use crate::{
+    base::random::Random,
+    config::server_flags::ShownFlag,
+    web::api::{Answer, Api, Handles},
+};
+
+/// Cookies: the browser's time zone, the zone that the user chose instead, and the author of the last silence.
+const ZONE_COOKIE: &str = "carillon_tz";
+const CHOSEN_ZONE_COOKIE: &str = "carillon_zone";
+const AUTHOR_COOKIE: &str = "carillon_author";
+
+/// What the pages are made from.
+pub struct UiParts {
+    pub api: Arc<Api>,
+    pub random: Random,
+    /// `--web.external-url`.
+    pub external_url: String,
+    /// In the order of `--help`.
+    pub flags: Vec<ShownFlag>,
+}
+
+/// Routes requests to the pages.
+pub struct Ui {
+    api: Arc<Api>,
+    random: Random,
+    /// Scheme, host and port of the external URL.
+    origin: String,
+    /// `None` if the flag was not given. Its default, the host name, is often not reachable for users.
+    external_url: Option<String>,
+    cache: SnapshotCache,
+    listeners: Listeners,
+    forms: FormReader,
+    flags: Vec<ShownFlag>,
+}
+
+impl Ui {
+    #[must_use]
+    pub fn new(parts: UiParts) -> Arc<Self> {
+        let origin = url::Url::parse(&parts.external_url).map(|url| url.origin().ascii_serialization());
+        let cache = SnapshotCache::new(&parts.api);
+        let listeners = Listeners::new(cache.clone(), parts.api.dispatcher.clone(), &parts.api.metrics);
+        let is_default = parts.flags.iter().any(|flag| flag.name == "web.external-url" && flag.is_default);
+        Arc::new(Ui {
+            api: parts.api,
+            random: parts.random,
+            origin: origin.unwrap_or_default(),
+            external_url: (!is_default).then(|| parts.external_url.trim_end_matches('/').to_owned()),
+            cache,
+            listeners,
+            forms: FormReader::default(),
+            flags: parts.flags,
+        })
+    }
+
+    /// Answers a request for `endpoint`.
+    pub async fn handle<B>(&self, endpoint: Endpoint<'_>, http_request: Request<B>, visitor: Visitor) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let (parts, body) = http_request.into_parts();
+        if !endpoint.methods().contains(&parts.method) {
+            return not_allowed(endpoint);
+        }
+        match endpoint {
+            Endpoint::UiRoot => return see_other(endpoint.root()),
+            Endpoint::Style => return asset(STYLE, "text/css; charset=utf-8"),
+            Endpoint::Script => return asset(SCRIPT, "text/javascript; charset=utf-8"),
+            Endpoint::Stream => return self.listeners.listen(),
+            _ => {}
+        }
+        let known = Secret::of(&parts.headers);
+        let secret = known.unwrap_or_else(|| Secret::new(&self.random));
+        let form = match self.forms.read(&parts.method, body).await {
+            Ok(form) => form,
+            Err(answer) => return answer,
+        };
+        let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
+        let zone = zone(&form, &query, &parts.headers);
+        let request = PageRequest {
+            base_url: base_url(&parts, endpoint, &self.origin),
+            back: Back::of(form.last("back").or_else(|| query.last("back")), &parts.headers, &self.origin),
+            query,
+            form,
+            time: LocalTime::new(self.api.clock.now(), zone.as_deref()),
+            visitor,
+            author: cookie_text(&parts.headers, AUTHOR_COOKIE),
+            root: if endpoint == Endpoint::Preview { root_of_editor(&parts) } else { endpoint.root() },
+            token: secret.token(&self.random),
+            hosts: request_hosts(&parts.headers)
+                .chain(self.origin.strip_prefix("http://"))
+                .collect::<Vec<_>>()
+                .join(" "),
+            is_start_page: parts.uri.path().ends_with('/'),
+        };
+        let mut answer = if parts.method != Method::POST {
+            self.route(endpoint, &request, None).await
+        } else if request.may_write() {
+            let token = request.form.text("token").unwrap_or_default();
+            let trusted =
+                is_same_origin(&parts.headers, &self.origin) && known.is_some_and(|secret| secret.accepts(token));
+            let answer = self.route(endpoint, &request, Some(trusted)).await;
+            if trusted {
+                self.cache.clear();
+            }
+            answer
+        } else {
+            plain(StatusCode::FORBIDDEN, "This login may read only.")
+        };
+        if known.is_none()
+            && let Ok(value) = HeaderValue::from_str(&secret.cookie())
+        {
+            answer.headers_mut().append(header::SET_COOKIE, value);
+        }
+        answer
+    }
+
+    /// Closes the event streams of open pages, which would otherwise delay the shutdown.
+    pub fn close_streams(&self) {
+        self.listeners.close();
+    }
+
+    /// Calls the handler of `endpoint` with the parts that it needs. `trusted` is `Some` for a POST, and says whether
+    /// the form passed the CSRF check.
+    async fn route(&self, endpoint: Endpoint<'_>, request: &PageRequest, trusted: Option<bool>) -> Answer {
+        let Handles { alerts, silences, dispatcher, decisions, metrics, build, .. } = &**self.api;
+        let snapshot = match endpoint {
+            Endpoint::Suggest => self.cache.stale_snapshot().await.0,
+            _ => self.cache.snapshot().await,
+        };
+        let loaded = self.api.config.load_full();
+        let cx = &Context::new(&self.api, &loaded.config, request, &snapshot);
+        let ids = || request.form.all("id").chain(request.query.all("id")).collect::<Vec<_>>();
+        let tester = self.api.receiver_tester(request.visitor.login.is_some()).filter(|_| request.may_write());
+        match (endpoint, trusted) {
+            (Endpoint::Alerts, None) => {
+                alerts::page(cx, dispatcher, self.api.last_received_at(), self.external_url.as_deref())
+            }
+            (Endpoint::Group, None) => alerts::group_rows(cx, dispatcher),
+            (Endpoint::Live, None) => live::fragment(cx, dispatcher),
+            (Endpoint::Suggest, None) => suggest::fragment(cx),
+            (Endpoint::Silences, None) => silences::list_page(cx, silences, decisions, dispatcher).await,
+            (Endpoint::Silence(id), None) => silences::detail_page(cx, silences, decisions, dispatcher, id).await,
+            (Endpoint::NewSilence, None) => editor::page(cx, silences, dispatcher, None),
+            (Endpoint::NewSilence, Some(trusted)) => editor::save(cx, silences, dispatcher, None, trusted).await,
+            (Endpoint::EditSilence(id), None) => editor::page(cx, silences, dispatcher, Some(id)),
+            (Endpoint::EditSilence(id), Some(trusted)) => {
+                editor::save(cx, silences, dispatcher, Some(id), trusted).await
+            }
+            (Endpoint::Preview, None) => editor::preview(cx, silences, dispatcher),
+            (Endpoint::ExpireSilence(id), None) => expire::page(cx, silences, dispatcher, &[&decoded(id)], true),
+            (Endpoint::ExpireSilence(id), Some(trusted)) => {
+                expire::submit(cx, silences, dispatcher, &[&decoded(id)], true, trusted).await
+            }
+            (Endpoint::ExpireSilences, None) => expire::page(cx, silences, dispatcher, &ids(), false),
+            (Endpoint::ExpireSilences, Some(trusted)) => {
+                expire::submit(cx, silences, dispatcher, &ids(), false, trusted).await
+            }
+            (_, Some(false)) => saving::refused(cx, (StatusCode::FORBIDDEN, saving::stale_form())),
+            (Endpoint::RestoreSilences, Some(true)) => undo::restore(cx, silences, dispatcher).await,
+            (Endpoint::Acknowledge, Some(true)) => acknowledge::submit(cx, silences).await,
+            (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,
+            (Endpoint::SkipSilence(id), Some(true)) => reschedule::skip(cx, silences, &decoded(id)).await,
+            (Endpoint::SendTest, Some(true)) => send_test::submit(cx, tester).await,
+            (Endpoint::Why, None) => why_search::page(cx, decisions).await,
+            (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id, tester.is_some()).await,
+            (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),
+            (Endpoint::Routes, None) => routes::page(cx, dispatcher),
+            (Endpoint::Status, None) => {
+                let (flags, config_text) = (&self.flags, &loaded.original);
+                let node =
+                    status::NodeInfo { build: *build, flags, config_text, metrics, alerts, silences, dispatcher };
+                status::page(cx, decisions, node, tester.is_some()).await
+            }
+            (Endpoint::Help, None) => help::page(cx),
+            _ => not_allowed(endpoint),
+        }
+    }
+}
+
+/// See [`PageRequest::base_url`]. `origin` supplies what the request does not say.
+fn base_url(parts: &http::request::Parts, endpoint: Endpoint<'_>, origin: &str) -> String {
+    let (scheme, default_host) = origin.split_once("://").unwrap_or(("http", "localhost:9093"));
+    let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
+    let host = host.or(parts.uri.authority().map(http::uri::Authority::as_str)).unwrap_or(default_host);
+    let page = url::Url::parse(&format!("{}://{host}{}", parts.uri.scheme_str().unwrap_or(scheme), parts.uri.path()));
+    let root = page.and_then(|page| page.join(endpoint.root()));
+    root.map_or_else(|_| origin.to_owned(), |root| root.as_str().trim_end_matches('/').to_owned())
+}
+
+/// A form's times are in the zone in which it was written, whatever was chosen since.
+fn zone(form: &Pairs, query: &Pairs, headers: &HeaderMap) -> Option<String> {
+    let named = form.text("tz").or_else(|| query.text("tz")).map(str::to_owned);
+    named.or_else(|| cookie_text(headers, CHOSEN_ZONE_COOKIE)).or_else(|| cookie_text(headers, ZONE_COOKIE))
+}
+
+/// The preview's links are relative to the editor, which passes its depth as `up`.
+fn root_of_editor(parts: &http::request::Parts) -> &'static str {
+    let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
+    if query.text("up") == Some("2") { "../../" } else { "../" }
+}
+
+/// A segment of a path.
+fn decoded(segment: &str) -> std::borrow::Cow<'_, str> {
+    percent_encoding::percent_decode_str(segment).decode_utf8_lossy()
+}

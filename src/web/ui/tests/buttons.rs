@@ -1,0 +1,121 @@
+//! Changes by one button, their Undo, and repeated silences.
+
+use super::*;
+use crate::web::ui::testing::Reply;
+
+/// Presses a button of the form that every page has.
+async fn press(browser: &Browser, path: &str, pairs: &[(&str, &str)]) -> Reply {
+    let page = browser.page("/help").await;
+    let token = attribute(page.split("id=\"act\"").nth(1).unwrap(), "value").unwrap();
+    let mut form = vec![("token".to_owned(), token)];
+    pairs.iter().for_each(|(name, value)| set(&mut form, name, value));
+    browser.post(path, &form).await
+}
+
+async fn save(browser: &Browser, path: &str, changes: &[(&str, &str)]) -> Reply {
+    let (action, mut form) = fields(&browser.page(path).await, "id=\"ed\"");
+    changes.iter().for_each(|(name, value)| set(&mut form, name, value));
+    browser.post(&resolved(path, &action), &form).await
+}
+
+async fn confirmation(browser: &Browser, reply: &Reply) -> String {
+    assert_eq!(reply.status, 303, "{}", reply.text);
+    browser.page(&resolved("/", reply.location.as_ref().unwrap())).await
+}
+
+async fn undo(browser: &Browser, reply: &Reply) {
+    let (action, form) = fields(&confirmation(browser, reply).await, "method=\"post\"");
+    assert_eq!(browser.post(&resolved("/", &action), &form).await.status, 303);
+}
+
+const NEW: &str = "/silences/new?filter=alertname%3DA&comment=patching";
+const MIRA: (&str, &str) = ("author", "mira");
+
+#[tokio::test]
+async fn acknowledging_a_group_covers_only_what_the_list_showed() {
+    let browser = Browser::new();
+    let alert = |pod, node| [("alertname", "A"), ("severity", "warning"), ("pod", pod), ("node", node)];
+    browser.post_labels(&[&alert("a", "1"), &alert("b", "2"), &alert("c", "3")]).await;
+    let path = resolved("/", "silences/acknowledge?filter=alertname%3DA");
+    assert!(press(&browser, &path, &[]).await.text.contains("Who is on it?"));
+
+    let filtered = press(&browser, &format!("{path}&filter=pod!%3Dc"), &[MIRA]).await;
+    assert!(confirmation(&browser, &filtered).await.contains("2 alerts acknowledged"));
+    assert_eq!(browser.silences(State::Active), [r#"alertname="A",severity="warning",pod!="c""#]);
+    undo(&browser, &filtered).await;
+
+    press(&browser, &path, &[]).await;
+    let again = press(&browser, &path, &[("author", "kofi")]).await;
+    assert!(confirmation(&browser, &again).await.contains("mira</bdi> is already on it"));
+    assert_eq!(browser.silences(State::Active), ["alertname=\"A\",severity=\"warning\""]);
+    for query in ["", "from=1", "from=g-1", "filter=a%3D~%22(%22"] {
+        assert_eq!(press(&browser, &format!("/silences/acknowledge?{query}"), &[]).await.status, 409, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn undo_restores_the_times_of_a_pending_silence() {
+    let browser = Browser::new();
+    save(&browser, NEW, &[MIRA, ("sa", "2096-01-01T00:00")]).await;
+    let old = browser.api.silences.all().remove(0);
+    for action in ["extend", "expire"] {
+        undo(&browser, &press(&browser, &format!("/silences/{}/{action}", old.id), &[]).await).await;
+        let (now, _) = browser.api.silences.query(&crate::state::silence::Query::default()).remove(0);
+        assert_eq!((now.starts_at, now.ends_at), (old.starts_at, old.ends_at), "{action}");
+    }
+    assert_eq!(press(&browser, &format!("/silences/{}/extend", old.id), &[]).await.status, 409);
+}
+
+#[tokio::test]
+async fn a_schedule_survives_an_edit_and_undo_ends_the_whole_series() {
+    let browser = Browser::new();
+    let created = save(&browser, NEW, &[MIRA, ("repeat", "daily")]).await;
+    let next = || browser.api.silences.all().into_iter().find(|silence| silence.schedule().is_some()).unwrap();
+    press(&browser, &format!("/silences/{}/skip", next().id), &[]).await;
+    let old = next();
+    assert_eq!(save(&browser, &format!("/silences/{}/edit", old.id), &[("comment", "backup")]).await.status, 303);
+    assert_eq!((&*next().comment, next().starts_at), (&*old.comment.replace("patching", "backup"), old.starts_at));
+    undo(&browser, &created).await;
+    assert_eq!([State::Active, State::Pending].map(|state| browser.silences(state).len()), [0, 0]);
+    let mistyped = save(&browser, NEW, &[("comment", "EVERY! tues 02:00-04:00 UTC")]).await;
+    assert!(mistyped.status == 422 && mistyped.text.contains("It cannot repeat"));
+}
+
+#[tokio::test]
+async fn editing_a_colleagues_silence_does_not_change_the_remembered_author() {
+    let browser = Browser::new();
+    save(&browser, NEW, &[("author", "kofi")]).await;
+    let id = browser.api.silences.all()[0].id.clone();
+    save(&browser, NEW, &[MIRA]).await;
+    assert_eq!(save(&browser, &format!("/silences/{id}/edit"), &[]).await.status, 303);
+    assert!(browser.page(NEW).await.contains("name=\"author\" value=\"mira\""));
+}
+
+#[tokio::test]
+async fn buttons_need_the_token_and_tests_need_a_login_or_the_flag() {
+    for open in [false, true] {
+        let browser = Browser::new();
+        let run: crate::web::api::TestReceiver = std::sync::Arc::new(|receiver, _| {
+            Box::pin(async move { Ok(crate::web::api::TestReport { receiver, attempts: Vec::new() }) })
+        });
+        browser.api.enable_receiver_tests(crate::web::api::ReceiverTests { open, run });
+        assert_eq!(
+            press(&browser, "/status/test", &[("receiver", "default")]).await.status,
+            if open { 200 } else { 403 }
+        );
+        for path in ["/status/test", "/silences/acknowledge", "/silences/x/extend", "/silences/x/skip"] {
+            assert_eq!((browser.post(path, &[]).await.status, browser.get(path).await.status), (403, 405), "{path}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_alert_that_was_just_acknowledged_is_the_first_row_of_its_group() {
+    let browser = Browser::new();
+    crate::web::ui::testing::post_many(&browser.api, "A", 60).await;
+    crate::web::ui::testing::post_many(&browser.api, "B", 1).await;
+    let alert = crate::alert::Labels::from_pairs([("alertname", "A"), ("n", "7")]).fingerprint().to_string();
+    press(&browser, "/silences/acknowledge", &[MIRA, ("from", &alert)]).await;
+    let page = browser.page(&format!("/alerts?done=created&id={}", browser.api.silences.all()[0].id)).await;
+    assert_eq!(attribute(&page, "data-a"), Some(alert));
+}

@@ -1,0 +1,454 @@
+//! The Why page of one alert: whether it was notified, how far it got, and the decisions about it.
+//!
+//! Decisions come from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
+//! log) is this node's.
+
+mod verdict;
+
+use std::{fmt::Write as _, sync::Arc};
+
+use askama::Template;
+use http::StatusCode;
+use verdict::Verdict;
+
+use super::{
+    context::Context,
+    decision_text::{self, Event},
+    distinct,
+    failing::plain_error,
+    history::{self, History},
+    html::{self, Html, LabelLink, Plain, Shown, count, cut, is_web_url, matcher},
+    layout::{Layout, Tab},
+    list_query::ListQuery,
+    request::{PageRequest, escaped},
+    response::render,
+    routes::missed_routes,
+    rows::{RowWriter, annotations},
+    snapshot::{AlertState, Group, ShownAlert},
+    times::length,
+};
+use crate::{
+    alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
+    base::clock::{Time, delta},
+    config::Route,
+    history::decision_log::{Cursor, Decision, LIMIT_MAX, Query, Reader},
+    pipeline::dispatch::{Dispatcher, IntegrationStatus},
+    state::alert_store::Alerts,
+    web::api::Answer,
+};
+
+/// Decisions that are read for one alert.
+const DECISIONS_MAX: usize = 100;
+/// Groups of one alert that are described.
+const GROUPS_MAX: usize = 8;
+
+#[derive(Template)]
+#[template(path = "why.html")]
+struct WhyPage {
+    layout: Layout,
+    name: Html,
+    identity: Html,
+    labels: Vec<Html>,
+    verdict: Verdict,
+    actions: Vec<Action>,
+    history: Option<History>,
+    source: Option<String>,
+    steps: Vec<Step>,
+    events: Vec<Event>,
+    events_note: Html,
+    more: Option<String>,
+    annotations: Vec<(Html, Html)>,
+}
+
+/// A button beside the verdict. The first one is highlighted.
+struct Action {
+    text: String,
+    href: String,
+    /// The field that a POST sends; `None` for a link.
+    field: Option<(&'static str, String)>,
+}
+
+/// A stage of the pipeline. The one that stopped the alert is marked.
+struct Step {
+    class: &'static str,
+    icon: &'static str,
+    title: String,
+    texts: Vec<Html>,
+}
+
+/// Everything that is known about the alert.
+struct Explanation<'s> {
+    cx: &'s Context<'s>,
+    request: &'s PageRequest,
+    writer: &'s RowWriter<'s>,
+    fingerprint: Fingerprint,
+    alert: Option<Alert>,
+    shown: Option<&'s ShownAlert>,
+    /// Its groups, with the state of each integration.
+    groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
+    decisions: &'s [Decision],
+}
+
+/// Also explains a deleted alert, as long as the decision log has it.
+pub async fn page(
+    cx: &Context<'_>,
+    alerts: &Alerts,
+    decisions: &Reader,
+    dispatcher: &Dispatcher,
+    id: &str,
+    may_test: bool,
+) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let Some(fingerprint) = u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16).map(Fingerprint) else {
+        return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f.");
+    };
+    let alert = alerts.get(fingerprint).map(|entry| entry.alert());
+    let cursor = request.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
+    let log_query = Query {
+        fingerprint: Some(fingerprint),
+        labels: alert.as_ref().map(|alert| alert.labels.clone()),
+        limit: DECISIONS_MAX,
+        cursor,
+        ..Query::default()
+    };
+    let found = decisions.everywhere(&log_query).await;
+    let remembered = found.decisions.iter().flat_map(|decision| &decision.alerts);
+    let remembered = remembered.filter(|known| known.fingerprint == fingerprint).find_map(|known| known.labels.clone());
+    let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
+        return cx.not_found("No alert of this fingerprint is known, and no decision about one is remembered.");
+    };
+    let whole_day = if found.next.is_some() || log_query.cursor.is_some() {
+        let since = Some(request.time.now - history::PERIOD);
+        Some(decisions.pages(&Query { since, limit: LIMIT_MAX, cursor: None, ..log_query }, 2).await)
+    } else {
+        None
+    };
+    let query = ListQuery::read(request, cx.mode);
+    let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: cx.node_names() };
+    let shown = snapshot.find(fingerprint);
+    let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
+    let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
+    let most = whole_day.as_ref().filter(|day| day.decisions.len() >= found.decisions.len()).unwrap_or(&found);
+    let explanation =
+        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, decisions: &most.decisions };
+    let name = labels.get("alertname").unwrap_or("an alert");
+    let verdict = explanation.verdict();
+    let page = WhyPage {
+        layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
+        name: Html(format!("<bdi>{}</bdi>", Shown(name))),
+        identity: distinct::labels(&labels, &[]),
+        labels: labels
+            .iter()
+            .map(|(name, value)| {
+                Html::of(LabelLink {
+                    name,
+                    value,
+                    href: &request.to("alerts").with("filter", &html::matcher_text(MatchOp::Equal, name, value)).done(),
+                })
+            })
+            .collect(),
+        actions: explanation.actions(may_test),
+        history: decisions.is_on().then(|| {
+            let firing_since = shown.map(|shown| shown.starts_at);
+            History::of(&request.time, fingerprint, firing_since, whole_day.as_ref().unwrap_or(&found))
+        }),
+        source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
+        steps: explanation.steps(&labels, &route_paths(dispatcher, &cx.config.route, &labels)),
+        events: decision_text::events(cx, found.decisions.iter(), fingerprint, &found, DECISIONS_MAX),
+        events_note: decision_text::sources_note(cx, &found),
+        more: found
+            .next
+            .as_ref()
+            .map(|next| request.to(&format!("why/{fingerprint}")).with("after", &next.to_string()).done()),
+        annotations: explanation.alert.as_ref().map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
+        verdict,
+    };
+    render(StatusCode::OK, &page)
+}
+
+/// The state of each integration for the alert's current firing.
+fn statuses(dispatcher: &Dispatcher, group: &Group, alert: &ShownAlert, now: Time) -> Vec<IntegrationStatus> {
+    let mut statuses = dispatcher.integration_statuses_for(&group.info, Some(alert.labels()));
+    for (status, log) in statuses.iter_mut().zip(dispatcher.log_entries(&group.info)) {
+        // Without `send_resolved`, the last notification may be of an earlier firing.
+        if status.notified_firing().is_some() && alert.notified_at(log.entry.as_deref(), now).is_none() {
+            status.fired = None;
+        }
+    }
+    statuses
+}
+
+/// The routes from the root to where an alert of these labels ends.
+fn route_paths(dispatcher: &Dispatcher, root: &Arc<Route>, labels: &Labels) -> Vec<Vec<Arc<Route>>> {
+    let ends = dispatcher.routes_of(labels);
+
+    ends.iter().filter_map(|end| path_to(root, *end)).collect()
+}
+
+/// The routes above and including number `wanted` in depth-first order.
+fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
+    fn walk(route: &Arc<Route>, next: &mut usize, wanted: usize, path: &mut Vec<Arc<Route>>) -> bool {
+        let index = *next;
+        *next += 1;
+        path.push(route.clone());
+        if index == wanted || route.routes.iter().any(|child| walk(child, next, wanted, path)) {
+            return true;
+        }
+        path.pop();
+        false
+    }
+    let (mut next, mut path) = (0, Vec::new());
+    walk(root, &mut next, wanted, &mut path).then_some(path)
+}
+
+impl Explanation<'_> {
+    fn actions(&self, may_test: bool) -> Vec<Action> {
+        let Some(shown) = self.shown else { return Vec::new() };
+        let link =
+            |text: &str, path: &str| Action { text: text.to_owned(), href: self.request.to(path).done(), field: None };
+        let post = |text: &str, path: &str, name, value: &str| Action {
+            field: Some((name, value.to_owned())),
+            ..link(text, path)
+        };
+        let mut actions = Vec::new();
+        let failing = self.groups.iter().find(|(group, _)| group.failure.is_some());
+        if let Some((group, _)) = failing.filter(|_| shown.state() == AlertState::Active) {
+            let receiver = &*group.info.receiver.name;
+            actions.push(link("Show the receiver", &format!("status#r-{}", escaped(receiver))));
+            actions.extend(may_test.then(|| post("Send a test", "status/test", "receiver", receiver)));
+        }
+        if !self.request.may_write() {
+            return actions;
+        }
+        let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
+        let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
+        actions.extend(match (self.cx.snapshot.acknowledgement(shown), silences.max_by_key(|each| each.ends_at)) {
+            (Some(silence), _) => [post("Hand back", "silences/expire", "id", silence.id.as_str()), editor],
+            (None, Some(silence)) => {
+                let id = silence.id.as_str();
+                let extend = format!("silences/{}/extend", escaped(id));
+                // If other alerts would become active too, the confirmation page says so first.
+                let end = match self.cx.snapshot.silenced_counts.get(&silence.id) {
+                    Some(1) => post("End silence", "silences/expire", "id", id),
+                    n => link(
+                        &format!("End silence ({})", count(n.copied().unwrap_or_default(), "alert", "alerts")),
+                        &format!("silences/{}/expire", escaped(id)),
+                    ),
+                };
+                [post("Extend 2 h", &extend, "id", id), end]
+            }
+            (None, None) => {
+                [post("Acknowledge", "silences/acknowledge", "from", &self.fingerprint.to_string()), editor]
+            }
+        });
+        actions
+    }
+
+    fn steps(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Step> {
+        let mut steps = vec![self.received(), self.routed(labels, paths)];
+        let Some(shown) = self.shown else { return steps };
+        steps.push(self.grouped());
+        let state = shown.state();
+        steps.push(self.suppression(shown));
+        let is_suppressed = state != AlertState::Active;
+        if self.writer.nodes.len() > 1 {
+            steps.push(self.node_order(is_suppressed));
+        }
+        steps.push(self.outcome(is_suppressed));
+        steps
+    }
+
+    fn received(&self) -> Step {
+        let time = &self.request.time;
+        let texts = match &self.alert {
+            Some(alert) => {
+                let end = match alert.ends_at {
+                    Some(end) if end <= time.now => format!(
+                        "It ended {}{}.",
+                        time.clock(end),
+                        if alert.explicit { ", as its sender said" } else { ", since nobody refreshed it" }
+                    ),
+                    Some(end) => format!("If nobody refreshes it, it ends at {}.", time.clock(end)),
+                    None => String::new(),
+                };
+                vec![Html(format!(
+                    "First at {}, refreshed {} ago; fires since {}. {end}",
+                    time.clock(alert.accepted_at),
+                    time.ago(alert.updated_at),
+                    time.clock(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at })
+                ))]
+            }
+            None => vec![Html("Long ago; the alert itself is forgotten.".to_owned())],
+        };
+        Step { class: "ok", icon: "in", title: "Received".to_owned(), texts }
+    }
+
+    fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
+        let mut texts = Vec::new();
+        for path in paths.iter().take(GROUPS_MAX) {
+            let mut out = String::from("<span class=\"path\">");
+            for (depth, route) in path.iter().enumerate() {
+                let matchers: Vec<String> = route.matchers.iter().map(|m| matcher(m).0).collect();
+                let words = if depth == 0 {
+                    "all".to_owned()
+                } else if matchers.is_empty() {
+                    "the rest".to_owned()
+                } else {
+                    matchers.join(" ")
+                };
+                let _ = write!(out, "<span>{words}</span>");
+            }
+            let receiver = path.last().map(|route| route.receiver.to_string()).unwrap_or_default();
+            let _ = write!(out, "</span> → <b><bdi>{}</bdi></b>", Shown(&receiver));
+            texts.push(Html(out));
+        }
+        texts.extend(missed_routes(labels, paths));
+        let pairs: Vec<String> = labels
+            .iter()
+            .map(|(name, value)| format!("{}={}", crate::go::text::quote(name), crate::go::text::quote(value)))
+            .collect();
+        let href = self.request.to("routes").with("labels", &pairs.join(" ")).done();
+        texts.push(Html(format!("<a href=\"{}\">Show in the tree</a>", Plain(&href))));
+        Step { class: "ok", icon: "route", title: "Routed".to_owned(), texts }
+    }
+
+    fn grouped(&self) -> Step {
+        let time = &self.request.time;
+        let texts = self.groups.iter().map(|(group, _)| {
+            let route = &group.info.route;
+            let by = if route.group_by_all {
+                "all labels".to_owned()
+            } else if route.group_by.is_empty() {
+                "nothing".to_owned()
+            } else {
+                route.group_by.join(", ")
+            };
+            Html(format!(
+                "For <bdi>{}</bdi>: {}, grouped by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
+                Shown(&group.info.receiver.name),
+                count(group.members.len(), "alert", "alerts"),
+                Shown(&by),
+                length(delta(route.group_wait)),
+                length(delta(route.group_interval)),
+                length(delta(route.repeat_interval)),
+                time.clock(group.info.next_flush)
+            ))
+        });
+        Step { class: "ok", icon: "group", title: "Grouped".to_owned(), texts: texts.collect() }
+    }
+
+    fn suppression(&self, shown: &ShownAlert) -> Step {
+        let state = shown.state();
+        let Some((group, _)) = self.groups.first() else {
+            return Step { class: "off", icon: "ok", title: "Not suppressed".to_owned(), texts: Vec::new() };
+        };
+        if state == AlertState::Active && self.groups.iter().any(|(group, _)| group.is_muted()) {
+            let texts = self.groups.iter().filter(|(group, _)| group.is_muted()).map(|(group, _)| {
+                let by = self.writer.suppressed_by(shown, group);
+                Html(format!("For <bdi>{}</bdi>: muted {by}.", Shown(&group.info.receiver.name)))
+            });
+            return Step { class: "stop", icon: "muted", title: "Partly muted".to_owned(), texts: texts.collect() };
+        }
+        if state == AlertState::Active {
+            let text = format!(
+                "No silence, no inhibiting alert, no muting interval applies now, {}.",
+                self.request.time.clock(self.request.time.now)
+            );
+            return Step { class: "ok", icon: "ok", title: "Not suppressed".to_owned(), texts: vec![Html(text)] };
+        }
+        let mut texts = vec![Html(format!("{} {}.", capital(state.word()), self.writer.suppressed_by(shown, group)))];
+        // An inhibition still applies after the silence ends.
+        if state == AlertState::Silenced && shown.inhibited_by.is_some() {
+            let only = ShownAlert { silenced_by: Vec::new(), ..shown.clone() };
+            texts.push(Html(format!("It is also inhibited {}.", self.writer.suppressed_by(&only, group))));
+        }
+        if group.info.muted_by.is_some() && state != AlertState::Muted {
+            texts.push(Html("Its route is muted by time as well.".to_owned()));
+        }
+        Step { class: "stop", icon: state.id(), title: capital(state.word()), texts }
+    }
+
+    fn node_order(&self, is_suppressed: bool) -> Step {
+        let order = self
+            .groups
+            .iter()
+            .flat_map(|(_, integrations)| integrations)
+            .map(|integration| &integration.order)
+            .find(|order| !order.is_empty());
+        let mut texts = match order {
+            _ if is_suppressed => vec![Html("Not reached.".to_owned())],
+            Some(order) => {
+                let names: Vec<String> = order.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+                vec![Html(format!("The order is {}.", names.join(", ")))]
+            }
+            None => vec![Html("There is no other node to ask.".to_owned())],
+        };
+        let holder = self
+            .groups
+            .iter()
+            .flat_map(|(_, integrations)| integrations)
+            .find_map(|integration| integration.holder.as_ref());
+        if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
+            texts.push(Html(format!("<bdi>{}</bdi> holds the claim.", Shown(name))));
+        }
+        Step {
+            class: if is_suppressed { "off" } else { "ok" },
+            icon: "nodes",
+            title: "Which node sends".to_owned(),
+            texts,
+        }
+    }
+
+    fn outcome(&self, is_suppressed: bool) -> Step {
+        let time = &self.request.time;
+        let mut texts = Vec::new();
+        let (mut notified, mut failed) = (false, false);
+        for (group, integrations) in &self.groups {
+            for integration in integrations {
+                let name = format!(
+                    "<bdi>{}</bdi> {}/{}",
+                    Shown(&group.info.receiver.name),
+                    integration.kind,
+                    integration.index
+                );
+                notified |= integration.notified_firing().is_some();
+                if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
+                    failed = true;
+                    texts.push(Html(format!(
+                        "{name}: {}, {}",
+                        count(delivery.failures as usize, "try failed", "tries failed"),
+                        Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
+                    )));
+                } else {
+                    let words = match (integration.fired, integration.resolved) {
+                        (Some(at), None) => format!("notified at {}", time.clock(at)),
+                        (Some(fired), Some(resolved)) if resolved > fired => {
+                            format!("notified as resolved at {}, before it fired again", time.clock(resolved))
+                        }
+                        (Some(at), Some(_)) => format!("notified at {}", time.clock(at)),
+                        (None, _) => "not notified".to_owned(),
+                    };
+                    texts.push(Html(format!("{name}: {words}")));
+                }
+            }
+        }
+        if texts.is_empty() {
+            texts.push(Html("Nobody, so far.".to_owned()));
+        }
+        let class = if failed {
+            "bad"
+        } else if notified {
+            "ok"
+        } else if is_suppressed {
+            "off"
+        } else {
+            ""
+        };
+        Step { class, icon: "bell", title: if notified { "Notified" } else { "Not notified" }.to_owned(), texts }
+    }
+}
+
+fn capital(word: &str) -> String {
+    let mut chars = word.chars();
+    chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
+}

@@ -1,0 +1,205 @@
+//! The answer at the top of the Why page: which receivers were notified, which were not, and what comes next.
+
+use std::collections::BTreeMap;
+
+use super::Explanation;
+use crate::{
+    base::clock::Time,
+    history::decision_log::{Decision, Outcome},
+    pipeline::dispatch::IntegrationStatus,
+    web::ui::{
+        decision_text,
+        forecast::{self, Forecast},
+        html::{Html, Icon, Shown, count, cut, listing},
+        receivers,
+        snapshot::{AlertState, Group, ShownAlert},
+    },
+};
+
+pub struct Verdict {
+    pub class: &'static str,
+    pub icon: Icon,
+    pub title: Html,
+    pub texts: Vec<Html>,
+}
+
+impl Explanation<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let mut verdict = match self.shown {
+            None => self.resolved(),
+            Some(shown) if shown.state() == AlertState::Active => self.active(shown),
+            Some(shown) => self.suppressed(shown),
+        };
+        verdict.texts.retain(|text| !text.0.is_empty());
+        verdict
+    }
+
+    /// The time of the last firing notification, and all integrations that got one, as HTML.
+    fn notified(&self) -> Option<(Time, String)> {
+        let last = self.integrations().filter_map(|(_, integration)| integration.notified_firing()).max()?;
+        let names = self
+            .integrations()
+            .filter(|(_, integration)| integration.notified_firing().is_some())
+            .map(|(group, integration)| integration_name(group, integration));
+        Some((last, listing(names)))
+    }
+
+    fn integrations(&self) -> impl Iterator<Item = (&Group, &IntegrationStatus)> {
+        self.groups
+            .iter()
+            .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
+    }
+
+    /// A line for each group whose delivery fails.
+    fn failures(&self) -> Vec<Html> {
+        let time = &self.request.time;
+        // Other nodes try too, and count for themselves.
+        let here = if self.cx.cluster().members.len() > 1 { " on this node" } else { "" };
+        let mut texts = Vec::new();
+        for (group, _) in &self.groups {
+            let Some(delivery) = &group.failure else { continue };
+            let (tries, cause) = match delivery.failures {
+                0 => ("queued".to_owned(), "Reason"),
+                n => (count(n as usize, "failed try", "failed tries"), "Last error"),
+            };
+            let next = delivery
+                .next_try
+                .filter(|at| *at > time.now)
+                .map(|at| format!(" The next try is at {}.", time.clock(at)));
+            texts.push(Html(format!(
+                "<bdi>{}</bdi>: {tries}{here} since {}. {cause}: <b>{}</b>.{}",
+                Shown(&group.info.receiver.name),
+                time.short(delivery.since),
+                Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
+                next.unwrap_or_default()
+            )));
+        }
+        if !texts.is_empty() {
+            texts.push(Html("Carillon keeps trying until it is accepted.".to_owned()));
+        }
+        texts
+    }
+
+    fn active(&self, shown: &ShownAlert) -> Verdict {
+        if self.integrations().next().is_none() {
+            return Verdict {
+                class: " w",
+                icon: Icon("warn", "f warn"),
+                title: Html("Nobody is notified: the receiver has no integration.".to_owned()),
+                texts: vec![Html("Its route ends at a receiver that notifies nobody.".to_owned())],
+            };
+        }
+        let time = &self.request.time;
+        let failing = names(self.groups.iter().map(|(group, _)| *group).filter(|group| group.failure.is_some()));
+        let (sending, waiting): (Vec<_>, Vec<_>) = (self.integrations())
+            .filter(|(group, each)| group.failure.is_none() && each.notified_firing().is_none())
+            .partition(|(_, each)| each.delivery.is_some());
+        let (class, icon) = match failing {
+            Some(_) => (" c", Icon("fail", "crit")),
+            None if sending.is_empty() && waiting.is_empty() => ("", Icon("ok", "good")),
+            None => (" w", Icon("wait", "warn")),
+        };
+        let title = [
+            self.notified().map(|(at, to)| format!("Notified at {}: {to}.", time.clock(at))),
+            failing.map(|to| format!("Not delivered to {to}.")),
+            names(sending.iter().map(|(group, _)| *group)).map(|to| format!("Being sent to {to}.")),
+            names(waiting.iter().map(|(group, _)| *group)).map(|to| format!("Not notified yet: {to}.")),
+        ];
+        let mut texts = self.failures();
+        if let Some(until) = shown.unconfirmed_until.filter(|_| !waiting.is_empty()) {
+            texts.push(Html(format!(
+                "It may have resolved while this node was down. The node waits until {} for it to be posted again.",
+                time.clock(until)
+            )));
+        }
+        let is_idle = |group: &Group| group.failure.is_none() && sending.iter().all(|(other, _)| other.id != group.id);
+        texts.push(Forecast::new(self.cx, self.writer.dispatcher).text_for(&[shown], time.now, is_idle));
+        Verdict { class, icon, title: Html(Vec::from_iter(title.into_iter().flatten()).join(" ")), texts }
+    }
+
+    fn suppressed(&self, shown: &ShownAlert) -> Verdict {
+        let state = shown.state();
+        let group = self.groups.first().map(|(group, _)| *group);
+        let by = group.map(|group| self.writer.suppressed_by(shown, group)).unwrap_or_default();
+        let notified = self.notified();
+        let title = match (state, &notified) {
+            (AlertState::Silenced, None) => "Not notified: silenced",
+            (AlertState::Inhibited, None) => "Not notified: inhibited",
+            (AlertState::Muted, None) => "Not notified: muted by time",
+            (AlertState::Silenced, Some(_)) => "No longer notified: silenced",
+            (AlertState::Inhibited, Some(_)) => "No longer notified: inhibited",
+            _ => "No longer notified: muted by time",
+        };
+        let mut texts = Vec::new();
+        if let Some((at, to)) = &notified {
+            texts.push(Html(format!(
+                "Before that a notification was sent, at {} to {to}.",
+                self.request.time.clock(*at)
+            )));
+        }
+        if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
+            let time = &self.request.time;
+            let (since, until) = (time.short(silence.starts_at), time.short(forecast::latest_end(silence)));
+            let note = Shown(silence.acknowledgement().unwrap_or_default());
+            texts.insert(0, Html(format!("“{note}”. Silenced until it resolves, {until} at the latest.")));
+            let title = Html(format!("<bdi>{}</bdi> is on it since {since}.", Shown(&silence.created_by)));
+            return Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title, texts };
+        }
+        if shown.inhibited_by.is_none() {
+            texts.push(Forecast::new(self.cx, self.writer.dispatcher).text(&[shown], self.request.time.now));
+        } else if let Some(names) = receivers::of_alerts(self.cx.snapshot, &[shown]) {
+            let next = if notified.is_some() { "it is in the next notification to" } else { "the next check notifies" };
+            texts.push(Html(format!("Once nothing suppresses it, {next} {names}.")));
+        }
+        Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: Html(format!("{title} {by}.")), texts }
+    }
+
+    /// The verdict for an alert that no longer fires.
+    fn resolved(&self) -> Verdict {
+        let time = &self.request.time;
+        let title = match &self.alert {
+            Some(alert) => format!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
+            None => "Resolved; only the decision log still has it.".to_owned(),
+        };
+        let attempts = self.last_attempts();
+        let line = |decision: &&Decision| {
+            let outcome = decision_text::brief(self.cx, decision.outcome, decision, self.fingerprint);
+            Html(format!("{}: {outcome}", decision_text::target(decision)))
+        };
+        let mut texts: Vec<_> = attempts.iter().map(line).collect();
+        if texts.is_empty() {
+            texts.push(Html("The record has no notification of it.".to_owned()));
+        }
+        let has_failed = attempts.iter().any(|decision| decision.outcome == Outcome::Failed);
+        let (class, icon) = if has_failed { (" c", Icon("fail", "crit")) } else { ("", Icon("ok", "good")) };
+        Verdict { class, icon, title: Html(title), texts }
+    }
+
+    /// For each integration, the last attempt that had this alert.
+    fn last_attempts(&self) -> Vec<&Decision> {
+        let attempts = self.decisions.iter().filter(|decision| {
+            let is_left_out =
+                decision.alerts.iter().any(|alert| alert.fingerprint == self.fingerprint && !alert.notified);
+            matches!(decision.outcome, Outcome::Notified | Outcome::Failed) && !is_left_out
+        });
+        let mut last = BTreeMap::new();
+        for attempt in attempts {
+            let known = last.entry(decision_text::target(attempt)).or_insert(attempt);
+            if known.last < attempt.last {
+                *known = attempt;
+            }
+        }
+        last.into_values().collect()
+    }
+}
+
+fn integration_name(group: &Group, integration: &IntegrationStatus) -> String {
+    format!("<bdi>{}</bdi> ({}/{})", Shown(&group.info.receiver.name), integration.kind, integration.index)
+}
+
+/// Lists the receivers of the groups; `None` without groups.
+fn names<'g>(groups: impl Iterator<Item = &'g Group>) -> Option<String> {
+    let mut names: Vec<_> = groups.map(|group| format!("<bdi>{}</bdi>", Shown(&group.info.receiver.name))).collect();
+    names.dedup();
+    (!names.is_empty()).then(|| listing(names.into_iter()))
+}
