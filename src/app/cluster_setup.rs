@@ -5,7 +5,7 @@ use std::{io, path::PathBuf, sync::Arc};
 use super::Machine;
 use crate::{
     base::storage::SmallFiles,
-    cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, View, tls::TlsFileError},
+    cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, TlsFileError, View},
     config::server_flags::ClusterOptions,
     pipeline::coordination::{Coordinator, recall_addresses},
     web::api::{

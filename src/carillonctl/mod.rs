@@ -9,28 +9,20 @@
 
 mod alert;
 mod args;
-mod check_config;
 mod cluster;
 mod command_line;
 mod complete;
-mod config_show;
-mod diff;
+mod configuration;
 mod doctor;
 mod error;
-mod explain;
-mod lint;
-mod migrate;
 mod model;
 mod output;
 mod parse;
 mod receiver;
-mod routes;
 mod server;
 mod settings;
 mod silence;
 mod table;
-mod template;
-mod template_check;
 mod terminal;
 
 use std::{
@@ -46,6 +38,7 @@ pub use command_line::read as read_command_line;
 pub use error::CtlError;
 use server::Server;
 
+use self::configuration::{check_config, config_show, diff, migrate, routes, template};
 use crate::{alert::matcher::ParseMode, base::clock::Clock, config::server_flags::Features};
 
 /// What every command works with.

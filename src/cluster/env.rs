@@ -12,11 +12,10 @@ use tokio::{
 
 use super::{
     ClusterConfig, ClusterMetrics, ClusterParts, Handler, Network, State,
-    frames::StreamError,
     identity::Identity,
     memberlist::streams::StreamEvent,
-    seal::Seal,
     strangers::Strangers,
+    streams::{frames::StreamError, seal::Seal},
     swim::Verdict,
     wire::{ClusterId, Hello, Message, Phase, Wall, WireMember, cluster_id},
 };

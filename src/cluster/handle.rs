@@ -20,15 +20,17 @@ use tokio::{
 use super::{
     ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Handler, Kind, Member, NAME_LENGTH_MAX, Network, Notice,
     ReadReason, State, Urgency, View,
-    address::{self, Addresses},
     digest::Digest,
     discovery::Discovery,
     env::Env,
     identity::Identity,
-    link,
     metrics::STRANGER_REASONS,
-    network::Datagrams,
+    network::{
+        Datagrams,
+        address::{self, Addresses},
+    },
     node::{Change, Command, Node, Question},
+    streams::link,
 };
 use crate::base::sockets;
 

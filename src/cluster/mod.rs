@@ -11,32 +11,25 @@
 //! `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
 //! [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has Alertmanagers.
 
-mod address;
 mod calls;
 pub(crate) mod codec;
 mod delivery;
 mod digest;
 mod discovery;
 mod env;
-mod exchange;
-mod frames;
 mod handle;
-mod handshake;
 mod identity;
-mod interfaces;
-mod link;
 pub mod memberlist;
 pub mod metrics;
 pub mod network;
 mod node;
 mod peers;
 mod route;
-mod seal;
 mod settle;
 pub mod sim;
 mod strangers;
+mod streams;
 mod swim;
-pub mod tls;
 mod wire;
 
 #[cfg(test)]
@@ -54,8 +47,10 @@ pub use self::{
     handle::{Answers, Cluster},
     metrics::ClusterMetrics,
     network::{Datagrams, Network, Stream},
-    seal::{KeyError, SecretKey},
-    tls::ClusterTls,
+    streams::{
+        seal::{KeyError, SecretKey},
+        tls::{ClusterTls, TlsFileError},
+    },
 };
 use crate::base::{clock::Clock, host_port::HostPort, random::Random};
 

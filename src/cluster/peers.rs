@@ -10,9 +10,9 @@ use super::{
     delivery::Acked,
     discovery::Discovery,
     env::{Handshake, Process},
-    frames::StreamError,
     identity::Identity,
     route::Route,
+    streams::frames::StreamError,
     wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Phase, Refused, WireMember, WireState},
 };
 

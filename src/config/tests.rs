@@ -7,7 +7,10 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     go::yaml::{Payload, value},
-    integrations::{common::payload, slack::SlackConfig, webhook::WebhookConfig},
+    integrations::{
+        common::payload,
+        services::{slack::SlackConfig, webhook::WebhookConfig},
+    },
     net::settings::{Secret, SecretSource, TextSource},
 };
 

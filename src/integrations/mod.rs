@@ -8,27 +8,10 @@ pub mod common;
 mod notification;
 mod plainer;
 mod registry;
+pub mod services;
 pub mod trial;
 
 pub mod chat;
-pub mod discord;
-pub mod email;
-pub mod incidentio;
-pub mod jira;
-pub mod mattermost;
-pub mod msteams;
-pub mod msteamsv2;
-pub mod opsgenie;
-pub mod pagerduty;
-pub mod pushover;
-pub mod rocketchat;
-pub mod slack;
-pub mod sns;
-pub mod telegram;
-pub mod victorops;
-pub mod webex;
-pub mod webhook;
-pub mod wechat;
 
 use std::sync::Arc;
 
@@ -41,6 +24,10 @@ pub use notification::{
 };
 pub use registry::{GlobalKeys, IntegrationConfig, Settings};
 
+use self::services::{
+    discord, email, incidentio, jira, mattermost, msteams, msteamsv2, opsgenie, pagerduty, pushover, rocketchat, slack,
+    sns, telegram, victorops, webex, webhook, wechat,
+};
 use crate::{
     base::{clock::Clock, metrics::Metrics, random::Random},
     net::http_client::{ClientOptions, DialMetrics, HttpConfigError, ProxyEnvironment},

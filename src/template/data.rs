@@ -7,9 +7,12 @@ use serde::Deserialize;
 
 use super::{
     TemplateError,
+    engine::{
+        limits,
+        value::{ListKind, Value},
+    },
     gotime::{self, Moment},
-    json, limits,
-    value::{ListKind, Value},
+    json,
 };
 use crate::{
     alert::{Alert, Labels},

@@ -6,16 +6,19 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE};
 use regex::{Captures, Regex};
 
 use super::{
-    builtins, casing,
+    casing,
     chat::Markup,
-    exec::Environment,
-    floats, format,
+    engine::{
+        builtins,
+        exec::Environment,
+        floats, format,
+        limits::TEXT_BYTES_MAX,
+        numbers::parse_float,
+        params::{Param, Signature},
+        value::{IntType, List, ListKind, Map, Mark, Value},
+    },
     gotime::{self, Moment, Zone},
     json, layout,
-    limits::TEXT_BYTES_MAX,
-    numbers::parse_float,
-    params::{Param, Signature},
-    value::{IntType, List, ListKind, Map, Mark, Value},
 };
 use crate::go::{self, text::parse_go_duration};
 
@@ -134,7 +137,7 @@ fn dict(args: &[Value]) -> Result<Value, String> {
 }
 
 fn backquoted(text: &str) -> String {
-    if text.contains('`') { super::ast::quoted(text) } else { format!("`{text}`") }
+    if text.contains('`') { super::engine::ast::quoted(text) } else { format!("`{text}`") }
 }
 
 /// `Regexp.ReplaceAllString`.
@@ -214,8 +217,9 @@ fn humanize_duration(value: &Value) -> Result<String, String> {
         Value::Float(seconds) => *seconds,
         Value::Int(nanos, IntType::Duration) => *nanos as f64 / 1e9,
         Value::Int(seconds, IntType::Int | IntType::Int64) => *seconds as f64,
-        Value::Text(text) => parse_float(text)
-            .ok_or_else(|| format!("strconv.ParseFloat: parsing {}: invalid syntax", super::ast::quoted(text)))?,
+        Value::Text(text) => parse_float(text).ok_or_else(|| {
+            format!("strconv.ParseFloat: parsing {}: invalid syntax", super::engine::ast::quoted(text))
+        })?,
         other => {
             return Err(format!("can't convert {} to float", if other.is_nil() { "<nil>" } else { other.type_name() }));
         }

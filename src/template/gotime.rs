@@ -167,7 +167,7 @@ impl Moment {
         let zone = match &self.zone {
             Zone::Utc => "time.UTC".to_owned(),
             Zone::Machine => "time.Local".to_owned(),
-            zone => format!("time.Location({})", super::ast::quoted(&zone.name())),
+            zone => format!("time.Location({})", super::engine::ast::quoted(&zone.name())),
         };
         format!(
             "time.Date({}, time.{}, {}, {}, {}, {}, {}, {zone})",

@@ -1,6 +1,6 @@
 //! Values as JSON, as Go's encoder writes it: compact, sorted keys, safe inside HTML.
 
-use super::{format::Out, value::Value};
+use super::engine::{format::Out, value::Value};
 use crate::{
     alert::Labels,
     go::{self, json::push_text},

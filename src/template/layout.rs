@@ -261,7 +261,7 @@ pub fn parse(layout: &str, text: &str) -> Result<Moment, String> {
     let mut rest = text;
     let mut pattern = layout;
     let fail = |part: &str, element: &str| {
-        let quote = super::ast::quoted;
+        let quote = super::engine::ast::quoted;
         Err(format!(
             "parsing time {} as {}: cannot parse {} as {}",
             quote(text),
@@ -273,12 +273,14 @@ pub fn parse(layout: &str, text: &str) -> Result<Moment, String> {
     loop {
         let Some((before, element, after)) = split(pattern) else {
             return match skip_literal(rest, pattern) {
-                Some("") => {
-                    parts.moment().map_err(|problem| format!("parsing time {}: {problem}", super::ast::quoted(text)))
-                }
-                Some(extra) => {
-                    Err(format!("parsing time {}: extra text: {}", super::ast::quoted(text), super::ast::quoted(extra)))
-                }
+                Some("") => parts
+                    .moment()
+                    .map_err(|problem| format!("parsing time {}: {problem}", super::engine::ast::quoted(text))),
+                Some(extra) => Err(format!(
+                    "parsing time {}: extra text: {}",
+                    super::engine::ast::quoted(text),
+                    super::engine::ast::quoted(extra)
+                )),
                 None => fail(rest, pattern),
             };
         };

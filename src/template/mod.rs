@@ -8,44 +8,29 @@
 //! with `members` (fields and methods), `builtins` (Go's functions), `functions` (Alertmanager's) and `format` (Go's
 //! `fmt`). `html` lets `gotmpl` decide how each printed value is escaped for its place; `set` keeps the named templates.
 
-mod ast;
-mod builtins;
 mod casing;
 mod chat;
-mod compare;
 mod data;
-mod exec;
-mod expression;
-mod floats;
-mod format;
+mod engine;
 mod functions;
 #[cfg(test)]
 mod goldens;
 pub(crate) mod gotime;
-mod html;
 mod json;
 pub(crate) mod layout;
-mod lex;
-mod limits;
-mod members;
-mod numbers;
-mod params;
-mod parse;
-mod reach;
 mod set;
 #[cfg(test)]
 mod tests;
-mod value;
-mod verbs;
 
 use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use parking_lot::Mutex;
 
-pub(crate) use builtins::html_escaped;
 pub use chat::{Markup, url_length};
 pub use data::{Data, DataSource};
+pub(crate) use engine::builtins::html_escaped;
 
+use self::engine::{builtins, exec, html, limits, parse};
 use crate::{alert::Labels, base::clock::Clock};
 use set::{Program, Set};
 

@@ -11,11 +11,14 @@ use parking_lot::Mutex;
 
 use super::{
     TemplateError, Templates,
-    ast::Tree,
     data::Data,
-    exec::{self, RouteLabels},
-    functions, html, limits,
-    parse::{self, Trees},
+    engine::{
+        ast::Tree,
+        exec::{self, RouteLabels},
+        html, limits,
+        parse::{self, Trees},
+    },
+    functions,
 };
 use crate::alert::Labels;
 

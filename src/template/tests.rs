@@ -276,11 +276,11 @@ fn html_errors_name_the_place_in_the_template() {
 fn the_cache_of_parsed_strings_is_bounded_and_keeps_what_is_used() {
     let (templates, data) = (shipped(), data());
     let used = templates.program("{{ .Status }}").unwrap();
-    for i in 0..super::limits::PARSED_MAX + 10 {
+    for i in 0..super::engine::limits::PARSED_MAX + 10 {
         assert_eq!(templates.text(&format!("{{{{ {i} }}}}"), &data).unwrap(), i.to_string());
         assert!(std::sync::Arc::ptr_eq(&used, &templates.program("{{ .Status }}").unwrap()));
     }
-    assert_eq!(templates.lock().by_source.len(), super::limits::PARSED_MAX);
+    assert_eq!(templates.lock().by_source.len(), super::engine::limits::PARSED_MAX);
     assert!(!templates.lock().by_source.contains_key("{{ 0 }}"));
 }
 
@@ -297,7 +297,7 @@ fn an_analysis_that_got_no_thread_is_tried_again() {
     let (templates, source) = (shipped(), "<b>{{ 1 }}</b>");
     let program = templates.program(source).unwrap();
     // No address space has room for such a stack.
-    let error = super::html::Plan::of(&templates.set, &program, 1 << 60).err().unwrap();
+    let error = super::engine::html::Plan::of(&templates.set, &program, 1 << 60).err().unwrap();
     assert!(error.message().contains("cannot start the analysis"), "{error}");
     assert_eq!(templates.html(source, &data()).unwrap(), "<b>1</b>");
 }

@@ -8,7 +8,7 @@ use carillon::{
         metrics::{Metrics, MetricsOptions},
         random::Random,
     },
-    integrations::{BuildContext, Notification, Settings as _, email::EmailConfig},
+    integrations::{BuildContext, Notification, Settings as _, services::email::EmailConfig},
     net::{http_client::DryRun, settings::values::HostPort},
     template::Templates,
 };

@@ -18,10 +18,9 @@ use super::{
 };
 use crate::cluster::{
     env::{Env, Event},
-    frames::StreamError,
-    handshake,
     metrics::{FULL_STATE, UPDATE},
     network::Stream,
+    streams::{frames::StreamError, handshake},
 };
 
 const READ_STEP_BYTES: usize = 16 << 10;

@@ -18,9 +18,8 @@ use super::{
 };
 use crate::cluster::{
     env::{Env, Event},
-    frames::StreamError,
-    handshake,
     network::Stream,
+    streams::{frames::StreamError, handshake},
 };
 
 const VERSION: &str = "v0.1.0";

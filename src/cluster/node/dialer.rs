@@ -16,9 +16,9 @@ use super::{addresses::AddressBook, alertmanagers::Alertmanagers};
 use crate::cluster::{
     Absent, Member,
     env::Env,
-    exchange,
     identity::Identity,
     peers::{Peer, Peers, Status},
+    streams::exchange,
     swim::Swim,
     wire::Addressee,
 };

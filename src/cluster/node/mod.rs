@@ -41,10 +41,10 @@ use super::{
     ClusterError, Notice, ReadReason, View,
     discovery::Discovery,
     env::{Env, Event, Handshake, Process, ReplyTo},
-    frames::StreamError,
     memberlist::{self, streams::StreamEvent},
     network::Datagrams,
     peers::{Peer, Peers, Status},
+    streams::frames::StreamError,
     swim::{Output, Swim, SwimConfig, Verdict},
     wire::{Hello, Leaving, Message, Phase, Purpose, Reconnect, Refused, WireMember, WireState},
 };

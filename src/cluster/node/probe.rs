@@ -6,9 +6,9 @@ use tokio::time::sleep;
 
 use crate::cluster::{
     env::{Env, Event},
-    handshake,
     identity::Identity,
     peers::Peer,
+    streams::handshake,
 };
 
 /// Delay and timeout of the probe after a stream broke. A process that restarts in time is not reported as down.

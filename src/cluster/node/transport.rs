@@ -13,11 +13,11 @@ use crate::cluster::{
     Notice,
     env::{Env, ReplyTo},
     identity::Identity,
-    link, memberlist,
+    memberlist,
     network::Datagrams,
     peers::{Peer, Peers, Status},
     route::Route,
-    seal::Replays,
+    streams::{link, seal::Replays},
     wire::{
         BODY_HEAD_BYTES, FLAG_SEALED, MAGIC, Message, PACKET_HEAD_BYTES, UDP_MESSAGE_BYTES_MAX, VERSION_MAX,
         VERSION_MIN,

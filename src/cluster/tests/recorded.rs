@@ -9,8 +9,7 @@ use bytes::Bytes;
 use super::super::{
     SecretKey,
     codec::SwimCodec,
-    frames::Binding,
-    seal::Seal,
+    streams::{frames::Binding, seal::Seal},
     wire::{BODY_HEAD_BYTES, Message, PACKET_HEAD_BYTES, cluster_id, identity_hash},
 };
 use crate::base::random::Random;

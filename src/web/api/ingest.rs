@@ -12,9 +12,9 @@ use http::{HeaderValue, StatusCode, header};
 use prometheus::IntCounter;
 
 use super::{
-    Handles, alerts_body,
+    Handles,
     answer::{self, Answer, Fault, refused},
-    body::ReadBody,
+    body::{ReadBody, alerts_body},
     body_text,
 };
 use crate::{

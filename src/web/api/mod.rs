@@ -9,23 +9,18 @@
 //! cannot be written, the response to posted alerts has a `Warning` header.
 
 mod alerts;
-mod alerts_body;
 mod answer;
 mod body;
 mod decisions;
 mod filter;
-mod gotime;
 mod groups;
 mod ingest;
 mod json;
-mod json_reader;
 mod list;
-mod media;
 mod query;
 mod reachability;
 mod receiver_test;
 mod receivers;
-mod silence_body;
 mod silences;
 mod status;
 
@@ -53,7 +48,7 @@ pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus
 
 use self::{
     answer::Fault,
-    body::{BodyBudget, ReadBody},
+    body::{BodyBudget, ReadBody, media},
     ingest::Ingest,
     query::Query,
     status::StatusText,

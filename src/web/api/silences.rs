@@ -4,13 +4,15 @@ use http::StatusCode;
 
 use super::{
     answer::{self, Answer, Body, Fault, empty, json_body, refused},
-    body::ReadBody,
+    body::{
+        ReadBody,
+        silence_body::{self, SilenceBody},
+    },
     body_text,
     filter::{BadParameter, matchers},
     json::{push_array, push_html_safe, push_object, push_string, push_time},
     list::list,
     query::Query,
-    silence_body::{self, SilenceBody},
 };
 use crate::{
     alert::matcher::{Matcher, ParseMode},

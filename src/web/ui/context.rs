@@ -6,13 +6,13 @@ use askama::Template;
 use http::StatusCode;
 
 use super::{
-    done::Done,
-    failing,
     html::{self, number},
     layout::{Health, Layout, Tab},
     request::PageRequest,
     response::{ADD_SLASH, assets_version, render},
+    silences::done::Done,
     snapshot::Snapshot,
+    status::failing,
 };
 use crate::{
     alert::{Labels, matcher::ParseMode},

@@ -1,8 +1,8 @@
 //! Chooses the few labels by which an alert can be told from the others of a short list.
 
 use super::{
+    alerts::title::identifying,
     html::{Html, cut, label},
-    title::identifying,
 };
 use crate::alert::Labels;
 

@@ -20,7 +20,7 @@ pub struct Layout {
     pub root: &'static str,
     pub tab: Tab,
     /// Confirms the change that led to this page.
-    pub done: Option<super::done::Done>,
+    pub done: Option<super::silences::done::Done>,
     pub assets: &'static str,
     pub firing: String,
     pub silences: String,

@@ -15,64 +15,27 @@
 //! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
 //! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
 
-mod acknowledge;
-mod actions;
 mod alerts;
 mod back;
 mod cluster;
 mod context;
 mod csrf;
-mod decision_text;
-mod deliveries;
 mod distinct;
-mod done;
 mod editor;
-mod editor_form;
-mod empty_lists;
-mod expire;
-mod failing;
-mod filter;
-mod forecast;
 mod form_body;
-mod full;
-mod group_scopes;
-mod grouping;
 mod help;
-mod history;
 mod html;
-mod last_silenced;
 mod layout;
-mod lines;
-mod list_query;
-mod live;
-mod overview;
 mod paths;
-mod preview;
-mod reachability;
-mod ready;
-mod receivers;
-mod repeat;
 mod request;
-mod reschedule;
 mod response;
 mod routes;
-mod rows;
-mod saving;
-mod selection;
-mod send_test;
 mod severities;
 mod silences;
 mod snapshot;
 mod status;
-mod stream;
-mod suggest;
 mod times;
-mod title;
-mod undo;
-mod untouched;
 mod why;
-mod why_results;
-mod why_search;
 
 #[cfg(test)]
 mod testing;
@@ -86,15 +49,18 @@ use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use hyper::body::Body as HttpBody;
 
 use self::{
+    alerts::{live, stream::Listeners, suggest},
     back::Back,
     context::Context,
     csrf::{Secret, is_same_origin, request_hosts},
     form_body::FormReader,
     request::{PageRequest, Pairs, cookie_text},
     response::{SCRIPT, STYLE, asset, not_allowed, plain, see_other},
+    silences::{acknowledge, expire, reschedule, saving, undo},
     snapshot::SnapshotCache,
-    stream::Listeners,
+    status::send_test,
     times::LocalTime,
+    why::why_search,
 };
 pub use self::{paths::Endpoint, request::Visitor};
 use crate::{

@@ -11,8 +11,8 @@ use tokio::{
 };
 
 use super::{
-    failing::{self, FailingReceiver},
     severities::Severity,
+    status::failing::{self, FailingReceiver},
 };
 use crate::{
     alert::{Entry, Fingerprint, FingerprintMap, Labels},
@@ -89,7 +89,7 @@ pub struct Group {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
     Active,
-    /// A kind of `Silenced` that only lists tell apart: see [`super::grouping::Member::state`].
+    /// A kind of `Silenced` that only lists tell apart: see [`super::alerts::grouping::Member::state`].
     Acknowledged,
     Silenced,
     Inhibited,

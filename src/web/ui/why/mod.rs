@@ -3,7 +3,11 @@
 //! Decisions come from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
 //! log) is this node's.
 
+pub(super) mod decision_text;
+pub(super) mod history;
 mod verdict;
+pub(super) mod why_results;
+pub(super) mod why_search;
 
 use std::{fmt::Write as _, sync::Arc};
 
@@ -11,20 +15,21 @@ use askama::Template;
 use http::StatusCode;
 use verdict::Verdict;
 
+use self::{decision_text::Event, history::History};
 use super::{
+    alerts::{
+        list_query::ListQuery,
+        rows::{RowWriter, annotations},
+    },
     context::Context,
-    decision_text::{self, Event},
     distinct,
-    failing::plain_error,
-    history::{self, History},
     html::{self, Html, LabelLink, Plain, Shown, count, cut, is_web_url, matcher},
     layout::{Layout, Tab},
-    list_query::ListQuery,
     request::{PageRequest, escaped},
     response::render,
     routes::missed_routes,
-    rows::{RowWriter, annotations},
     snapshot::{AlertState, Group, ShownAlert},
+    status::failing::plain_error,
     times::length,
 };
 use crate::{

@@ -8,11 +8,11 @@ use crate::{
     history::decision_log::{Decision, Outcome},
     pipeline::dispatch::IntegrationStatus,
     web::ui::{
-        decision_text,
-        forecast::{self, Forecast},
+        alerts::receivers,
         html::{Html, Icon, Shown, count, cut, listing},
-        receivers,
+        silences::forecast::{self, Forecast},
         snapshot::{AlertState, Group, ShownAlert},
+        why::decision_text,
     },
 };
 

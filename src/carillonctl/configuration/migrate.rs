@@ -1,0 +1,420 @@
+//! `migrate`: shows what Carillon will do with the flags, the configuration and the data of an Alertmanager.
+//!
+//! Whether it starts is decided by the server's own start, in a [rehearsal](app::rehearse).
+
+use std::{
+    fs,
+    io::Write,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+
+use crate::{
+    app::{self, Rehearsal, StartError, State},
+    base::{
+        clock::Clock,
+        storage::{DATABASE, JOURNAL},
+    },
+    carillonctl::{Context, args::MigrateArgs, error::CtlError, terminal::Paint},
+    config::{
+        self, Config, Loaded,
+        server_flags::{self, ClusterOptions, Options, ShownFlag},
+    },
+    history::decision_log,
+};
+
+const WAY_BACK: &str = "way back";
+const SAME: &str = "as in Alertmanager";
+
+/// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
+const FLAG_NOTES: [(&str, &str); 18] = [
+    ("web.ui-path", "without effect: the pages are part of the program"),
+    ("auto-gomemlimit", "without effect: there is no garbage collector"),
+    ("auto-gomemlimit.refresh-interval", "without effect: there is no garbage collector"),
+    ("auto-gomemlimit.ratio", "without effect: there is no garbage collector"),
+    ("dispatch.maintenance-interval", "only frees memory: empty groups are removed at once"),
+    (
+        "data.maintenance-interval",
+        "as in Alertmanager; besides, silences and notification log are saved at once in carillon.redb",
+    ),
+    ("cluster.listen-address", "as in Alertmanager; Carillon nodes and Alertmanagers use the same port"),
+    ("cluster.peer", "as in Alertmanager; host names are resolved repeatedly, and all their addresses are peers"),
+    ("cluster.peer-name", "as in Alertmanager; by default a random name, which is kept in --storage.path"),
+    (
+        "cluster.peer-timeout",
+        "as in Alertmanager: the time between positions; nodes ask each other first, so that they rarely wait for it",
+    ),
+    ("cluster.settle-timeout", "a maximum: a node is settled as soon as it has compared states with its peers"),
+    ("cluster.gossip-interval", "as in Alertmanager for repetitions; changes are sent at once"),
+    ("cluster.pushpull-interval", "a maximum: states are compared every few seconds"),
+    ("cluster.tls-config", "as in Alertmanager: the same file"),
+    ("web.systemd-socket", "needs a socket unit for Carillon's service, which is not checked here"),
+    ("web.config.file", "as in Alertmanager: the same file"),
+    ("storage.path", "read at the start, and written in Alertmanager's format too, for the way back; see below"),
+    ("config.file", "read as in Alertmanager; see below"),
+];
+
+const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alertmanager accepts are refused, such as those with RSA \
+                         keys below 1,024 bits or SHA-1 in the handshake (docs/differences.md). Send a test notification after the switch";
+
+/// The Alertmanager of Debian and Ubuntu has other default paths.
+const DEBIAN_CONFIG: &str = "/etc/prometheus/alertmanager.yml";
+const DEBIAN_FLAGS: &str = "works without flags. Here they have to be given: --config.file=/etc/prometheus/alertmanager.yml \
+                            --storage.path=/var/lib/prometheus/alertmanager";
+
+/// Severity of a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Severity {
+    Good,
+    Note,
+    /// Carillon would not start, or could not save its data.
+    Bad,
+}
+
+struct Finding {
+    severity: Severity,
+    /// The flag, file or part.
+    about: String,
+    text: String,
+}
+
+/// # Errors
+/// Carillon would not start with these flags and files.
+pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let flags: Vec<String> = args.flags.iter().filter(|flag| *flag != "--").cloned().collect();
+    let mut report = Report { findings: Vec::new(), clock: context.clock.clone() };
+    writeln!(out, "Flags")?;
+    let options = report.flags(&flags);
+    report.print(out)?;
+    if let Some(options) = &options {
+        match app::rehearse(Options::clone(options)).await {
+            Ok(rehearsal) => report.started(&rehearsal, options, out)?,
+            Err(error) => {
+                writeln!(out, "\nStart")?;
+                report.add(Severity::Bad, part_of(&error), error.to_string());
+                report.print(out)?;
+            }
+        }
+    }
+    if report.is_bad() {
+        writeln!(out, "\n{}", Paint::of_output().bad("Carillon would not start with these flags and files."))?;
+        return Err(CtlError::AlreadyPrinted);
+    }
+    let has_own_keys = report.findings.iter().any(|(_, finding)| finding.about == WAY_BACK);
+    let back =
+        if has_own_keys { "To go back, first remove the keys named above." } else { "The way back is the same." };
+    writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. {back}")?;
+    Ok(())
+}
+
+fn part_of(error: &StartError) -> &'static str {
+    match error {
+        StartError::Store(_) => "data",
+        StartError::Silences(_) => "silences",
+        StartError::Nflog(_) => "nflog",
+        StartError::Config(_) | StartError::Apply(_) => "configuration",
+        StartError::ExternalUrl(_) | StartError::Web(_) => "web",
+        _ => "server",
+    }
+}
+
+struct Report {
+    /// With whether they were printed already.
+    findings: Vec<(bool, Finding)>,
+    clock: Clock,
+}
+
+impl Report {
+    fn add(&mut self, severity: Severity, about: impl Into<String>, text: impl Into<String>) {
+        self.findings.push((false, Finding { severity, about: about.into(), text: text.into() }));
+    }
+
+    fn is_bad(&self) -> bool {
+        self.findings.iter().any(|(_, finding)| finding.severity == Severity::Bad)
+    }
+
+    fn print(&mut self, out: &mut dyn Write) -> Result<(), CtlError> {
+        let paint = Paint::of_output();
+        for (printed, Finding { severity, about, text }) in self.findings.iter_mut().filter(|(printed, _)| !*printed) {
+            *printed = true;
+            let mark = match severity {
+                Severity::Good => paint.good("ok  "),
+                Severity::Note => paint.warning("note"),
+                Severity::Bad => paint.bad("BAD "),
+            };
+            writeln!(out, "  {mark}  {about}: {text}")?;
+        }
+        Ok(())
+    }
+
+    fn flags(&mut self, flags: &[String]) -> Option<Box<Options>> {
+        match server_flags::parse(flags.iter().cloned(), "") {
+            Ok(server_flags::Command::Run(options)) => {
+                let given: Vec<ShownFlag> = options.flags.iter().filter(|flag| !flag.is_default).cloned().collect();
+                if given.is_empty() {
+                    self.add(Severity::Good, "none", "every flag has its default, as in Alertmanager");
+                }
+                given.iter().for_each(|flag| self.flag(flag));
+                if !options.config_file.exists() && Path::new(DEBIAN_CONFIG).exists() {
+                    self.add(Severity::Note, "Debian's package", DEBIAN_FLAGS);
+                }
+                Some(options)
+            }
+            Ok(server_flags::Command::Print(_)) => {
+                self.add(Severity::Good, "help", "only prints a text, as in Alertmanager");
+                None
+            }
+            Err(error) => {
+                self.add(Severity::Bad, "refused", format!("{error}"));
+                None
+            }
+        }
+    }
+
+    fn flag(&mut self, flag: &ShownFlag) {
+        let about = format!("--{}={}", flag.name, flag.value);
+        if flag.value.is_empty() {
+            return self.add(Severity::Good, about, SAME);
+        }
+        match FLAG_NOTES.iter().find(|(name, _)| *name == flag.name) {
+            Some((_, text)) => {
+                let severity = if text.starts_with(SAME) { Severity::Good } else { Severity::Note };
+                self.add(severity, about, *text);
+            }
+            None => self.add(Severity::Good, about, SAME),
+        }
+    }
+
+    fn started(&mut self, rehearsal: &Rehearsal, options: &Options, out: &mut dyn Write) -> Result<(), CtlError> {
+        let Rehearsal { node, advertised } = rehearsal;
+        writeln!(out, "\nConfiguration {}", options.config_file.display())?;
+        self.configuration(&node.api.config.load(), options);
+        self.print(out)?;
+        writeln!(out, "\nData in {}", options.storage_path.display())?;
+        self.data(&options.storage_path, &node.opened.state);
+        self.print(out)?;
+        if let (Some(cluster), Some(advertised)) = (&options.cluster, advertised) {
+            writeln!(out, "\nCluster")?;
+            self.cluster(cluster, *advertised);
+            self.print(out)?;
+        }
+        Ok(())
+    }
+
+    fn configuration(&mut self, loaded: &Loaded, options: &Options) {
+        let config = &loaded.config;
+        let integrations: usize = config.receivers.iter().map(|receiver| receiver.integrations.len()).sum();
+        let text = format!("loads: {} receivers with {integrations} integrations", config.receivers.len());
+        self.add(Severity::Good, "file", text);
+        for warning in loaded.warnings.iter().chain(&loaded.absent_files) {
+            self.add(Severity::Note, "warning", warning.clone());
+        }
+        self.sections(config, options);
+        let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
+        if loaded.original.contains("tls_config") || options.web.config_file.is_some() || has_cluster_tls {
+            self.add(Severity::Note, "TLS", TLS_PEERS);
+        }
+        self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
+    }
+
+    fn sections(&mut self, config: &Config, options: &Options) {
+        if let Some(text) = config::refused_by_alertmanager(config) {
+            self.add(Severity::Note, WAY_BACK, text);
+        }
+        if config.tracing.is_some() {
+            self.add(Severity::Good, "tracing", "spans are exported; some have other names than Alertmanager's");
+        }
+        if config.event_recorder.is_some() && !options.features.event_recorder {
+            self.add(Severity::Note, "event_recorder", "needs --enable-feature=event-recorder, as in Alertmanager");
+        }
+    }
+
+    fn cluster(&mut self, cluster: &ClusterOptions, advertised: SocketAddr) {
+        let is_local = advertised.ip().is_unspecified() || advertised.ip().is_loopback();
+        if is_local && !cluster.peers.is_empty() {
+            let text = format!("other machines cannot reach {advertised}; for them, set --cluster.advertise-address");
+            self.add(Severity::Note, "address", text);
+        } else {
+            self.add(Severity::Good, "address", format!("advertises {advertised}"));
+        }
+        if cluster.secret_file.is_some() {
+            let text = "Alertmanagers cannot join a node that has it, so both would notify. Set it after the last one is replaced";
+            return self.add(Severity::Note, "--cluster.secret-file", text);
+        }
+        if cluster.peers.is_empty() {
+            let text =
+                "if this node is part of a cluster, add a --cluster.peer, or it is alone until another node dials it";
+            return self.add(Severity::Note, "no peers", text);
+        }
+        let text = "this node joins the running Alertmanagers, and shares silences and the notification log with them";
+        self.add(Severity::Good, "members", text);
+        let text = "replace one node at a time. Go on when alertmanager_cluster_members is complete on every node and the \
+                    new one has all alerts; alertmanager_cluster_alertmanagers counts those that are left";
+        self.add(Severity::Note, "watch", text);
+        let text = format!(
+            "while an Alertmanager is left, a receiver that takes longer than --cluster.peer-timeout ({:?}) is notified \
+             twice, as it is now",
+            cluster.peer_timeout
+        );
+        self.add(Severity::Note, "duplicates", text);
+    }
+
+    fn data(&mut self, dir: &Path, state: &State) {
+        if !dir.exists() {
+            return self.add(
+                Severity::Note,
+                "missing",
+                "the directory will be created, without silences and without a notification log",
+            );
+        }
+        for name in [DATABASE, JOURNAL] {
+            if dir.join(name).exists() {
+                self.add(
+                    Severity::Note,
+                    name,
+                    "Carillon has run here before: its data is merged with the snapshots, and newer records win",
+                );
+            }
+        }
+        if dir.metadata().is_ok_and(|data| data.permissions().readonly()) {
+            self.add(Severity::Bad, "directory", "cannot be written");
+        }
+        if self.has_snapshot(dir, "silences") {
+            let counts = state.silences.counts(self.clock.now());
+            let text = format!(
+                "{} active, {} pending, {} expired: all are kept, with their ids",
+                counts.active, counts.pending, counts.expired
+            );
+            self.add(Severity::Good, "silences", text);
+        }
+        for silence in state.silences.all().iter().filter(|silence| !silence.is_usable()) {
+            let text = "its matchers are invalid: it is kept, but silences nothing";
+            self.add(Severity::Note, format!("silence {}", silence.id), text);
+        }
+        if self.has_snapshot(dir, "nflog") {
+            let text = format!("{} entries: notifications that were sent are not repeated early", state.nflog.len());
+            self.add(Severity::Good, "nflog", text);
+        }
+        self.other_files(dir);
+    }
+
+    fn has_snapshot(&mut self, dir: &Path, name: &str) -> bool {
+        let exists = dir.join(name).exists();
+        if !exists {
+            self.add(Severity::Note, name, "not there: Alertmanager writes it every 15 minutes and at a clean stop");
+        }
+        exists
+    }
+
+    fn other_files(&mut self, dir: &Path) {
+        let known = ["silences", "nflog", DATABASE, JOURNAL, decision_log::DIRECTORY];
+        let entries = fs::read_dir(dir).map(|entries| entries.filter_map(Result::ok).collect::<Vec<_>>());
+        let mut others: Vec<PathBuf> = entries
+            .unwrap_or_default()
+            .into_iter()
+            .map(|entry| PathBuf::from(entry.file_name()))
+            .filter(|name| !name.to_string_lossy().starts_with("carillon."))
+            .filter(|name| !known.iter().any(|known| name.as_os_str() == *known))
+            .collect();
+        others.sort();
+        for name in others {
+            self.add(Severity::Note, name.display().to_string(), "not used");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::carillonctl::args::{Cli, Command};
+
+    fn migrate(flags: &[String]) -> (String, bool) {
+        let line = [vec!["migrate".to_owned()], flags.to_vec()].concat();
+        let action = crate::carillonctl::command_line::read(line, || Ok(Default::default())).unwrap();
+        let crate::carillonctl::command_line::Action::Run(cli) = action else { panic!("no command") };
+        let Cli { globals, command: Command::Migrate(args) } = *cli else { panic!("another command") };
+        let mut out = Vec::new();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let result = runtime.block_on(async { run(&args, &Context::new(globals).unwrap(), &mut out).await });
+        (String::from_utf8(out).unwrap(), result.is_ok())
+    }
+
+    #[test]
+    fn flags_files_and_data_are_reported_one_by_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        fs::write(path("am.yml"), "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
+        fs::create_dir(path("data")).unwrap();
+        fs::write(path("data/silences"), "").unwrap();
+        fs::write(path("data/other"), "").unwrap();
+        fs::create_dir(path("data/decisions")).unwrap();
+        let flags = [
+            "--cluster.listen-address=127.0.0.1:9094".to_owned(),
+            "--cluster.peer=127.0.0.1:9094".to_owned(),
+            format!("--config.file={}", path("am.yml")),
+            format!("--storage.path={}", path("data")),
+            "--web.ui-path=x".to_owned(),
+        ];
+        let (text, good) = migrate(&flags);
+        assert!(good && !text.contains("decisions") && !text.contains("0 entries"), "{text}");
+        for part in [
+            "note  --web.ui-path=x: without effect",
+            "ok    file: loads: 1 receivers with 0 integrations",
+            "ok    silences: 0 active, 0 pending, 0 expired",
+            "note  nflog: not there",
+            "note  other: not used",
+            "ok    members: this node joins the running Alertmanagers",
+            "--cluster.peer-timeout (15s)",
+        ] {
+            assert!(text.contains(part), "{part}\n{text}");
+        }
+        assert_eq!(fs::read_dir(path("data")).unwrap().count(), 3, "nothing is written");
+        fs::write(path("secret"), "0123456789abcdef".repeat(4)).unwrap();
+        let (text, _) = migrate(&[&flags[..], &[format!("--cluster.secret-file={}", path("secret"))]].concat());
+        assert!(text.contains("Alertmanagers cannot join") && !text.contains("this node joins"), "{text}");
+        fs::write(path("data/silences"), "damaged").unwrap();
+        let (text, good) = migrate(&flags);
+        assert!(!good && text.contains("BAD   silences: "), "{text}");
+    }
+
+    #[test]
+    fn what_stops_the_start_is_bad_and_a_port_in_use_is_not() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        fs::write(path("am.yml"), "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
+        fs::write(path("junk"), "junk: [").unwrap();
+        let with = |flag: &str| {
+            let storage = Some(format!("--storage.path={}", path("data"))).filter(|_| !flag.starts_with("--storage"));
+            migrate(
+                &[format!("--config.file={}", path("am.yml")), flag.to_owned()]
+                    .into_iter()
+                    .chain(storage)
+                    .collect::<Vec<_>>(),
+            )
+        };
+        for (flag, reason) in [
+            (format!("--web.config.file={}", path("junk")), "junk"),
+            (format!("--cluster.tls-config={}", path("missing")), "missing"),
+            (format!("--cluster.secret-file={}", path("missing")), "missing"),
+            (format!("--storage.path={}", path("junk/data")), "cannot create the storage directory"),
+            (format!("--cluster.peer-name={}", "n".repeat(300)), "cannot be used"),
+            ("--web.external-url=ftp://am".to_owned(), "only http and https"),
+            ("--web.listen-address=9093".to_owned(), "missing port"),
+        ] {
+            let (text, good) = with(&flag);
+            assert!(!good && text.split_once("  BAD   ").unwrap().1.contains(reason), "{flag}\n{text}");
+        }
+        let running = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        for flag in ["web", "cluster"] {
+            let (text, good) = with(&format!("--{flag}.listen-address={}", running.local_addr().unwrap()));
+            assert!(good, "{text}");
+        }
+        assert!(!dir.path().join("data").exists());
+    }
+
+    #[test]
+    fn an_unknown_flag_is_an_error() {
+        let (text, good) = migrate(&["--nothing".to_owned()]);
+        assert!(!good && text.contains("BAD   refused: unknown long flag '--nothing'"), "{text}");
+    }
+}

@@ -1,0 +1,11 @@
+//! The commands about configurations and templates.
+
+pub(super) mod check_config;
+pub(super) mod config_show;
+pub(super) mod diff;
+pub(super) mod explain;
+pub(super) mod lint;
+pub(super) mod migrate;
+pub(super) mod routes;
+pub(super) mod template;
+pub(super) mod template_check;

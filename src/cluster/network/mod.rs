@@ -1,0 +1,145 @@
+//! The network interface: datagrams, streams and DNS. [`System`] is the real network, [`super::sim`] a simulated one.
+
+pub(super) mod address;
+pub(super) mod interfaces;
+
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+};
+
+use futures_util::future::BoxFuture;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::{TcpListener, TcpStream, UdpSocket, lookup_host},
+};
+
+use crate::base::sockets::{self, Wildcard};
+
+/// What a node needs of a network.
+pub trait Network: Send + Sync + 'static {
+    fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>>;
+    fn listen(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>>;
+    fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>>;
+    /// All addresses of a host.
+    fn lookup<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
+    /// The machine's addresses, best first.
+    fn own_addresses(&self) -> Vec<IpAddr>;
+}
+
+pub trait Datagrams: Send + Sync {
+    /// Sends or drops; never waits.
+    fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()>;
+    fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>>;
+    fn local(&self) -> io::Result<SocketAddr>;
+}
+
+pub trait Listener: Send {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(Box<dyn Stream>, SocketAddr)>>;
+    fn local(&self) -> io::Result<SocketAddr>;
+}
+
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// The network of this machine.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct System;
+
+/// Half of what Alertmanager requests; the kernel may grant less.
+const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
+
+impl Network for System {
+    fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>> {
+        Box::pin(async move {
+            let socket = sockets::udp(at)?;
+            // A small buffer costs resends, not correctness.
+            let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
+            let is_ipv6 = socket.local_addr()?.is_ipv6();
+            Ok(Box::new(Udp { socket, is_ipv6 }) as Box<dyn Datagrams>)
+        })
+    }
+
+    fn listen(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
+        Box::pin(async move { Ok(Box::new(sockets::tcp(at, Wildcard::BothFamilies)?) as Box<dyn Listener>) })
+    }
+
+    fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
+        Box::pin(async move {
+            let stream = TcpStream::connect(to).await?;
+            stream.set_nodelay(true)?;
+            Ok(Box::new(stream) as Box<dyn Stream>)
+        })
+    }
+
+    fn lookup<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>> {
+        Box::pin(async move { Ok(lookup_host((host, port)).await?.map(sockets::unmapped).collect()) })
+    }
+
+    fn own_addresses(&self) -> Vec<IpAddr> {
+        interfaces::addresses()
+    }
+}
+
+/// Takes and returns IPv4 addresses as such, also on a socket of both families.
+struct Udp {
+    socket: UdpSocket,
+    is_ipv6: bool,
+}
+
+impl Datagrams for Udp {
+    fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
+        let to = if self.is_ipv6 { sockets::mapped(to) } else { sockets::unmapped(to) };
+        self.socket.try_send_to(bytes, to).map(|_| ())
+    }
+
+    fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>> {
+        Box::pin(async move {
+            let (length, from) = self.socket.recv_from(buffer).await?;
+            Ok((length, sockets::unmapped(from)))
+        })
+    }
+
+    fn local(&self) -> io::Result<SocketAddr> {
+        self.socket.local_addr()
+    }
+}
+
+impl Listener for TcpListener {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(Box<dyn Stream>, SocketAddr)>> {
+        Box::pin(async move {
+            let (stream, from) = TcpListener::accept(self).await?;
+            stream.set_nodelay(true)?;
+            Ok((Box::new(stream) as Box<dyn Stream>, sockets::unmapped(from)))
+        })
+    }
+
+    fn local(&self) -> io::Result<SocketAddr> {
+        self.local_addr()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_wildcard_is_reached_by_both_families_and_names_senders_as_they_name_themselves() {
+        let any = SocketAddr::from(([0, 0, 0, 0], 0));
+        let (mut listener, udp) = (System.listen(any).await.unwrap(), System.bind(any).await.unwrap());
+        for host in ["127.0.0.1", "::1"] {
+            // The machine may have no IPv6.
+            let Ok(other) = UdpSocket::bind((host, 0)).await else { continue };
+            let stream = TcpStream::connect((host, listener.local().unwrap().port())).await.unwrap();
+            assert_eq!(listener.accept().await.unwrap().1, stream.local_addr().unwrap());
+            let mut buffer = [0; 8];
+            other.send_to(b"ping", (host, udp.local().unwrap().port())).await.unwrap();
+            let (_, from) = udp.receive(&mut buffer).await.unwrap();
+            assert_eq!(from, other.local_addr().unwrap());
+            udp.send(from, b"pong").unwrap();
+            other.recv(&mut buffer).await.unwrap();
+            assert!(buffer.starts_with(b"pong"));
+        }
+    }
+}

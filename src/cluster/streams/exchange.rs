@@ -1,0 +1,199 @@
+//! A state exchange, on a stream of its own: both sides send digests, then the records that the other lacks.
+//!
+//! ```text
+//! caller  Digests                     Records* Done
+//! called          Digests Records* Done            Done
+//! ```
+
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::{task::AbortHandle, time::timeout};
+
+use super::{
+    frames::{Frames, StreamError},
+    handshake::{self, Expect},
+};
+use crate::cluster::{
+    Kind, Merge, RECORD_BYTES_MAX,
+    codec::Blob,
+    digest::Digest,
+    env::{Env, Event},
+    memberlist::streams::{self, StreamEvent},
+    metrics::FULL_STATE,
+    wire::{Addressee, Digests, Hello, Message, Purpose, Records},
+};
+
+/// Target size of a frame of records.
+const FRAME_BYTES: usize = 256 << 10;
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Records merged between yields.
+const MERGE_STEP: usize = 64;
+
+/// Which program a successful exchange was with.
+enum Answered {
+    Carillon { peer: Box<Hello>, newest: u64, changed: usize },
+    Alertmanager,
+}
+
+/// Dials `to` and exchanges state. Reports the result unless aborted.
+pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandle {
+    let env = Arc::clone(env);
+    let task = tokio::spawn(async move {
+        let started = env.clock.monotonic();
+        match timeout(EXCHANGE_TIMEOUT, call_either(&env, to, &addressee)).await.unwrap_or(Err(StreamError::Timeout)) {
+            Ok(Answered::Carillon { peer, newest, changed }) => {
+                env.metrics.exchanges_total.inc();
+                let took = env.clock.monotonic().saturating_duration_since(started);
+                env.metrics.exchange_seconds.observe(took.as_secs_f64());
+                env.report(Event::Exchanged { to: Some(to), peer, newest, changed, started }).await;
+            }
+            Ok(Answered::Alertmanager) => env.report(Event::Memberlist(StreamEvent::Joined { to, started })).await,
+            Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
+        }
+    });
+    task.abort_handle()
+}
+
+/// Falls back to memberlist. An Alertmanager refuses without a message, so the errors name the likely cause.
+async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> Result<Answered, StreamError> {
+    if matches!(addressee, Addressee::Named(_)) {
+        return call(env, to, addressee, Expect::Carillon).await;
+    }
+    match call(env, to, addressee, if env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram }).await {
+        Err(StreamError::NoPreface) if env.seal.is_on() => {
+            let why =
+                "connection closed; if the peer is an Alertmanager, it cannot join a node with --cluster.secret-file";
+            return Err(io::Error::other(why).into());
+        }
+        Err(StreamError::NoPreface) => {}
+        other => return other,
+    }
+    match streams::push_pull(env, to).await {
+        Ok(()) => Ok(Answered::Alertmanager),
+        // A Carillon node that was only slow.
+        Err(StreamError::NoPreface | StreamError::Stranger(_)) => call(env, to, addressee, Expect::Carillon).await,
+        Err(error) if error.is_closed() => {
+            let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
+            Err(io::Error::other(why).into())
+        }
+        Err(error) => Err(error),
+    }
+}
+
+async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Expect) -> Result<Answered, StreamError> {
+    let (mut frames, peer) = handshake::dial(env, to, addressee, Purpose::Exchange, expect).await?;
+    // Read before the digests, so that they cover every delta up to this number.
+    let newest = env.shared().newest;
+    let digests = own_digests(env, &peer.kinds);
+    frames.writer.write(&Message::Digests(Digests { digests })).await?;
+    let theirs = read_digests(&mut frames).await?;
+    let changed = receive(env, &mut frames, &peer).await?;
+    send(env, &mut frames, &theirs).await?;
+    match frames.reader.read().await? {
+        Message::Done => Ok(Answered::Carillon { peer: Box::new(peer), newest, changed }),
+        _ => Err(StreamError::Malformed),
+    }
+}
+
+/// The accepting side of an exchange.
+pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
+    let started = env.clock.monotonic();
+    let exchange = async {
+        let newest = env.shared().newest;
+        let theirs = read_digests(&mut frames).await?;
+        let digests = own_digests(env, &peer.kinds);
+        frames.writer.write(&Message::Digests(Digests { digests })).await?;
+        send(env, &mut frames, &theirs).await?;
+        let changed = receive(env, &mut frames, &peer).await?;
+        frames.writer.write(&Message::Done).await?;
+        Ok::<_, StreamError>((newest, changed))
+    };
+    // The dialing side retries after a failure.
+    if let Ok(Ok((newest, changed))) = timeout(EXCHANGE_TIMEOUT, exchange).await {
+        env.report(Event::Exchanged { to: None, peer: Box::new(peer), newest, changed, started }).await;
+    }
+}
+
+fn own_digests(env: &Env, theirs: &[Kind]) -> Vec<(Kind, Digest)> {
+    let common = env.state.kinds().into_iter().filter(|kind| theirs.contains(kind));
+    common.map(|kind| (kind, env.state.digest(kind))).collect()
+}
+
+async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, StreamError> {
+    match frames.reader.read().await? {
+        Message::Digests(digests) if digests.digests.iter().all(|(_, digest)| digest.is_valid()) => Ok(digests.digests),
+        _ => Err(StreamError::Malformed),
+    }
+}
+
+/// Sends the records that the peer lacks, then `Done`.
+async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
+    let kinds = env.state.kinds();
+    for (kind, digest) in theirs.iter().filter(|(kind, _)| kinds.contains(kind)) {
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        for record in env.state.missing(*kind, digest) {
+            if record.len() > RECORD_BYTES_MAX {
+                env.limit_reached("record");
+                continue;
+            }
+            bytes += record.len();
+            records.push(Blob(record));
+            if bytes >= FRAME_BYTES {
+                send_records(env, frames, *kind, std::mem::take(&mut records), bytes).await?;
+                bytes = 0;
+            }
+        }
+        if !records.is_empty() {
+            send_records(env, frames, *kind, records, bytes).await?;
+        }
+    }
+    frames.writer.write(&Message::Done).await
+}
+
+async fn send_records(
+    env: &Env,
+    frames: &mut Frames,
+    kind: Kind,
+    records: Vec<Blob>,
+    bytes: usize,
+) -> Result<(), StreamError> {
+    env.metrics.messages_sent_total.with_label_values(&[FULL_STATE]).inc();
+    env.metrics.messages_sent_size_total.with_label_values(&[FULL_STATE]).inc_by(bytes as u64);
+    frames.writer.write(&Message::Records(Records { kind, records })).await
+}
+
+/// Merges records until `Done`. Returns how many changed the state.
+async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, StreamError> {
+    let mut changed = 0;
+    loop {
+        let records = match frames.reader.read().await? {
+            Message::Records(records) => records,
+            Message::Done => return Ok(changed),
+            _ => return Err(StreamError::Malformed),
+        };
+        env.metrics.messages_received_total.with_label_values(&[FULL_STATE]).inc();
+        for (count, Blob(record)) in records.records.iter().enumerate() {
+            changed += usize::from(merge(env, records.kind, record, &peer.identity.name));
+            if count % MERGE_STEP == MERGE_STEP - 1 {
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+}
+
+fn merge(env: &Env, kind: Kind, record: &Bytes, from: &str) -> bool {
+    env.metrics.messages_received_size_total.with_label_values(&[FULL_STATE]).inc_by(record.len() as u64);
+    match env.state.merge(kind, record, from) {
+        Merge::Changed => {
+            env.metrics.exchanged_records_total.inc();
+            true
+        }
+        Merge::Known => false,
+        Merge::Unreadable => {
+            env.metrics.malformed_total.inc();
+            false
+        }
+    }
+}

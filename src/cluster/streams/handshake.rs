@@ -1,0 +1,221 @@
+//! The handshake that starts every stream: TLS if configured, the prefaces, then a `Hello` in each direction.
+
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+
+use tokio::{io::AsyncReadExt, time::timeout};
+
+use super::frames::{self, Frames, StreamError};
+use crate::cluster::{
+    env::{Env, Event, Handshake},
+    memberlist,
+    network::Stream,
+    swim::Verdict,
+    wire::{Addressee, FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, MAGIC, Message, Purpose, Refused, clock_offset},
+};
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Short, so that a new attempt replaces the kernel's growing delay between SYNs.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// Time for the current owner of a name to show that it is alive.
+const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Under TLS, a node that sends no preface for this long plus some round trips may be an Alertmanager.
+const TLS_SILENCE: Duration = Duration::from_millis(300);
+
+/// What may run at a dialed address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expect {
+    Carillon,
+    /// Under TLS, gives up after [`TLS_SILENCE`].
+    EitherProgram,
+}
+
+/// An incoming stream, by the protocol that its first bytes show.
+pub enum Accepted {
+    Carillon(Box<(Frames, Hello)>),
+    /// With the bytes that have been read.
+    Memberlist(Box<dyn Stream>, [u8; 2]),
+}
+
+/// Connects, with TLS if that is configured.
+pub async fn open_stream(env: &Env, to: SocketAddr) -> Result<Box<dyn Stream>, StreamError> {
+    let stream = timeout(CONNECT_TIMEOUT, env.network.connect(to)).await.map_err(|_| StreamError::Timeout)??;
+    let Some(tls) = &env.config.tls else { return Ok(stream) };
+    env.metrics.tls.stream_connections_sent_total.inc();
+    Ok(tls.connect(stream, to).await?)
+}
+
+/// The dialing side's handshake, without the name check.
+async fn connect(
+    env: &Arc<Env>,
+    to: SocketAddr,
+    addressee: &Addressee,
+    purpose: Purpose,
+    expect: Expect,
+    limit: Duration,
+) -> Result<(Frames, Handshake), StreamError> {
+    let handshake = async {
+        let began = env.clock.monotonic();
+        let stream = open_stream(env, to).await?;
+        let silence = if env.config.tls.is_some() && expect == Expect::EitherProgram {
+            TLS_SILENCE + 2 * env.clock.monotonic().saturating_duration_since(began)
+        } else {
+            Duration::MAX
+        };
+        let mut frames = frames::dial(env, stream, silence).await?;
+        let (asked, wall) = (env.clock.monotonic(), env.wall());
+        frames.writer.write(&Message::Hello(Box::new(own_hello(env, addressee.clone(), purpose)))).await?;
+        match frames.reader.read().await.map_err(explain_eof)? {
+            // Earlier releases answer whoever is meant.
+            Message::Hello(hello) if matches!(addressee, Addressee::Named(name) if *name != hello.identity.name) => {
+                Err(StreamError::Refused(Refused::SomeoneElse))
+            }
+            Message::Hello(hello) => {
+                let took = env.clock.monotonic().saturating_duration_since(asked);
+                let offset = clock_offset(wall, hello.wall, took);
+                Ok((frames, Handshake { hello: *hello, dialed: Some(to), measured: Some((took, offset)) }))
+            }
+            Message::Refused(refused) => Err(StreamError::Refused(refused)),
+            _ => Err(StreamError::Malformed),
+        }
+    };
+    timeout(limit, handshake).await.map_err(|_| StreamError::Timeout)?
+}
+
+/// Opens a stream and reports the other side as a member.
+pub async fn dial(
+    env: &Arc<Env>,
+    to: SocketAddr,
+    addressee: &Addressee,
+    purpose: Purpose,
+    expect: Expect,
+) -> Result<(Frames, Hello), StreamError> {
+    let (frames, handshake) =
+        connect(env, to, addressee, purpose, expect, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
+    check_name(env, &handshake.hello).await.map_err(StreamError::Refused)?;
+    let hello = handshake.hello.clone();
+    env.report(Event::Connected(Box::new(handshake))).await;
+    Ok((frames, hello))
+}
+
+/// Whether a suspected member is alive after all.
+pub async fn probe(env: &Arc<Env>, name: &Arc<str>, at: SocketAddr, limit: Duration) -> Verdict {
+    match connect(env, at, &Addressee::Named(Arc::clone(name)), Purpose::Probe, Expect::Carillon, limit).await {
+        Ok((_, handshake)) => {
+            env.report(Event::Connected(Box::new(handshake))).await;
+            Verdict::Alive
+        }
+        Err(StreamError::Refused(Refused::NotAMember)) => Verdict::Gone,
+        Err(error) if error.is_refused_connection() => Verdict::Gone,
+        Err(_) => Verdict::Unknown,
+    }
+}
+
+/// The accepting side's handshake.
+pub async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<Accepted, StreamError> {
+    let handshake = async {
+        let mut stream = match &env.config.tls {
+            Some(tls) => {
+                env.metrics.tls.stream_connections_received_total.inc();
+                tls.accept(stream, from).await.map_err(|error| match error.kind() {
+                    io::ErrorKind::InvalidData => env.stranger("tls"),
+                    _ => error.into(),
+                })?
+            }
+            None => stream,
+        };
+        let mut head = [0; 2];
+        stream.read_exact(&mut head).await?;
+        // Under TLS, Alertmanager starts with the length of a frame, which is far below the magic's value.
+        if head != MAGIC && (env.config.tls.is_some() || memberlist::wire::is_first_byte(head[0])) {
+            return Ok(Accepted::Memberlist(stream, head));
+        }
+        let mut frames = frames::accept(env, stream, head).await?;
+        let Message::Hello(hello) = frames.reader.read().await? else { return Err(StreamError::Malformed) };
+        if let Err(refused) = admit(env, &hello).await {
+            frames.writer.write(&Message::Refused(refused.clone())).await?;
+            return Err(StreamError::Refused(refused));
+        }
+        let handshake = Handshake { hello: (*hello).clone(), dialed: None, measured: None };
+        frames.writer.write(&Message::Hello(Box::new(own_hello(env, Addressee::Anyone, hello.purpose)))).await?;
+        env.report(Event::Connected(Box::new(handshake))).await;
+        Ok(Accepted::Carillon(Box::new((frames, *hello))))
+    };
+    timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| StreamError::Timeout)?
+}
+
+async fn admit(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
+    let is_meant = match &hello.addressee {
+        Addressee::Anyone => true,
+        Addressee::Named(name) => **name == env.config.name,
+        Addressee::NamedOrSeed(name) => {
+            let shared = env.shared();
+            **name == env.config.name || shared.is_seed || shared.names.contains_key(&hello.identity.name)
+        }
+    };
+    if !is_meant && hello.instance != env.instance {
+        return Err(Refused::SomeoneElse);
+    }
+    check_name(env, hello).await?;
+    if env.shared().open { Ok(()) } else { Err(Refused::NotAMember) }
+}
+
+/// If two live nodes use one name, the younger is rejected.
+async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
+    let identity = &hello.identity;
+    let (own, known) = {
+        let shared = env.shared();
+        (shared.identity.clone(), shared.names.get(&identity.name).copied())
+    };
+    if hello.instance == env.instance {
+        return Err(Refused::Yourself);
+    }
+    if identity.name == own.name {
+        let age = env.clock.monotonic().saturating_duration_since(env.started).as_millis();
+        let older = (age, env.instance) > (u128::from(hello.age_ms), hello.instance);
+        // If this node is the younger, it is rejected when it dials the other.
+        return Err(if older { Refused::NameTaken { address: own.address } } else { Refused::NotAMember });
+    }
+    let Some((address, instance)) = known else { return Ok(()) };
+    // The same process, or a restart at the same address.
+    if instance == Some(hello.instance) || address == identity.address {
+        return Ok(());
+    }
+    let owner = Addressee::Named(Arc::clone(&identity.name));
+    match connect(env, address, &owner, Purpose::Probe, Expect::Carillon, NAME_PROBE_TIMEOUT).await {
+        Ok((_, found)) if found.hello.instance != hello.instance => {
+            env.metrics.peer_name_conflicts_total.inc();
+            Err(Refused::NameTaken { address })
+        }
+        _ => Ok(()),
+    }
+}
+
+fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
+    let age = env.clock.monotonic().saturating_duration_since(env.started);
+    let shared = env.shared();
+    Hello {
+        purpose,
+        identity: shared.identity.clone(),
+        instance: env.instance,
+        age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+        wall: env.wall(),
+        version: env.config.version.clone(),
+        kinds: env.state.kinds(),
+        newest: shared.newest,
+        members: shared.members.clone(),
+        phase: shared.phase,
+        features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST,
+        addressee,
+    }
+}
+
+/// A node that cannot decrypt a frame just closes the stream, so name the likely cause.
+fn explain_eof(error: StreamError) -> StreamError {
+    match error {
+        StreamError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            let why = "connection closed; does the peer have the same --cluster.secret-file and --cluster.tls-config?";
+            StreamError::Io(io::Error::new(error.kind(), why))
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,145 @@
+//! Long-lived message streams: one outgoing per peer, opened on demand, and the listener for incoming streams.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::{
+    sync::{Semaphore, mpsc},
+    time::timeout,
+};
+
+use super::{
+    exchange,
+    frames::{Frames, StreamError},
+    handshake::{self, Accepted, Expect},
+};
+use crate::cluster::{
+    env::{Env, Event, Process},
+    memberlist,
+    network::{Listener, Stream},
+    wire::{Addressee, Hello, Message, Purpose},
+};
+
+/// Messages that wait for a stream. A batch of deltas is one message.
+const QUEUE_MAX: usize = 64;
+/// An outgoing stream is closed after this long without a message.
+const IDLE: Duration = Duration::from_secs(60);
+/// Streams opened by others.
+const INCOMING_MAX: usize = 512;
+/// Pause after `accept` fails, for example for lack of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Opens a stream and returns its queue. Reports [`Event::LinkClosed`] when it ends.
+pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Bytes> {
+    let (sender, receiver) = mpsc::channel(QUEUE_MAX);
+    let (env, name, own_sender) = (Arc::clone(env), Arc::clone(name), sender.clone());
+    tokio::spawn(async move {
+        let addressee = Addressee::Named(Arc::clone(&name));
+        let error = match handshake::dial(&env, to, &addressee, Purpose::Messages, Expect::Carillon).await {
+            Ok((frames, hello)) => run_outgoing(&env, frames, &hello, receiver, own_sender).await.err(),
+            Err(error) => Some(error),
+        };
+        env.report(Event::LinkClosed { name, to, error }).await;
+    });
+    sender
+}
+
+/// Writes queued messages and reports received ones until either direction ends.
+async fn run_outgoing(
+    env: &Arc<Env>,
+    frames: Frames,
+    hello: &Hello,
+    mut queue: mpsc::Receiver<Bytes>,
+    reply: mpsc::Sender<Bytes>,
+) -> Result<(), StreamError> {
+    let Frames { mut reader, mut writer } = frames.for_link();
+    let from = Process::of(hello);
+    let write = async {
+        while let Ok(Some(message)) = timeout(IDLE, queue.recv()).await {
+            writer.write_encoded(message.to_vec()).await?;
+        }
+        // Without `Done` the peer would suspect a crash.
+        writer.write(&Message::Done).await
+    };
+    let read = async {
+        loop {
+            let message = reader.read().await?;
+            env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
+        }
+    };
+    tokio::select! { biased; result = write => result, result = read => result }
+}
+
+/// Accepts streams until aborted.
+pub async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
+    let permits = Arc::new(Semaphore::new(INCOMING_MAX));
+    loop {
+        let (stream, from) = match listener.accept().await {
+            Ok(incoming) => incoming,
+            Err(_) => {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
+            env.limit_reached("streams");
+            continue;
+        };
+        let env = Arc::clone(&env);
+        tokio::spawn(async move {
+            let _permit = permit;
+            // The dialing side logs other failures.
+            if let Err(StreamError::Stranger(reason)) = serve_stream(&env, stream, from).await {
+                env.strangers.log(reason, from, env.clock.monotonic());
+            }
+        });
+    }
+}
+
+async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<(), StreamError> {
+    let (frames, hello) = match handshake::accept(env, stream, from).await? {
+        Accepted::Carillon(accepted) => *accepted,
+        Accepted::Memberlist(stream, head) => return memberlist::streams::serve(env, stream, head, from).await,
+    };
+    match hello.purpose {
+        Purpose::Messages => {
+            let (reply, queue) = mpsc::channel(QUEUE_MAX);
+            if let Err(StreamError::Io(_)) = run_incoming(env, frames, &hello, queue, reply).await {
+                env.report(Event::IncomingBroken(Process::of(&hello))).await;
+            }
+        }
+        Purpose::Exchange => exchange::answer(env, frames, hello).await,
+        Purpose::Probe | Purpose::Unknown => {}
+    }
+    Ok(())
+}
+
+/// Like [`run_outgoing`], but leaves closing an idle stream to the peer.
+async fn run_incoming(
+    env: &Arc<Env>,
+    frames: Frames,
+    hello: &Hello,
+    mut queue: mpsc::Receiver<Bytes>,
+    reply: mpsc::Sender<Bytes>,
+) -> Result<(), StreamError> {
+    let Frames { mut reader, mut writer } = frames.for_link();
+    let from = Process::of(hello);
+    let write = async {
+        while let Some(message) = queue.recv().await {
+            writer.write_encoded(message.to_vec()).await?;
+        }
+        Ok(())
+    };
+    let read = async {
+        // Only reached if the peer vanished without closing the stream.
+        while let Ok(message) = timeout(2 * IDLE, reader.read()).await {
+            let message = message?;
+            if matches!(message, Message::Done) {
+                return Ok(());
+            }
+            env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
+        }
+        Err(StreamError::Timeout)
+    };
+    tokio::select! { biased; result = write => result, result = read => result }
+}

@@ -1,0 +1,211 @@
+//! Authenticated encryption with a shared secret (`--cluster.secret-file`).
+//!
+//! XChaCha20-Poly1305 with random nonces; the header is associated data. The first key encrypts and any key decrypts,
+//! which allows rotation, also from and to no secret. [`Replays`] drops repeated packets; a frame is bound to its stream,
+//! direction and index.
+
+use std::{collections::BTreeMap, fmt};
+
+use chacha20poly1305::{
+    Key, KeyInit, XChaCha20Poly1305, XNonce,
+    aead::{Aead, Payload},
+};
+use sha2::{Digest as _, Sha256};
+
+use crate::base::random::Random;
+
+const NONCE_BYTES: usize = 24;
+
+/// A line of the secret file: a secret that nodes share, or `none`.
+#[derive(Clone)]
+pub struct SecretKey(Option<XChaCha20Poly1305>);
+
+/// Why a secret file is invalid.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KeyError {
+    #[error("a line has fewer than 16 bytes, and is not the word \"none\"")]
+    TooShort,
+    #[error("there is no secret in the file")]
+    None,
+    #[error("there are more than two secrets in the file: the first seals, the second is only accepted")]
+    TooMany,
+}
+
+impl fmt::Debug for SecretKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretKey(…)")
+    }
+}
+
+impl SecretKey {
+    /// # Errors
+    /// Fewer than 16 bytes.
+    pub fn new(secret: &[u8]) -> Result<Self, KeyError> {
+        if secret.len() < 16 {
+            return Err(KeyError::TooShort);
+        }
+        let key = Sha256::digest([b"carillon cluster key ", secret].concat());
+        Ok(SecretKey(Some(XChaCha20Poly1305::new(Key::from_slice(&key)))))
+    }
+
+    /// The secrets of a file: one a line, one or two; empty lines and `#` comments are skipped.
+    ///
+    /// # Errors
+    /// None, too many, or too short ones.
+    pub fn parse(text: &str) -> Result<Vec<Self>, KeyError> {
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let key = |line: &str| {
+            let is_none = line.trim_start_matches('\u{feff}').eq_ignore_ascii_case("none");
+            if is_none { Ok(SecretKey(None)) } else { Self::new(line.as_bytes()) }
+        };
+        let keys = lines.map(key).collect::<Result<Vec<_>, _>>()?;
+        match keys.len() {
+            0 => Err(KeyError::None),
+            1 | 2 => Ok(keys),
+            _ => Err(KeyError::TooMany),
+        }
+    }
+}
+
+/// The keys of a node; without any, nothing is sealed.
+#[derive(Clone, Debug)]
+pub struct Seal {
+    keys: Vec<SecretKey>,
+    random: Random,
+}
+
+impl Seal {
+    pub fn new(keys: Vec<SecretKey>, random: Random) -> Self {
+        Seal { keys, random }
+    }
+
+    /// Whether this node seals what it sends.
+    pub fn is_on(&self) -> bool {
+        matches!(self.keys.first(), Some(SecretKey(Some(_))))
+    }
+
+    /// Whether it takes traffic that is sealed, or that is not.
+    pub fn accepts(&self, is_sealed: bool) -> bool {
+        is_sealed == self.is_on() || self.keys.iter().any(|SecretKey(key)| key.is_some() == is_sealed)
+    }
+
+    /// Encrypts `body` and authenticates `head`.
+    pub fn seal(&self, head: &[u8], body: Vec<u8>) -> Vec<u8> {
+        let Some(SecretKey(Some(key))) = self.keys.first() else { return body };
+        let mut nonce = [0u8; NONCE_BYTES];
+        for part in nonce.chunks_mut(8) {
+            part.copy_from_slice(&self.random.next_u64().to_le_bytes());
+        }
+        // Fails only at 256 GiB, and the reader rejects an empty result.
+        let sealed = key.encrypt(XNonce::from_slice(&nonce), Payload { msg: &body, aad: head }).unwrap_or_default();
+        let mut out = Vec::with_capacity(NONCE_BYTES + sealed.len());
+        out.extend_from_slice(&nonce);
+        out.extend_from_slice(&sealed);
+        out
+    }
+
+    /// The body, if one of the keys sealed it together with `head`.
+    pub fn open(&self, head: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, body) = sealed.split_at_checked(NONCE_BYTES)?;
+        let payload = || Payload { msg: body, aad: head };
+        self.keys.iter().find_map(|SecretKey(key)| key.as_ref()?.decrypt(XNonce::from_slice(nonce), payload()).ok())
+    }
+}
+
+/// Replay protection: a sliding window of packet numbers per sender.
+#[derive(Debug, Default)]
+pub struct Replays {
+    senders: BTreeMap<u64, Window>,
+    uses: u64,
+}
+
+#[derive(Debug, Default)]
+struct Window {
+    newest: u64,
+    /// Bit i: `newest - i` was seen.
+    seen: u128,
+    used: u64,
+}
+
+impl Replays {
+    const SENDERS_MAX: usize = 1024;
+
+    /// Whether the packet is new; it counts as seen from now on.
+    pub fn is_new(&mut self, sender: u64, number: u64) -> bool {
+        self.uses += 1;
+        if !self.senders.contains_key(&sender) && self.senders.len() >= Self::SENDERS_MAX {
+            let oldest = self.senders.iter().min_by_key(|(_, window)| window.used).map(|(sender, _)| *sender);
+            oldest.and_then(|sender| self.senders.remove(&sender));
+        }
+        let window = self.senders.entry(sender).or_default();
+        window.used = self.uses;
+        if number > window.newest {
+            let shift = number - window.newest;
+            window.seen = if shift >= 128 { 0 } else { window.seen << shift };
+            window.seen |= 1;
+            window.newest = number;
+            return true;
+        }
+        let back = window.newest - number;
+        if back >= 128 || window.seen & (1 << back) != 0 {
+            return false;
+        }
+        window.seen |= 1 << back;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn seal(secrets: &[&str]) -> Seal {
+        let keys = secrets.iter().map(|secret| SecretKey::new(secret.as_bytes()).unwrap()).collect();
+        Seal::new(keys, Random::seeded(1))
+    }
+
+    #[test]
+    fn what_was_sealed_is_opened_only_with_the_key_and_the_head() {
+        let (ours, other) = (seal(&["0123456789abcdef"]), seal(&["fedcba9876543210"]));
+        let sealed = ours.seal(b"head", b"body".to_vec());
+        assert_eq!(ours.open(b"head", &sealed).as_deref(), Some(&b"body"[..]));
+        assert_eq!(ours.open(b"heap", &sealed), None);
+        assert_eq!(other.open(b"head", &sealed), None);
+        assert_eq!(ours.open(b"head", &sealed[..20]), None);
+    }
+
+    #[test]
+    fn keys_are_changed_without_a_break() {
+        let (old, both, new) =
+            (seal(&["0123456789abcdef"]), seal(&["fedcba9876543210", "0123456789abcdef"]), seal(&["fedcba9876543210"]));
+        assert!(both.open(b"", &old.seal(b"", vec![1])).is_some());
+        assert!(new.open(b"", &both.seal(b"", vec![1])).is_some());
+    }
+
+    #[test]
+    fn a_packet_is_new_once() {
+        let mut replays = Replays::default();
+        let order = [5, 3, 4, 5, 3, 200, 4, 199, 199];
+        let new: Vec<_> = order.iter().map(|number| replays.is_new(7, *number)).collect();
+        assert_eq!(new, [true, true, true, false, false, true, false, true, false]);
+    }
+
+    #[test]
+    fn a_secret_file_has_one_or_two_lines() {
+        assert_eq!(SecretKey::parse("# new\n0123456789abcdef\n\nfedcba9876543210\n").unwrap().len(), 2);
+        assert_eq!(SecretKey::parse("short").unwrap_err(), KeyError::TooShort);
+        assert_eq!(SecretKey::parse("\n").unwrap_err(), KeyError::None);
+    }
+
+    #[test]
+    fn only_a_file_with_the_word_none_accepts_plain_traffic() {
+        let modes = |text: &str| {
+            let seal = Seal::new(SecretKey::parse(text).unwrap(), Random::seeded(1));
+            (seal.is_on(), seal.accepts(false), seal.accepts(true))
+        };
+        assert_eq!(modes("none"), (false, true, false));
+        assert_eq!(modes("\u{feff}None\r\n0123456789abcdef\r\n"), (false, true, true));
+        assert_eq!(modes("0123456789abcdef\nnone"), (true, true, true));
+        assert_eq!(modes("0123456789abcdef\n# none"), (true, false, true));
+    }
+}

@@ -1,0 +1,162 @@
+//! TLS between nodes (`--cluster.tls-config`, docs/alertmanager/cluster.md).
+//!
+//! The server section is that of the web configuration file. Certificates are reread for each connection, so they can
+//! be renewed in place.
+
+use std::{
+    fmt, io,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use serde::Deserialize;
+
+use crate::{
+    cluster::network::Stream,
+    net::{
+        tls::{self, Identity, Refusals, Roots, ServerName, Trust, Versions, alpn},
+        web_file::{ServerSection, ServerTls},
+    },
+};
+
+/// A node's TLS configuration.
+#[derive(Clone)]
+pub struct ClusterTls(Arc<Setup>);
+
+struct Setup {
+    server: ServerTls,
+    client: Client,
+    versions: Versions,
+    directory: PathBuf,
+    /// `None`: the dialed address.
+    server_name: Option<ServerName>,
+    refusals: Refusals,
+}
+
+/// What is wrong with the file, or with one that it names.
+#[derive(Debug, thiserror::Error)]
+#[error("--cluster.tls-config: {0}")]
+pub struct TlsFileError(String);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TlsFile {
+    tls_server_config: Option<ServerSection>,
+    tls_client_config: Option<Client>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct Client {
+    ca_file: Option<PathBuf>,
+    cert_file: Option<PathBuf>,
+    key_file: Option<PathBuf>,
+    ca: Option<String>,
+    cert: Option<String>,
+    key: Option<String>,
+    server_name: Option<String>,
+    insecure_skip_verify: bool,
+    min_version: Option<String>,
+    max_version: Option<String>,
+}
+
+impl fmt::Debug for ClusterTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ClusterTls")
+    }
+}
+
+impl ClusterTls {
+    /// Reads the file and everything that it names, so that a mistake is found at the start.
+    ///
+    /// # Errors
+    /// What is wrong, and where.
+    pub fn load(path: &Path) -> Result<Self, TlsFileError> {
+        let text =
+            std::fs::read_to_string(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
+        // The default quotes the lines around an error, keys included.
+        let options = serde_saphyr::options! { with_snippet: false };
+        let file: TlsFile = serde_saphyr::from_str_with_options(&text, options)
+            .map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
+        let missing = |section: &str| TlsFileError(format!("missing '{section}' entry in the TLS configuration"));
+        let server = file.tls_server_config.ok_or_else(|| missing("tls_server_config"))?;
+        let client = file.tls_client_config.ok_or_else(|| missing("tls_client_config"))?;
+        let of_client = |why: String| TlsFileError(format!("tls_client_config: {why}"));
+        let server_name = client.server_name.as_deref().filter(|name| !name.is_empty());
+        let server_name =
+            server_name.map(|name| ServerName::new(name).ok_or_else(|| format!("invalid server_name {name:?}")));
+        let tls = ClusterTls(Arc::new(Setup {
+            server: server.check(path).map_err(|error| TlsFileError(format!("tls_server_config: {error}")))?,
+            versions: Versions::parse(client.min_version.as_deref(), client.max_version.as_deref())
+                .map_err(of_client)?,
+            server_name: server_name.transpose().map_err(of_client)?,
+            client,
+            directory: path.parent().map(Path::to_path_buf).unwrap_or_default(),
+            refusals: Refusals::default(),
+        }));
+        tls.0.server()?;
+        tls.0.client()?;
+        Ok(tls)
+    }
+
+    pub async fn connect(&self, stream: Box<dyn Stream>, to: SocketAddr) -> io::Result<Box<dyn Stream>> {
+        let client = self.0.client().map_err(io::Error::other)?;
+        let name = self.0.server_name.clone().unwrap_or_else(|| to.ip().into());
+        let stream = client.connect(&name, stream).await;
+        Ok(Box::new(stream.inspect_err(|error| self.0.refusals.log("cluster", to.ip(), error))?))
+    }
+
+    pub async fn accept(&self, stream: Box<dyn Stream>, from: SocketAddr) -> io::Result<Box<dyn Stream>> {
+        let stream = self.0.server().map_err(io::Error::other)?.accept(stream).await;
+        Ok(Box::new(stream.inspect_err(|error| self.0.refusals.log("cluster", from.ip(), error))?))
+    }
+}
+
+impl Setup {
+    fn read(&self, path: &Path) -> Result<Vec<u8>, TlsFileError> {
+        let path = self.directory.join(path);
+        std::fs::read(&path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))
+    }
+
+    fn server(&self) -> Result<tls::Server, TlsFileError> {
+        self.server.build().map_err(|error| TlsFileError(format!("tls_server_config: {error}")))
+    }
+
+    fn client(&self) -> Result<tls::Client, TlsFileError> {
+        let client = &self.client;
+        let trust = if client.insecure_skip_verify {
+            Trust::Anyone
+        } else {
+            Trust::Roots(match self.either(client.ca.as_ref(), client.ca_file.as_ref())? {
+                Some(ca) => {
+                    Roots::from_pem(&ca).ok_or_else(|| TlsFileError("ca_file: no certificate in it".to_owned()))?
+                }
+                None => Roots::system(),
+            })
+        };
+        let chain = self.either(client.cert.as_ref(), client.cert_file.as_ref())?;
+        let key = self.either(client.key.as_ref(), client.key_file.as_ref())?;
+        let identity = match (chain, key) {
+            (Some(chain), Some(key)) => Some(
+                Identity::from_pem(&chain, &key)
+                    .map_err(|why| TlsFileError(format!("client cert_file and key_file: {why}")))?,
+            ),
+            (None, None) => None,
+            _ => {
+                return Err(TlsFileError(
+                    "tls_client_config needs both of cert_file and key_file, or neither".to_owned(),
+                ));
+            }
+        };
+        Ok(tls::Client { trust, identity, versions: self.versions, alpn: alpn::NONE })
+    }
+
+    fn either(&self, inline: Option<&String>, path: Option<&PathBuf>) -> Result<Option<Vec<u8>>, TlsFileError> {
+        match (inline, path) {
+            (Some(text), _) => Ok(Some(text.clone().into_bytes())),
+            (None, Some(path)) => self.read(path).map(Some),
+            (None, None) => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,341 @@
+//! The e-mail integration: one mail for each notification, over one connection to the configured server.
+//!
+//! [`message`] writes the mail, using [`address`] and [`encode`]; [`smtp`] sends it, using [`auth`] and [`wire`].
+//! Template and address errors are found before connecting and are not retried.
+
+mod address;
+mod auth;
+mod encode;
+mod message;
+mod replies;
+mod smtp;
+mod wire;
+
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use crate::{
+    base::{clock::Clock, random::Random},
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Dump as _, Stop},
+            structure::structure,
+        },
+    },
+    integrations::{
+        BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
+        Progress, Receipt, Settings, Shared,
+        common::inherit::{inherit_secret, inherit_text},
+        registry::default_template,
+    },
+    net::{
+        http_client,
+        settings::{
+            TlsConfig,
+            client::{oauth2_config, tls_config},
+            http::{OAuth2, Tls, canonical_header},
+            inline_or_file, required,
+            values::{HostPort, SecretText},
+        },
+    },
+    template::Templates,
+};
+
+const DEFAULT_SUBJECT: &str = "{{ template \"email.default.subject\" . }}";
+
+structure! {
+    /// One entry of `email_configs`.
+    EmailConfig "email_configs" checked {
+        send_resolved: bool = false, always;
+        to: String;
+        from: String;
+        hello: String;
+        smarthost: HostPort;
+        auth_username: String;
+        auth_password: SecretText;
+        auth_password_file: String;
+        auth_secret: SecretText;
+        auth_secret_file: String;
+        auth_identity: String;
+        auth_oauth2: Option<Box<OAuth2>>;
+        headers: BTreeMap<String, String>;
+        html: String = default_template!("email.default.html");
+        text: String;
+        require_tls: Option<bool>;
+        tls_config: Option<Box<Tls>>;
+        force_implicit_tls: Option<bool>;
+        threading: Threading;
+    }
+}
+
+structure! {
+    Threading "threading" {
+        enabled: bool;
+        thread_by_date: String;
+    }
+}
+
+impl EmailConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.to.is_empty(), "missing to address in email config")?;
+        let mut headers = BTreeMap::new();
+        for (written, value) in std::mem::take(&mut self.headers) {
+            let name = canonical_header(&written);
+            if headers.contains_key(&name) {
+                return Err(Stop::because(format!("duplicate header {} in email config", quote(&name)))
+                    .at_key(format!("headers.{written}")));
+            }
+            headers.insert(name, value);
+        }
+        self.headers = headers;
+        if !self.threading.enabled {
+            return Ok(());
+        }
+        required(
+            matches!(self.threading.thread_by_date.as_str(), "none" | "daily"),
+            "threading.thread_by_date must be either 'none' or 'daily'",
+        )?;
+        for name in ["References", "In-Reply-To"] {
+            if self.headers.contains_key(name) {
+                return Err(Stop::because(format!(
+                    "conflicting configuration: threading.enabled conflicts with custom {name} header"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// The headers that every mail has unless `headers` sets them.
+    fn default_headers(&self) -> impl Iterator<Item = (&str, &str)> {
+        let defaults = [("Subject", DEFAULT_SUBJECT), ("To", self.to.as_str()), ("From", self.from.as_str())];
+        defaults.into_iter().filter(|(name, _)| !self.headers.contains_key(*name))
+    }
+
+    fn has_password(&self) -> bool {
+        self.auth_password.or_file(&self.auth_password_file).is_some()
+            || self.auth_secret.or_file(&self.auth_secret_file).is_some()
+    }
+
+    fn requires_tls(&self) -> bool {
+        self.require_tls.unwrap_or(true)
+    }
+
+    fn tls(&self) -> TlsConfig {
+        self.tls_config.as_deref().map(tls_config).unwrap_or_default()
+    }
+}
+
+structure! {
+    /// The keys of `global` that `email_configs` inherit.
+    EmailGlobal "global" {
+        smtp_from: String;
+        smtp_hello: String = "localhost".to_owned();
+        smtp_smarthost: HostPort;
+        smtp_auth_username: String;
+        smtp_auth_password: SecretText;
+        smtp_auth_password_file: String;
+        smtp_auth_secret: SecretText;
+        smtp_auth_secret_file: String;
+        smtp_auth_identity: String;
+        smtp_auth_oauth2: Option<Box<OAuth2>>;
+        smtp_require_tls: bool = true, always;
+        smtp_tls_config: Option<Box<Tls>> = Some(Box::default());
+        smtp_force_implicit_tls: Option<bool>;
+    }
+}
+
+impl GlobalKeys for EmailGlobal {
+    const POSITION: u8 = 1;
+
+    fn check(&self) -> Result<(), Stop> {
+        inline_or_file("smtp_auth_password", &self.smtp_auth_password, &self.smtp_auth_password_file)?;
+        inline_or_file("smtp_auth_secret", &self.smtp_auth_secret, &self.smtp_auth_secret_file)
+    }
+}
+
+impl Settings for EmailConfig {
+    type Global = EmailGlobal;
+
+    fn inherit(&mut self, global: &mut EmailGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        if self.smarthost.is_zero() {
+            required(!global.smtp_smarthost.is_zero(), "no global SMTP smarthost set")?;
+            self.smarthost.clone_from(&global.smtp_smarthost);
+        }
+        inherit_text(&mut self.from, &global.smtp_from);
+        required(!self.from.is_empty(), "no global SMTP from set")?;
+        inherit_text(&mut self.hello, &global.smtp_hello);
+        let has_own_login = self.has_password();
+        inherit_secret(
+            (&mut self.auth_password, &mut self.auth_password_file),
+            (&global.smtp_auth_password, &global.smtp_auth_password_file),
+        );
+        inherit_secret(
+            (&mut self.auth_secret, &mut self.auth_secret_file),
+            (&global.smtp_auth_secret, &global.smtp_auth_secret_file),
+        );
+        inherit_text(&mut self.auth_identity, &global.smtp_auth_identity);
+        let (own, common) = (&self.smarthost, &global.smtp_smarthost);
+        let is_global_server =
+            common.is_zero() || (own.host.eq_ignore_ascii_case(&common.host) && own.port == common.port);
+        if self.auth_oauth2.is_none() && !has_own_login && is_global_server {
+            self.auth_oauth2.clone_from(&global.smtp_auth_oauth2);
+        }
+        // A name that only goes with the global token would start a login that cannot succeed.
+        if global.smtp_auth_oauth2.is_none() || self.auth_oauth2.is_some() || self.has_password() {
+            inherit_text(&mut self.auth_username, &global.smtp_auth_username);
+        }
+        if let Some(oauth2) = &mut self.auth_oauth2 {
+            oauth2.check_credentials().map_err(|stop| Stop { reason: format!("auth_{}", stop.reason), ..stop })?;
+            required(!self.auth_username.is_empty(), "auth_oauth2 needs auth_username: the mailbox that sends")?;
+            oauth2.join_paths(shared.dir);
+        }
+        self.require_tls.get_or_insert(global.smtp_require_tls);
+        if self.tls_config.is_none() {
+            self.tls_config.clone_from(&global.smtp_tls_config);
+        }
+        self.force_implicit_tls = self.force_implicit_tls.or(global.smtp_force_implicit_tls);
+        Ok(())
+    }
+
+    /// Certificates are read for each notification, so a bad one is only a warning here, as in Alertmanager.
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let encrypts = self.requires_tls() || smtp::implicit_tls(self);
+        if encrypts && let Err(error) = http_client::client_config(&self.tls()) {
+            tracing::warn!(
+                smarthost = format!("{}:{}", self.smarthost.host, self.smarthost.port),
+                error = error.to_string(),
+                "tls_config of an e-mail receiver cannot be used: its notifications will fail"
+            );
+        }
+        let tokens = self
+            .auth_oauth2
+            .as_deref()
+            .map(|oauth2| http_client::TokenSource::new(&oauth2_config(oauth2), "email", &context.http));
+        Ok(Box::new(Email {
+            tokens: tokens.transpose()?,
+            config: self.clone(),
+            templates: context.templates.clone(),
+            clock: context.clock.clone(),
+            random: context.random.clone(),
+            dialer: http_client::Dialer::new(context.clock.clone()),
+            hostname: hostname(),
+            dry_run: context.http.dry_run.clone(),
+        }))
+    }
+
+    fn complete_if_routed(&mut self) {
+        let defaults: Vec<_> =
+            self.default_headers().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        self.headers.extend(defaults);
+    }
+
+    fn deprecation(&self) -> Option<&'static str> {
+        let uses_password =
+            self.auth_oauth2.is_none() && self.auth_password.or_file(&self.auth_password_file).is_some();
+        (uses_password && self.smarthost.host.ends_with("office365.com"))
+            .then_some("Microsoft switches passwords off for SMTP from the end of December 2026: use auth_oauth2")
+    }
+}
+
+struct Email {
+    config: EmailConfig,
+    templates: Arc<Templates>,
+    clock: Clock,
+    random: Random,
+    dialer: http_client::Dialer,
+    /// For message ids.
+    hostname: String,
+    dry_run: Option<http_client::DryRun>,
+    /// With `auth_oauth2`.
+    tokens: Option<http_client::TokenSource>,
+}
+
+/// How often a mail that the server finds too large is written anew, with fewer alerts.
+const SHORTENED_MAX: usize = 4;
+
+impl Email {
+    /// `bytes_max`: the server's size limit, if known.
+    fn compose(&self, notification: &Notification, bytes_max: Option<usize>) -> Result<message::Message, NotifyError> {
+        let inputs = message::Inputs {
+            templates: &self.templates,
+            notification,
+            now: self.clock.now(),
+            random: &self.random,
+            hostname: &self.hostname,
+        };
+        message::compose(&self.config, &inputs, bytes_max).map_err(|error| NotifyError {
+            message: error.to_string(),
+            retry: false,
+            reason: FailureReason::Other,
+            progress: Progress::NotSent,
+            retry_after: None,
+            counts_at_once: false,
+            may_be_content: false,
+        })
+    }
+}
+
+impl Email {
+    async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
+        let mailer = smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() };
+        mailer.deliver(message, &notification.handed_over).await
+    }
+
+    /// The result of a dry run: envelope and mail as an error, as the HTTP client reports its request.
+    fn script(&self, message: &message::Message) -> NotifyError {
+        let recipients: Vec<String> =
+            message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();
+        let server = format!("{}:{}", self.config.smarthost.host, self.config.smarthost.port);
+        NotifyError {
+            message: format!(
+                "SMTP {server}\nMAIL FROM:<{}>\n{}\n{}",
+                message.from.for_smtp(true),
+                recipients.concat(),
+                message.text.replace("\r\n", "\n")
+            ),
+            retry: false,
+            reason: FailureReason::Other,
+            progress: Progress::NotSent,
+            retry_after: None,
+            counts_at_once: false,
+            may_be_content: false,
+        }
+    }
+}
+
+impl Notifier for Email {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(async move {
+            let mut message = self.compose(notification, None)?;
+            if let Some(dry_run) = &self.dry_run {
+                dry_run.note();
+                return Err(self.script(&message));
+            }
+            for _ in 0..SHORTENED_MAX {
+                let outcome = self.deliver(&message, notification).await;
+                let Some(bytes_max) = outcome.as_ref().err().and_then(|failure| failure.bytes_max(message.text.len()))
+                else {
+                    outcome?;
+                    return Ok(Receipt::default());
+                };
+                let shorter = self.compose(notification, Some(bytes_max))?;
+                if shorter.text.len() >= message.text.len() {
+                    outcome?;
+                }
+                message = shorter;
+            }
+            self.deliver(&message, notification).await?;
+            Ok(Receipt::default())
+        })
+    }
+}
+
+/// The host name, reduced to the characters that a message id allows.
+fn hostname() -> String {
+    let name = crate::base::host_port::hostname().unwrap_or_default();
+    let name: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')).collect();
+    if name.is_empty() { "localhost.localdomain".to_owned() } else { name }
+}

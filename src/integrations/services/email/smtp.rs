@@ -1,0 +1,527 @@
+//! The SMTP session: connect, greet, encrypt, authenticate, send.
+//!
+//! One connection for each attempt, one function for each step, in Alertmanager's order:
+//! connect → (TLS) → greeting → EHLO, or HELO where that is refused → STARTTLS + EHLO → AUTH → MAIL → RCPT for
+//! each address → DATA → the message → QUIT. What is left out or insisted on follows from the settings alone:
+//! TLS is never taken just because it is offered, nor left out because it is not.
+//!
+//! Each step has a time limit. A failure records its step: the mail may have been delivered only if it was written and
+//! the reply is missing.
+
+use std::{fmt::Display, future::Future, pin::pin, time::Duration};
+
+use lettre::transport::smtp::{
+    Error as LettreError,
+    client::AsyncSmtpConnection,
+    commands::{Data, Ehlo, Mail, Quit, Rcpt, Starttls},
+    extension::{ClientId, MailBodyParameter, MailParameter},
+    response::Response,
+};
+use tokio::{
+    task::spawn_blocking,
+    time::{timeout, timeout_at},
+};
+
+use super::{
+    auth::{AuthError, Mechanism},
+    message::Message,
+    replies,
+    wire::Line,
+};
+use crate::{
+    integrations::{FailureReason, HandedOver, NotifyError, Progress, services::email::EmailConfig},
+    net::{
+        http_client::{self, Dialer, TokenSource},
+        tls::ServerName,
+    },
+};
+
+/// For the TLS handshake in the middle of a dialogue.
+const STARTTLS_MAX: Duration = Duration::from_secs(30);
+/// For each reply before the message (RFC 5321 4.5.3.2): some servers delay replies for minutes. The pipeline's own
+/// limit applies first, and grows if needed.
+const REPLY_MAX: Duration = Duration::from_mins(5);
+/// For sending the message and the reply to it: a server that is cut off while it still delivers gets the
+/// mail again.
+const MESSAGE_MAX: Duration = Duration::from_mins(10);
+/// Postfix's postscreen delays the greeting by 6 s, and some servers by a little more.
+const GREETING_USUAL: Duration = Duration::from_secs(20);
+const TLS_HINT: &str = "if it expects TLS from the first byte, set force_implicit_tls";
+/// For QUIT, which runs in the background.
+const QUIT_MAX: Duration = Duration::from_secs(10);
+
+/// A step that did not succeed.
+#[derive(Debug, thiserror::Error)]
+#[error("{step}: {cause}")]
+pub(super) struct Failure {
+    step: String,
+    cause: Cause,
+    retry: bool,
+    /// The message had been written, or part of it.
+    sent: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Cause {
+    /// The server replied with an error.
+    #[error("{code} {text}")]
+    Reply { code: u16, text: String },
+    /// A connection or protocol error.
+    #[error("{0}")]
+    Broken(String),
+    #[error("no answer within {} s", .0.as_secs())]
+    Silent(Duration),
+    /// The client gives up.
+    #[error("{0}")]
+    Ours(String),
+    /// The mail exceeds the server's size limit, in bytes.
+    #[error("the mail is larger than the {0} bytes that the server takes")]
+    TooLarge(usize),
+}
+
+impl Failure {
+    fn new(step: impl Into<String>, cause: Cause) -> Self {
+        Failure { step: step.into(), cause, retry: true, sent: false }
+    }
+
+    /// A failure that a retry would repeat.
+    fn permanent(step: impl Into<String>, cause: Cause) -> Self {
+        Failure { step: step.into(), cause, retry: false, sent: false }
+    }
+
+    fn progress(&self) -> Progress {
+        match self.cause {
+            Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
+            _ if self.sent => Progress::Ambiguous,
+            _ => Progress::NotSent,
+        }
+    }
+
+    /// The size to try next, if a mail of `bytes` was too large.
+    pub(super) fn bytes_max(&self, bytes: usize) -> Option<usize> {
+        match &self.cause {
+            Cause::TooLarge(bytes_max) => Some(*bytes_max),
+            // Servers that name no limit say so only after the message. 552 also stands for a full mailbox and for
+            // a filter's verdict, which the status code of RFC 3463 tells apart.
+            Cause::Reply { code, text } if self.sent => {
+                let is_size = text.starts_with("5.3.4") || text.starts_with("5.2.3");
+                (is_size || (*code == 552 && !text.starts_with("5."))).then_some(bytes / 2)
+            }
+            _ => None,
+        }
+    }
+
+    /// Filters refuse a mail after they have read it. Status codes 5.1 and 5.2.2 are about the mailbox.
+    fn may_be_content(&self) -> bool {
+        match &self.cause {
+            Cause::Reply { code: 500.., text } => self.sent && !text.starts_with("5.1.") && !text.starts_with("5.2.2"),
+            cause => matches!(cause, Cause::TooLarge(_)),
+        }
+    }
+
+    /// Whether the connection is still usable for QUIT.
+    fn leaves_the_line_open(&self) -> bool {
+        matches!(self.cause, Cause::Reply { .. } | Cause::Ours(_) | Cause::TooLarge(_))
+    }
+}
+
+impl From<Failure> for NotifyError {
+    fn from(failure: Failure) -> Self {
+        NotifyError {
+            message: failure.to_string(),
+            retry: failure.retry,
+            reason: FailureReason::Other,
+            progress: failure.progress(),
+            retry_after: None,
+            counts_at_once: false,
+            may_be_content: failure.may_be_content(),
+        }
+    }
+}
+
+impl Cause {
+    /// An error reply, from the code and text that lettre parsed.
+    fn reply(code: u16, text: &str) -> Self {
+        let (code, text) = replies::as_sent(code, text);
+        Cause::Reply { code, text }
+    }
+
+    /// Without Rust's numbers for system errors, which say nothing more.
+    fn broken(error: impl Display) -> Self {
+        let text = error.to_string();
+        Cause::Broken(text.split(" (os error").next().unwrap_or_default().to_owned())
+    }
+}
+
+impl From<LettreError> for Cause {
+    fn from(error: LettreError) -> Self {
+        let text = std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string);
+        match error.status() {
+            Some(code) => Cause::reply(code.into(), &text),
+            None => Cause::broken(text),
+        }
+    }
+}
+
+/// What is needed to send a mail.
+pub(super) struct Mailer<'a> {
+    pub config: &'a EmailConfig,
+    pub dialer: &'a Dialer,
+    pub tokens: Option<&'a TokenSource>,
+}
+
+impl Mailer<'_> {
+    /// Hands `message` to the configured server. `handed_over` is set when only the last reply is missing.
+    pub(super) async fn deliver(&self, message: &Message, handed_over: &HandedOver) -> Result<(), Failure> {
+        let mut session = Session::open(self, handed_over).await?;
+        let outcome = session.exchange(message).await;
+        if outcome.as_ref().err().is_none_or(Failure::leaves_the_line_open) {
+            session.say_goodbye();
+        }
+        outcome
+    }
+}
+
+/// A connection and the server's extensions.
+struct Session<'a> {
+    config: &'a EmailConfig,
+    tokens: Option<&'a TokenSource>,
+    line: Line,
+    connection: AsyncSmtpConnection,
+    server: Extensions,
+}
+
+/// What the server advertised in its answer to EHLO.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Extensions {
+    starttls: bool,
+    eight_bit: bool,
+    utf8: bool,
+    /// Mechanisms in the server's order; `None`: it does not authenticate.
+    auth: Option<Vec<String>>,
+    /// The largest mail that it takes.
+    bytes_max: Option<usize>,
+}
+
+impl Extensions {
+    /// `lines`: of the answer, its first one (the server's name) included.
+    fn read<'l>(lines: impl Iterator<Item = &'l str>) -> Self {
+        let mut extensions = Extensions::default();
+        for line in lines.skip(1) {
+            let mut words = line.split_ascii_whitespace();
+            match words.next().map(str::to_ascii_uppercase).as_deref() {
+                Some("STARTTLS") => extensions.starttls = true,
+                Some("8BITMIME") => extensions.eight_bit = true,
+                Some("SMTPUTF8") => extensions.utf8 = true,
+                // 0: no limit is stated.
+                Some("SIZE") => {
+                    extensions.bytes_max = words.next().and_then(|size| size.parse().ok()).filter(|size| *size > 0);
+                }
+                Some("AUTH") => extensions.auth = Some(words.map(str::to_owned).collect()),
+                _ => {}
+            }
+        }
+        extensions
+    }
+}
+
+/// Whether TLS begins with the first byte.
+pub(super) fn implicit_tls(config: &EmailConfig) -> bool {
+    config.force_implicit_tls.unwrap_or(config.smarthost.port == "465")
+}
+
+impl<'a> Session<'a> {
+    /// Connects, with TLS if it is implicit. The dial timeout does not cover the greeting, which some servers delay.
+    async fn open(mailer: &Mailer<'a>, handed_over: &HandedOver) -> Result<Self, Failure> {
+        let Mailer { config, dialer, tokens } = *mailer;
+        let implicit = implicit_tls(config);
+        let step = if implicit { "establish TLS connection to server" } else { "establish connection to server" };
+        let failed = |text| Failure::new(step, Cause::Broken(text));
+        let (host, port) = server(config).map_err(failed)?;
+        let limit = dialer.limit();
+        let stream = dialer.dial(host, port, limit).await.map_err(|(_, text)| failed(text))?;
+        let line = Line::new(stream, handed_over);
+        if implicit {
+            let late = || http_client::not_connected(&format!("{host}:{port}"), "no answer to the TLS handshake");
+            let encrypted = timeout_at(limit, encrypt(&line, config, step)).await;
+            encrypted.unwrap_or_else(|_| Err(failed(late())))?;
+        }
+        let connection = line.connection().await.map_err(|error| Failure::new(step, error.into()))?;
+        Ok(Session { config, tokens, line, connection, server: Extensions::default() })
+    }
+
+    async fn exchange(&mut self, message: &Message) -> Result<(), Failure> {
+        self.greeting().await?;
+        self.hello().await?;
+        if self.config.requires_tls() && !implicit_tls(self.config) {
+            self.starttls().await?;
+        }
+        if let Some(bytes_max) = self.server.bytes_max.filter(|bytes_max| message.text.len() > *bytes_max) {
+            return Err(Failure::permanent("send MAIL command", Cause::TooLarge(bytes_max)));
+        }
+        self.authenticate().await?;
+        self.envelope(message).await?;
+        self.message(message).await
+    }
+
+    async fn greeting(&mut self) -> Result<(), Failure> {
+        let is_plain = !implicit_tls(self.config);
+        let mut reply = pin!(within(REPLY_MAX, async { Ok(self.connection.read_response().await?) }));
+        let reply = match timeout(GREETING_USUAL, &mut reply).await {
+            Ok(reply) => reply,
+            Err(_) => {
+                // The attempt will be cancelled before this fails.
+                if is_plain {
+                    tracing::warn!(integration = "email", "the server does not greet: {TLS_HINT}");
+                }
+                reply.await
+            }
+        };
+        let with_hint = |cause| match cause {
+            Cause::Broken(text) if is_plain => Cause::Broken(format!("{text} ({TLS_HINT})")),
+            cause => cause,
+        };
+        positive(reply).map(drop).map_err(|cause| Failure::new("create SMTP client", with_hint(cause)))
+    }
+
+    async fn hello(&mut self) -> Result<(), Failure> {
+        const STEP: &str = "send EHLO command";
+        let name = match self.config.hello.as_str() {
+            "" => "localhost",
+            name if name.contains(['\r', '\n']) => {
+                let text = "smtp: a line must not contain CR or LF".to_owned();
+                return Err(Failure::permanent(STEP, Cause::Ours(text)));
+            }
+            name => name,
+        };
+        let ehlo = Ehlo::new(ClientId::Domain(name.to_owned()));
+        self.server = match positive(self.ask(ehlo).await) {
+            Ok(reply) => Extensions::read(reply.message()),
+            Err(Cause::Reply { .. }) => {
+                let reply = self.ask(RawCommand(&format!("HELO {name}"))).await;
+                positive(reply).map_err(|cause| Failure::new(STEP, cause))?;
+                Extensions::default()
+            }
+            Err(cause) => return Err(Failure::new(STEP, cause)),
+        };
+        Ok(())
+    }
+
+    async fn starttls(&mut self) -> Result<(), Failure> {
+        const STEP: &str = "send STARTTLS command";
+        if !self.server.starttls {
+            let (host, port) = (&self.config.smarthost.host, &self.config.smarthost.port);
+            let text = format!(
+                "'require_tls' is true (default) but \"{host}:{port}\" does not advertise the STARTTLS extension"
+            );
+            return Err(Failure::new(STEP, Cause::Ours(text)));
+        }
+        positive(self.ask(Starttls).await).map_err(|cause| Failure::new(STEP, cause))?;
+        encrypt(&self.line, self.config, STEP).await?;
+        self.connection = self.line.connection().await.map_err(|error| Failure::new(STEP, error.into()))?;
+        self.hello().await
+    }
+
+    async fn authenticate(&mut self) -> Result<(), Failure> {
+        let Err(failure) = self.say_who().await else { return Ok(()) };
+        let is_refused = matches!(failure.cause, Cause::Reply { code: 500.., .. });
+        match self.tokens.filter(|_| is_refused) {
+            Some(tokens) => tokens.forget().await,
+            // Retrying a rejected password can lock the account, so wait for the next flush.
+            None if is_refused => return Err(Failure { retry: false, ..failure }),
+            None => {}
+        }
+        Err(failure)
+    }
+
+    /// Authenticates, if a user name is configured and the server offers AUTH.
+    async fn say_who(&mut self) -> Result<(), Failure> {
+        let Some(offered) = self.server.auth.take().filter(|_| !self.config.auth_username.is_empty()) else {
+            return Ok(());
+        };
+        let ours = |error: AuthError| Cause::Ours(error.to_string());
+        let mechanism = Mechanism::choose(&offered, self.config, self.tokens)
+            .await
+            .map_err(|error| Failure::new("find auth mechanism", ours(error)))?;
+        // Some servers repeat what they do not understand.
+        let failed = |cause| {
+            let cause = match cause {
+                Cause::Reply { code, text } => Cause::Reply { code, text: mechanism.hidden_in(self.config, &text) },
+                Cause::Broken(text) => Cause::Broken(mechanism.hidden_in(self.config, &text)),
+                other => other,
+            };
+            Failure::new(format!("{} auth", mechanism.name()), cause)
+        };
+        let (command, later) = mechanism.command(self.config, self.line.is_encrypted()).map_err(|e| failed(ours(e)))?;
+        let mut reply = self.ask(RawCommand(&command)).await.map_err(failed)?;
+        if let Some(response) = later.filter(|_| reply.has_code(334)) {
+            reply = self.ask(RawCommand(&response)).await.map_err(failed)?;
+        }
+        // No mechanism of ours has more than two challenges.
+        for _ in 0..2 {
+            if !reply.has_code(334) {
+                break;
+            }
+            let challenge = reply.first_line().unwrap_or_default();
+            let answer = match mechanism.answer(&self.config.auth_username, challenge) {
+                Ok(answer) => answer,
+                Err(error) => {
+                    // Ends the exchange; the server answers 501.
+                    let _ = timeout(QUIT_MAX, self.ask(RawCommand("*"))).await;
+                    return Err(failed(ours(error)));
+                }
+            };
+            reply = self.ask(RawCommand(&answer)).await.map_err(failed)?;
+        }
+        positive(Ok(reply)).map(drop).map_err(failed)
+    }
+
+    async fn envelope(&mut self, message: &Message) -> Result<(), Failure> {
+        let mut parameters = Vec::new();
+        // The next server may not have it: only for addresses that need it.
+        let utf8 = self.server.utf8 && message.to.iter().chain([&message.from]).any(|address| !address.is_ascii());
+        if self.server.eight_bit {
+            parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
+        }
+        if utf8 {
+            parameters.push(MailParameter::SmtpUtfEight);
+        }
+        let from = message.from.for_smtp(utf8);
+        let reply = self.ask(Mail::new(Some(from), parameters)).await;
+        positive(reply).map_err(|cause| Failure::new("send MAIL command", cause))?;
+        let (mut taken, mut refused) = (0, None);
+        for to in &message.to {
+            let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
+            match positive(reply).map_err(|cause| Failure::new("send RCPT command", cause)) {
+                Ok(_) => taken += 1,
+                // One rejected recipient must not block the mail for the others.
+                Err(failure) if matches!(failure.cause, Cause::Reply { code: 500.., .. }) && message.to.len() > 1 => {
+                    tracing::warn!(integration = "email", to = %to.for_smtp(true), err = %failure,
+                        "a recipient is refused: the mail goes to the others");
+                    refused = Some(failure);
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        refused.filter(|_| taken == 0).map_or(Ok(()), Err)
+    }
+
+    async fn message(&mut self, message: &Message) -> Result<(), Failure> {
+        let reply = self.ask(Data).await;
+        let reply = reply.and_then(|reply| if reply.has_code(354) { Ok(()) } else { Err(unexpected(&reply)) });
+        reply.map_err(|cause| Failure::new("send DATA command", cause))?;
+        self.line.sends_message();
+        let reply = within(MESSAGE_MAX, async { Ok(self.connection.message(message.text.as_bytes()).await?) }).await;
+        let outcome = positive(reply).map(drop);
+        outcome.map_err(|cause| Failure { sent: true, ..Failure::new("delivery failure", cause) })
+    }
+
+    /// Sends a command and reads its reply; a negative reply is an error.
+    async fn ask(&mut self, command: impl Display) -> Result<Response, Cause> {
+        within(REPLY_MAX, async { Ok(self.connection.command(command).await?) }).await
+    }
+
+    /// Sends QUIT in the background, so that a slow reply does not delay the outcome.
+    fn say_goodbye(mut self) {
+        tokio::spawn(async move {
+            // The outcome is already known.
+            let _ = timeout(QUIT_MAX, self.connection.command(Quit)).await;
+        });
+    }
+}
+
+/// A command that lettre has no type for.
+struct RawCommand<'a>(&'a str);
+
+impl Display for RawCommand<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}\r\n", self.0)
+    }
+}
+
+/// Only 2xx is success; lettre also accepts 3xx.
+fn positive(reply: Result<Response, Cause>) -> Result<Response, Cause> {
+    let reply = reply?;
+    if (200..300).contains(&u16::from(reply.code())) { Ok(reply) } else { Err(unexpected(&reply)) }
+}
+
+fn unexpected(reply: &Response) -> Cause {
+    Cause::reply(reply.code().into(), reply.first_line().unwrap_or_default())
+}
+
+async fn within<T>(limit: Duration, step: impl Future<Output = Result<T, Cause>>) -> Result<T, Cause> {
+    timeout(limit, step).await.unwrap_or(Err(Cause::Silent(limit)))
+}
+
+/// Host and port of the configured server.
+fn server(config: &EmailConfig) -> Result<(&str, u16), String> {
+    let host = if config.smarthost.host.is_empty() { "localhost" } else { &config.smarthost.host };
+    let port = port_number(&config.smarthost.port);
+    port.map(|port| (host, port)).ok_or_else(|| format!("unknown port \"{}\"", config.smarthost.port))
+}
+
+/// A number, or the name of one of the mail services.
+fn port_number(port: &str) -> Option<u16> {
+    match port {
+        "smtp" => Some(25),
+        "submission" => Some(587),
+        "submissions" | "smtps" => Some(465),
+        number => number.parse().ok(),
+    }
+}
+
+/// The TLS handshake. The files of `tls_config` are read here, for each connection anew.
+async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Failure> {
+    let unusable = |text: String| Failure::permanent("parse TLS configuration", Cause::Ours(text));
+    let settings = config.tls();
+    let name = if settings.server_name.is_empty() { &config.smarthost.host } else { &settings.server_name };
+    let name = ServerName::new(name).ok_or_else(|| unusable(format!("\"{name}\" is no valid server name")))?;
+    let client = spawn_blocking(move || http_client::client_config(&settings))
+        .await
+        .map_err(|_| Failure::new("parse TLS configuration", Cause::Ours("interrupted".to_owned())))?
+        .map_err(|error| unusable(error.to_string()))?;
+    let handshake = async { line.encrypt(&client, &name).await.map_err(Cause::broken) };
+    within(STARTTLS_MAX, handshake).await.map_err(|cause| Failure::new(step, cause))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::tests::{local, settings},
+        *,
+    };
+
+    #[test]
+    fn extensions_are_case_insensitive_and_exclude_the_server_name() {
+        let read = |lines: &[&'static str]| Extensions::read(lines.iter().copied());
+        assert_eq!(read(&["STARTTLS"]), Extensions::default());
+        let sized = Extensions { bytes_max: Some(1000), ..Extensions::default() };
+        assert_eq!(read(&["mx", "SIZE 1000", "PIPELINING", ""]), sized);
+        assert_eq!(read(&["mx", "SIZE 0", "SIZE"]), Extensions::default());
+        let all = read(&["mx", "starttls", "8BITMIME", "SMTPUTF8", "AUTH  LOGIN PLAIN CRAM-MD5"]);
+        assert!(all.starttls && all.eight_bit && all.utf8);
+        assert_eq!(all.auth.unwrap(), ["LOGIN", "PLAIN", "CRAM-MD5"]);
+        assert_eq!(read(&["mx", "AUTH=LOGIN"]).auth, None);
+    }
+
+    #[test]
+    fn tls_is_implicit_where_it_is_forced_or_the_port_is_literally_465() {
+        let cases = [
+            ("465", None, true),
+            ("465", Some(false), false),
+            ("587", None, false),
+            ("587", Some(true), true),
+            ("submissions", None, false),
+        ];
+        for (port, force, expected) in cases {
+            let config = EmailConfig { smarthost: local(port.into()), force_implicit_tls: force, ..settings() };
+            assert_eq!(implicit_tls(&config), expected, "{port} {force:?}");
+        }
+    }
+
+    #[test]
+    fn ports_are_numbers_or_mail_services() {
+        assert_eq!(["25", "smtp", "submission", "smtps"].map(port_number), [Some(25), Some(25), Some(587), Some(465)]);
+        assert_eq!(["", "http", "65536", "-1"].map(port_number), [None; 4]);
+    }
+}

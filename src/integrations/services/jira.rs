@@ -1,0 +1,488 @@
+//! The Jira integration: one issue for each group (docs/alertmanager/receivers.md).
+//!
+//! The issue carries the group's hash as a label, by which it is searched before anything is written:
+//! 1. `POST search` for an issue with that label that is open, or was closed less than `reopen_duration` ago.
+//! 2. None: a firing group gets one (`POST issue`), a resolved one needs none. Found: it is written anew
+//!    (`PUT issue/KEY`).
+//! 3. A found issue whose state does not fit is moved: `reopen_transition` or `resolve_transition` is looked up by its
+//!    name (`GET issue/KEY/transitions`) and made (`POST` there).
+//!
+//! The search of Jira Cloud lags behind by seconds to minutes. So the key of an issue that was made here is kept, and the
+//! issue is asked for by it when the search finds none: the group must not get a second one.
+//!
+//! A call without a response is not retried: its effect is unknown until the search of the next flush.
+
+use std::collections::BTreeMap;
+
+use http::{
+    HeaderMap, HeaderValue, Method,
+    header::{ACCEPT_LANGUAGE, CONTENT_TYPE, USER_AGENT},
+};
+use serde::{Deserialize, de::DeserializeOwned};
+
+use crate::{
+    go::{
+        text::quote,
+        yaml::{
+            NodeId,
+            decode::{Decode, Decoder, Dump, Stop, View},
+            emit::Doc,
+            structure::structure,
+        },
+    },
+    integrations::{
+        BuildContext, BuildError, FailureReason, GlobalKeys, Memory, MemoryValue, Notification, Notifier, NotifyError,
+        NotifyFuture, Progress, Receipt, Settings, Shared,
+        common::{
+            address, http_status,
+            inherit::inherit_url,
+            json::{self, push_embedded, push_payload, push_text},
+            limit::Limit,
+            sender::{LIBRARY_USER_AGENT, Render, Sender},
+            text::key_hash,
+        },
+        registry::default_template,
+    },
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            http::Http,
+            required,
+            values::{HttpUrl, PromDuration},
+        },
+    },
+};
+
+const SUMMARY_RUNES_MAX: usize = 255;
+const DESCRIPTION_RUNES_MAX: usize = 32767;
+const RETRY_CODES: &[u16] = &[429];
+const DONE: &str = "done";
+/// What is kept of a group: the key of its issue.
+const ISSUE: &str = "issueKey";
+
+structure! {
+    /// One entry of `jira_configs`.
+    JiraConfig "jira_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        api_url: Option<HttpUrl>;
+        api_type: String = "auto".to_owned();
+        project: String;
+        summary: JiraField = JiraField::template(default_template!("jira.default.summary"));
+        description: JiraField = JiraField::template(default_template!("jira.default.description"));
+        labels: Vec<String>;
+        priority: String = default_template!("jira.default.priority");
+        issue_type: String;
+        reopen_transition: String;
+        resolve_transition: String;
+        wont_fix_resolution: String;
+        reopen_duration: PromDuration;
+        fields: BTreeMap<String, Doc>;
+    }
+}
+
+impl JiraConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.project.is_empty(), "missing project in jira_config")?;
+        required(!self.issue_type.is_empty(), "missing issue_type in jira_config")?;
+        required(
+            matches!(self.api_type.as_str(), "auto" | "cloud" | "datacenter"),
+            "unknown api_type on jira_config, must be auto, cloud or datacenter",
+        )
+    }
+}
+
+structure! {
+    JiraText "jira field" {
+        template: String;
+        enable_update: Option<bool>;
+    }
+}
+
+/// A template, or a map of it and more. Keys that are not given keep what was there.
+#[derive(Clone, Debug, Default)]
+pub struct JiraField(pub JiraText);
+
+impl JiraField {
+    fn template(template: String) -> Self {
+        JiraField(JiraText { template, enable_update: None })
+    }
+}
+
+impl Decode for JiraField {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        let is_map = decoder.enter(id, |_, view, _| Ok(!matches!(view, View::Scalar { .. })))?;
+        if is_map {
+            return decoder.enter(id, |decoder, view, line| decoder.structure(&view, line, &mut self.0));
+        }
+        if decoder.is_null(id) {
+            self.0 = JiraText::default();
+            return Ok(true);
+        }
+        self.0.template.decode(decoder, id)
+    }
+}
+
+impl Dump for JiraField {
+    fn dump(&self) -> Doc {
+        self.0.dump()
+    }
+
+    fn is_zero(&self) -> bool {
+        self.0.is_zero()
+    }
+}
+
+structure! {
+    /// The keys of `global` that `jira_configs` inherit.
+    JiraGlobal "global" {
+        jira_api_url: Option<HttpUrl>;
+    }
+}
+
+impl GlobalKeys for JiraGlobal {
+    const POSITION: u8 = 0;
+}
+
+impl Settings for JiraConfig {
+    type Global = JiraGlobal;
+
+    fn inherit(&mut self, global: &mut JiraGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_url(&mut self.api_url, &global.jira_api_url, "no global Jira Cloud URL set")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let api_url = HttpUrl::text(self.api_url.as_ref());
+        let path = api_url.split(['?', '#']).next().unwrap_or_default();
+        let sender =
+            Sender::new("jira", self.http_config.as_deref(), context)?.requiring(&["fields", "project", "issue_type"]);
+        Ok(Box::new(Jira {
+            sender,
+            config: self.clone(),
+            search_url: search_url(&api_url, &self.api_type),
+            is_version_3: path.trim_end_matches('/').ends_with("/3"),
+            api_url,
+        }))
+    }
+}
+
+/// One Jira project.
+struct Jira {
+    sender: Sender,
+    config: JiraConfig,
+    api_url: String,
+    search_url: String,
+    /// Descriptions are documents, not texts.
+    is_version_3: bool,
+}
+
+#[derive(Deserialize)]
+struct SearchReply {
+    issues: Option<Vec<Issue>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Issue {
+    key: String,
+    fields: Option<IssueFields>,
+}
+
+#[derive(Deserialize)]
+struct IssueFields {
+    status: Option<IssueStatus>,
+}
+
+#[derive(Deserialize)]
+struct IssueStatus {
+    #[serde(rename = "statusCategory")]
+    category: Option<StatusCategory>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct StatusCategory {
+    key: String,
+}
+
+#[derive(Deserialize)]
+struct TransitionsReply {
+    transitions: Option<Vec<Transition>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Transition {
+    id: String,
+    name: String,
+}
+
+/// The group as Jira sees it.
+struct Group {
+    project: String,
+    label: String,
+    firing: bool,
+}
+
+impl Jira {
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        render.add_secrets(address::secrets(&self.api_url));
+        self.create_or_update(&render, notification).await.map_err(|error| render.hide(error))
+    }
+
+    async fn create_or_update(&self, render: &Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let group = Group {
+            project: render.text("project", &self.config.project)?,
+            label: format!("ALERT{{{}}}", key_hash(&notification.group_key)),
+            firing: notification.is_firing(),
+        };
+        let found = match self.search(&group).await? {
+            None => self.remembered(&notification.memory).await,
+            found => found,
+        };
+        let Some(issue) = found else {
+            let key = if group.firing { self.create(render, &group).await? } else { String::new() };
+            let memory = Memory::from([(ISSUE.to_owned(), MemoryValue::Text(key.clone()))]);
+            return Ok(Receipt { memory: (!key.is_empty()).then_some(memory) });
+        };
+        self.update(render, &group, &issue).await?;
+        self.transition(&group, &issue).await?;
+        Ok(Receipt::default())
+    }
+
+    /// The issue that was made for this group last, if it is still open.
+    async fn remembered(&self, memory: &Memory) -> Option<Issue> {
+        let Some(MemoryValue::Text(key)) = memory.get(ISSUE) else { return None };
+        let url = address::join(&self.api_url, &format!("issue/{}", address::escape_segment(key)));
+        let url = address::with_parameter(&url, "fields", "status");
+        let what = "failed to look up the issue of the group";
+        let issue: Issue = read(what, &self.call(what, Method::GET, url, None).await.ok()?).ok()?;
+        Some(issue).filter(|issue| issue.status_category().is_some_and(|category| category != DONE))
+    }
+
+    async fn search(&self, group: &Group) -> Result<Option<Issue>, NotifyError> {
+        let what = "failed to look up existing issues";
+        let body = json::body(512, |out| {
+            let mut root = json::object(out);
+            root.array("fields").text("status");
+            root.text("jql", &self.query(group));
+            root.integer("maxResults", 2);
+        });
+        let response = self.call(what, Method::POST, self.search_url.clone(), Some(body)).await?;
+        // Nothing was written so far.
+        let reply: SearchReply =
+            read(what, &response).map_err(|error| NotifyError { progress: Progress::NotSent, ..error })?;
+        let mut issues = reply.issues.unwrap_or_default();
+        if issues.len() > 1 {
+            tracing::warn!(
+                integration = "jira",
+                label = group.label,
+                "more than one issue of the group: the first is used"
+            );
+        }
+        Ok((!issues.is_empty()).then(|| issues.swap_remove(0)))
+    }
+
+    fn query(&self, group: &Group) -> String {
+        let config = &self.config;
+        let mut query = String::new();
+        if !config.wont_fix_resolution.is_empty() {
+            let resolution = quote(&config.wont_fix_resolution);
+            query.push_str(&format!("(resolution is EMPTY or resolution != {resolution}) and "));
+        }
+        let reopen_minutes = config.reopen_duration.0.as_secs() / 60;
+        if group.firing && !config.reopen_transition.is_empty() && reopen_minutes > 0 {
+            query.push_str(&format!("(resolutiondate is EMPTY OR resolutiondate >= -{reopen_minutes}m) and "));
+        } else {
+            query.push_str("statusCategory != Done and ");
+        }
+        let (project, label) = (quote(&group.project), quote(&group.label));
+        query.push_str(&format!("project={project} and labels={label} order by status ASC,resolutiondate DESC"));
+        query
+    }
+
+    /// Returns the key of the issue, if Jira says it.
+    async fn create(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
+        let url = address::join(&self.api_url, "issue");
+        let body = self.issue(render, group, true)?;
+        let response = self.call("failed to create the issue", Method::POST, url, Some(body)).await?;
+        Ok(serde_json::from_slice::<Issue>(&response.body).unwrap_or_default().key)
+    }
+
+    async fn update(&self, render: &Render<'_>, group: &Group, issue: &Issue) -> Result<(), NotifyError> {
+        let body = self.issue(render, group, false)?;
+        let what = format!("failed to update issue {}", issue.key);
+        self.call(&what, Method::PUT, self.issue_url(issue, ""), Some(body)).await.map(drop)
+    }
+
+    async fn transition(&self, group: &Group, issue: &Issue) -> Result<(), NotifyError> {
+        let done = match issue.status_category() {
+            Some(category) => category == DONE,
+            None => return Ok(()),
+        };
+        let name = match (group.firing, done) {
+            (true, true) => &self.config.reopen_transition,
+            (false, false) => &self.config.resolve_transition,
+            _ => return Ok(()),
+        };
+        if name.is_empty() {
+            return Ok(());
+        }
+        let what = format!("failed to move issue {}", issue.key);
+        let url = self.issue_url(issue, "/transitions");
+        let reply: TransitionsReply = read(&what, &self.call(&what, Method::GET, url.clone(), None).await?)?;
+        let transitions = reply.transitions.unwrap_or_default();
+        let Some(transition) = transitions.iter().find(|transition| transition.name == *name) else {
+            let message = format!("can't find transition {name} for issue {}", issue.key);
+            return Err(NotifyError { reason: FailureReason::Other, ..http_status::refused(&message) });
+        };
+        let body = json::body(64, |out| json::object(out).object("transition").text("id", &transition.id));
+        self.call(&what, Method::POST, url, Some(body)).await.map(drop)
+    }
+
+    /// The request body of an issue; configured `fields` override the generated ones.
+    fn issue(&self, render: &Render<'_>, group: &Group, is_new: bool) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let mut fields: BTreeMap<&str, String> = BTreeMap::new();
+        let written = |field: &JiraField| is_new || field.0.enable_update.unwrap_or(true);
+        fields.insert("project", named("key", &group.project));
+        fields.insert("issuetype", named("name", &render.text("issue_type", &config.issue_type)?));
+        fields.insert("labels", self.labels(render, group)?);
+        let priority = render.text("priority", &config.priority)?;
+        if !priority.is_empty() {
+            fields.insert("priority", named("name", &priority));
+        }
+        if written(&config.summary) {
+            // Jira refuses a summary of several lines.
+            let summary = render.text("summary", &config.summary.0.template)?;
+            let summary = summary.trim_end_matches(['\r', '\n']).replace("\r\n", " ").replace(['\r', '\n'], " ");
+            fields.insert("summary", text(&render.cut("summary", &summary, SUMMARY_RUNES_MAX)));
+        }
+        if written(&config.description)
+            && let Some(description) = self.description(render)?
+        {
+            fields.insert("description", description);
+        }
+        for (name, value) in &config.fields {
+            let mut out = String::new();
+            push_payload(&mut out, &render.payload("fields", value)?).map_err(http_status::unsendable)?;
+            fields.insert(name, out);
+        }
+        Ok(json::body(1024, |out| {
+            let mut root = json::object(out);
+            let mut object = root.object("fields");
+            fields.iter().for_each(|(name, value)| object.key(name).push_str(value));
+        }))
+    }
+
+    fn labels(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
+        let configured = self.config.labels.iter().map(|source| render.text("labels", source));
+        let configured = configured.collect::<Result<Vec<_>, _>>()?;
+        // Jira refuses labels with spaces.
+        let mut labels: Vec<String> = configured.iter().map(|label| label.replace(char::is_whitespace, "_")).collect();
+        labels.push(group.label.clone());
+        labels.sort_unstable();
+        let mut out = String::new();
+        let mut list = json::array(&mut out);
+        labels.iter().for_each(|label| list.text(label));
+        list.end();
+        Ok(out)
+    }
+
+    fn description(&self, render: &Render<'_>) -> Result<Option<String>, NotifyError> {
+        let template = &self.config.description.0.template;
+        let description = match self.is_version_3 {
+            // It has to be a JSON document.
+            true if render.replaces_texts() => return Ok(None),
+            true => render.fewer("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
+            false => render.fitted("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
+        };
+        if description.is_empty() {
+            return Ok(None);
+        }
+        if !self.is_version_3 {
+            return Ok(Some(text(&description)));
+        }
+        let mut out = String::with_capacity(description.len());
+        let embedded = push_embedded(&mut out, &description);
+        embedded.map_err(|error| http_status::unsendable(format!("jira description is not valid JSON: {error}")))?;
+        Ok(Some(out))
+    }
+
+    fn issue_url(&self, issue: &Issue, then: &str) -> String {
+        address::join(&self.api_url, &format!("issue/{}{then}", address::escape_segment(&issue.key)))
+    }
+
+    /// Makes one API call; `what` is the prefix of its error.
+    async fn call(
+        &self,
+        what: &str,
+        method: Method,
+        url: String,
+        body: Option<String>,
+    ) -> Result<Response, NotifyError> {
+        let headers = HeaderMap::from_iter([
+            (CONTENT_TYPE, HeaderValue::from_static("application/json")),
+            (ACCEPT_LANGUAGE, HeaderValue::from_static("en")),
+            (USER_AGENT, HeaderValue::from_static(LIBRARY_USER_AGENT)),
+        ]);
+        let body = body.unwrap_or_default().into();
+        let request = Request { method, url, headers, body, timeout: None, body_wanted: true };
+        let named = |error: NotifyError| NotifyError { message: format!("{what}: {}", error.message), ..error };
+        let response = self.sender.exchange(request).await;
+        let response = response.map_err(|error| named(NotifyError { retry: false, ..error }))?;
+        http_status::check(&response, RETRY_CODES, self.sender.now()).map_err(named)?;
+        Ok(response)
+    }
+}
+
+impl Issue {
+    fn status_category(&self) -> Option<&str> {
+        Some(&self.fields.as_ref()?.status.as_ref()?.category.as_ref()?.key)
+    }
+}
+
+/// Jira Cloud has a different search endpoint, only in version 3.
+fn search_url(api_url: &str, api_type: &str) -> String {
+    let is_cloud = match api_type {
+        "cloud" => true,
+        "datacenter" => false,
+        _ => {
+            let host = address::host(api_url);
+            host.ends_with("atlassian.net") || host == "api.atlassian.com"
+        }
+    };
+    if is_cloud {
+        address::join(api_url, "search/jql").replacen("/rest/api/2/", "/rest/api/3/", 1)
+    } else {
+        address::join(api_url, "search")
+    }
+}
+
+fn text(text: &str) -> String {
+    let mut out = String::with_capacity(text.len() + 2);
+    push_text(&mut out, text);
+    out
+}
+
+/// `{"name":"value"}`.
+fn named(name: &str, value: &str) -> String {
+    let mut out = String::new();
+    json::object(&mut out).text(name, value);
+    out
+}
+
+fn read<T: DeserializeOwned>(what: &str, response: &Response) -> Result<T, NotifyError> {
+    serde_json::from_slice(&response.body).map_err(|error| {
+        let unreadable = http_status::unreadable(&format!("{what}: could not read the answer: {error}"));
+        NotifyError { retry: false, ..unreadable }
+    })
+}
+
+impl Notifier for Jira {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}

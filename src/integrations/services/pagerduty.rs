@@ -1,0 +1,376 @@
+//! The PagerDuty integration: an event to trigger or resolve an incident (docs/alertmanager/receivers.md).
+//!
+//! A service key selects API v1, whose address is fixed; otherwise the routing key goes to v2 at the configured
+//! address. Both name the incident by the hash of the group key.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::{
+    go::yaml::{
+        Payload,
+        decode::{Decoder, Stop},
+        emit::Doc,
+        structure::structure,
+    },
+    integrations::{
+        BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings,
+        Shared,
+        common::{
+            fallback, http_status,
+            inherit::inherit_url,
+            json,
+            sender::{Render, Sender},
+            text::key_hash,
+        },
+        registry::default_template,
+    },
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            SecretSource, at_most_one,
+            http::Http,
+            required,
+            values::{GoDuration, HttpUrl, SecretText},
+        },
+    },
+};
+
+const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
+/// Larger events are refused by the API.
+const EVENT_BYTES_MAX: usize = 512_000;
+const SUMMARY_RUNES_MAX: usize = 1024;
+/// Events with any other are refused.
+const SEVERITIES: [&str; 4] = ["critical", "error", "warning", "info"];
+/// An event without a source is refused.
+const NO_SOURCE: &str = "Alertmanager";
+const DETAILS_DROPPED: &str =
+    "Custom details have been removed because the original event exceeds the maximum size of 512KB";
+
+/// What PagerDuty's `details` are completed with.
+const DEFAULT_DETAILS: [(&str, &str); 4] = [
+    ("firing", "{{ .Alerts.Firing | toJson }}"),
+    ("resolved", "{{ .Alerts.Resolved | toJson }}"),
+    ("num_firing", "{{ .Alerts.Firing | len }}"),
+    ("num_resolved", "{{ .Alerts.Resolved | len }}"),
+];
+
+structure! {
+    /// One entry of `pagerduty_configs`.
+    PagerDutyConfig "pagerduty_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        service_key: SecretText;
+        service_key_file: String;
+        routing_key: SecretText;
+        routing_key_file: String;
+        url: Option<HttpUrl>;
+        client: String = default_template!("pagerduty.default.client");
+        client_url: String = default_template!("pagerduty.default.clientURL");
+        description: String = "{{ template \"pagerduty.default.description\" .}}".to_owned();
+        details: BTreeMap<String, Doc>;
+        images: Vec<PagerDutyImage>;
+        links: Vec<PagerDutyLink>;
+        source: String;
+        severity: String;
+        class: String;
+        component: String;
+        group: String;
+        timeout: GoDuration, always;
+    }
+}
+
+structure! {
+    PagerDutyImage "pagerduty image" {
+        src: String;
+        alt: String;
+        href: String;
+    }
+}
+
+structure! {
+    PagerDutyLink "pagerduty link" {
+        href: String;
+        text: String;
+    }
+}
+
+impl PagerDutyConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        let routing =
+            [("routing_key", !self.routing_key.is_empty()), ("routing_key_file", !self.routing_key_file.is_empty())];
+        let service =
+            [("service_key", !self.service_key.is_empty()), ("service_key_file", !self.service_key_file.is_empty())];
+        required(
+            routing.iter().chain(&service).any(|(_, given)| *given),
+            "missing service or routing key in PagerDuty config",
+        )?;
+        at_most_one(&routing)?;
+        at_most_one(&service)?;
+        if self.source.is_empty() {
+            self.source.clone_from(&self.client);
+        }
+        for (name, template) in DEFAULT_DETAILS {
+            self.details.entry(name.to_owned()).or_insert_with(|| Doc::from(template));
+        }
+        Ok(())
+    }
+}
+
+structure! {
+    /// The keys of `global` that `pagerduty_configs` inherit.
+    PagerDutyGlobal "global" {
+        pagerduty_url: Option<HttpUrl> = HttpUrl::known("https://events.pagerduty.com/v2/enqueue");
+    }
+}
+
+impl GlobalKeys for PagerDutyGlobal {
+    const POSITION: u8 = 3;
+}
+
+impl Settings for PagerDutyConfig {
+    type Global = PagerDutyGlobal;
+
+    fn inherit(&mut self, global: &mut PagerDutyGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_url(&mut self.url, &global.pagerduty_url, "no global PagerDuty URL set")
+    }
+
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("pagerduty", self.http_config.as_deref(), context)?
+            .with_timeout(self.timeout())
+            .with_subject("description");
+        Ok(Box::new(PagerDuty { sender, config: self.clone() }))
+    }
+}
+
+/// One PagerDuty service.
+struct PagerDuty {
+    sender: Sender,
+    config: PagerDutyConfig,
+}
+
+/// The fields that both API versions have.
+struct Event {
+    key: String,
+    incident: String,
+    action: &'static str,
+    summary: String,
+    client: String,
+    client_url: String,
+    details: Payload,
+}
+
+impl PagerDuty {
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        let service_key = self.config.service_key.or_file(&self.config.service_key_file);
+        let routing_key = self.config.routing_key.or_file(&self.config.routing_key_file);
+        let outcome = match (&service_key, &routing_key) {
+            (Some(key), _) => self.send_v1(&mut render, key, notification).await,
+            (None, Some(key)) => self.send_v2(&mut render, key, notification).await,
+            (None, None) => Err(http_status::unsendable("neither a service key nor a routing key is configured")),
+        };
+        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
+    }
+
+    async fn send_v1(
+        &self,
+        render: &mut Render<'_>,
+        key: &SecretSource,
+        notification: &Notification,
+    ) -> Result<(), NotifyError> {
+        let key = key_of(render, "service_key", key).await?;
+        let event = self.event(render, key, notification)?;
+        let body = event.within_limit(|event| event.write_v1())?;
+        self.post(V1_URL.to_owned(), body, &[403]).await
+    }
+
+    async fn send_v2(
+        &self,
+        render: &mut Render<'_>,
+        key: &SecretSource,
+        notification: &Notification,
+    ) -> Result<(), NotifyError> {
+        let key = key_of(render, "routing_key", key).await?;
+        let event = self.event(render, key, notification)?;
+        let body = event.within_limit(|event| self.write_v2(render, event))?;
+        self.post(HttpUrl::text(self.config.url.as_ref()), body, &[429]).await
+    }
+
+    fn event(&self, render: &Render<'_>, key: String, notification: &Notification) -> Result<Event, NotifyError> {
+        let config = &self.config;
+        let details = config.details.iter().map(|(name, value)| Ok((name.clone(), render.payload("details", value)?)));
+        Ok(Event {
+            key,
+            incident: key_hash(&notification.group_key),
+            action: if notification.status() == "firing" { "trigger" } else { "resolve" },
+            summary: match render.runes("description", &config.description, SUMMARY_RUNES_MAX)? {
+                // The API refuses an event without a summary.
+                summary if summary.trim().is_empty() => fallback::subject(notification),
+                summary => summary,
+            },
+            client: render.text("client", &config.client)?,
+            client_url: render.text("client_url", &config.client_url)?,
+            details: Payload::Map(details.collect::<Result<_, NotifyError>>()?),
+        })
+    }
+
+    fn write_v2(&self, render: &Render<'_>, event: &Event) -> Result<String, NotifyError> {
+        let config = &self.config;
+        json::try_body(2048, |out| {
+            let mut root = json::object(out);
+            root.text_unless_empty("routing_key", &event.key);
+            root.text_unless_empty("dedup_key", &event.incident);
+            root.text("event_action", event.action);
+            let mut payload = root.object("payload");
+            payload.text("summary", &event.summary);
+            let source = render.text("source", &config.source)?;
+            payload.text("source", if source.trim().is_empty() { NO_SOURCE } else { &source });
+            let severity = if config.severity.is_empty() { "error" } else { &config.severity };
+            payload.text("severity", &known_severity(&render.text("severity", severity)?));
+            payload.text_unless_empty("class", &render.text("class", &config.class)?);
+            payload.text_unless_empty("component", &render.text("component", &config.component)?);
+            payload.text_unless_empty("group", &render.text("group", &config.group)?);
+            event.write_details(payload.key("custom_details"))?;
+            payload.end();
+            root.text_unless_empty("client", &event.client);
+            root.text_unless_empty("client_url", &event.client_url);
+            self.write_images(render, &mut root)?;
+            self.write_links(render, &mut root)
+        })
+    }
+
+    /// Those whose source is empty are left out.
+    fn write_images(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
+        let mut images = Vec::new();
+        for image in &self.config.images {
+            let src = render.text("image src", &image.src)?;
+            if !src.is_empty() {
+                images.push((src, render.text("image alt", &image.alt)?, render.text("image href", &image.href)?));
+            }
+        }
+        if !images.is_empty() {
+            let mut list = root.array("images");
+            for (src, alt, href) in &images {
+                let mut image = list.object();
+                image.text("src", src);
+                image.text("alt", alt);
+                image.text("href", href);
+            }
+        }
+        Ok(())
+    }
+
+    /// Links with an empty `href` are left out.
+    fn write_links(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
+        let mut links = Vec::new();
+        for link in &self.config.links {
+            let href = render.text("link href", &link.href)?;
+            if !href.is_empty() {
+                links.push((href, render.text("link text", &link.text)?));
+            }
+        }
+        if !links.is_empty() {
+            let mut list = root.array("links");
+            for (href, text) in &links {
+                let mut link = list.object();
+                link.text("href", href);
+                link.text("text", text);
+            }
+        }
+        Ok(())
+    }
+
+    async fn post(&self, url: String, body: String, retry_codes: &[u16]) -> Result<(), NotifyError> {
+        let response = self.sender.exchange(Request::post_json(url, body)).await?;
+        http_status::check_with(&response, retry_codes, self.sender.now(), error_detail)
+    }
+}
+
+impl Notifier for PagerDuty {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}
+
+impl Event {
+    /// The event as `write` writes it; if that is too large, without its details.
+    fn within_limit(mut self, write: impl Fn(&Event) -> Result<String, NotifyError>) -> Result<String, NotifyError> {
+        let body = write(&self)?;
+        if body.len() <= EVENT_BYTES_MAX {
+            return Ok(body);
+        }
+        tracing::warn!(
+            integration = "pagerduty",
+            bytes = body.len(),
+            limit = EVENT_BYTES_MAX,
+            "Truncated Details because the event exceeds the size limit"
+        );
+        self.details = Payload::Map(vec![("error".to_owned(), Payload::Text(DETAILS_DROPPED.to_owned()))]);
+        write(&self)
+    }
+
+    fn write_v1(&self) -> Result<String, NotifyError> {
+        json::try_body(2048, |out| {
+            let mut root = json::object(out);
+            root.text_unless_empty("service_key", &self.key);
+            root.text_unless_empty("incident_key", &self.incident);
+            root.text("event_type", self.action);
+            root.text_unless_empty("description", &self.summary);
+            // Alertmanager writes v1 and v2 from one structure, in which these two always show.
+            root.text("event_action", "");
+            root.null("payload");
+            if self.action == "trigger" {
+                root.text_unless_empty("client", &self.client);
+                root.text_unless_empty("client_url", &self.client_url);
+            }
+            self.write_details(root.key("details"))
+        })
+    }
+
+    fn write_details(&self, out: &mut String) -> Result<(), NotifyError> {
+        json::push_payload(out, &self.details).map_err(http_status::unsendable)
+    }
+}
+
+/// Replaces a severity that the API would reject, such as the empty one of a group with mixed severities.
+fn known_severity(rendered: &str) -> String {
+    let severity = rendered.trim().to_lowercase();
+    if SEVERITIES.contains(&severity.as_str()) {
+        return severity;
+    }
+    tracing::warn!(integration = "pagerduty", severity = rendered, "Unknown severity, using error");
+    "error".to_owned()
+}
+
+async fn key_of(render: &mut Render<'_>, what: &str, source: &SecretSource) -> Result<String, NotifyError> {
+    let key = render.secret(what, source).await?;
+    if key.is_empty() {
+        return Err(http_status::unsendable(format!("{what} is empty after templating")));
+    }
+    Ok(key)
+}
+
+/// The error details of a response; only status 400 has them.
+fn error_detail(response: &Response) -> String {
+    #[derive(Deserialize)]
+    struct ErrorBody {
+        #[serde(default)]
+        message: String,
+        #[serde(default)]
+        errors: Vec<String>,
+    }
+    if response.status != 400 {
+        return String::new();
+    }
+    match serde_json::from_slice::<ErrorBody>(&response.body) {
+        Ok(body) => format!("{}: {}", body.message, body.errors.join(",")),
+        Err(_) => String::new(),
+    }
+}

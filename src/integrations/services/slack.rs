@@ -1,0 +1,523 @@
+//! The Slack integration: a message with one attachment, to an incoming webhook or as an app
+//! (docs/alertmanager/receivers.md).
+//!
+//! Later notifications of a group edit its first message (`update_message`), reply in its thread
+//! (`post_updates_to_thread`), or both. The log entry identifies that message by `threadTs` and `channelId`, as in
+//! Alertmanager. If it is deleted or too old, a new first message is posted; otherwise the group would stay silent.
+
+use http::header::CONTENT_TYPE;
+use serde::Deserialize;
+
+use crate::{
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Stop, Structure as _},
+            structure::structure,
+        },
+    },
+    integrations::{
+        BuildContext, BuildError, GlobalKeys, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
+        Receipt, Settings, Shared,
+        common::{
+            http_status,
+            inherit::inherit_url,
+            json::{self, Array, Object},
+            limit::Limit,
+            sender::{Render, Sender},
+        },
+        registry::default_template,
+    },
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            SecretSource, at_most_one,
+            http::{Authorization, Http},
+            inline_or_file, paths, required,
+            values::{GoDuration, HttpUrl, SecretText, SecretUrl},
+        },
+    },
+};
+
+/// Only messages that were posted here can be edited or replied to.
+const POST_URL: &str = "https://slack.com/api/chat.postMessage";
+const UPDATE_URL: &str = "https://slack.com/api/chat.update";
+const TITLE_RUNES_MAX: usize = 1024;
+/// Which parts of the attachment are marked up, unless configured.
+const MARKED_UP: [&str; 3] = ["fallback", "pretext", "text"];
+/// Keys of the log entry's memory.
+const THREAD: &str = "threadTs";
+const CHANNEL: &str = "channelId";
+/// Errors which say that the first message can no longer be edited or replied to.
+const MESSAGE_LOST: [&str; 6] = [
+    "message_not_found",
+    "thread_not_found",
+    "cannot_reply_to_message",
+    "cant_update_message",
+    "edit_window_closed",
+    "channel_not_found",
+];
+
+/// The documented limit of a message's texts.
+const TEXT_RUNES_MAX: usize = 40_000;
+/// The limit for a second try when Slack still finds the message too long.
+const SHORT_RUNES_MAX: usize = 3_000;
+/// Errors that are retried.
+const TRANSIENT: [&str; 6] =
+    ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable", "request_timeout"];
+/// Errors that the text may have caused, beside [`TOO_LONG`].
+const BAD_CONTENT: [&str; 2] = ["invalid_arguments", "no_text"];
+/// Errors which mean that the message is too long.
+const TOO_LONG: [&str; 3] = ["msg_too_long", "invalid_attachments", "msg_blocks_too_long"];
+
+structure! {
+    /// One entry of `slack_configs`.
+    SlackConfig "slack_configs" checked {
+        send_resolved: bool = false, always;
+        http_config: Option<Box<Http>>;
+        api_url: Option<SecretUrl>;
+        api_url_file: String;
+        app_token: SecretText;
+        app_token_file: String;
+        app_url: Option<HttpUrl>;
+        channel: String;
+        username: String = default_template!("slack.default.username");
+        color: String = default_template!("slack.default.color");
+        title: String = default_template!("slack.default.title");
+        title_link: String = default_template!("slack.default.titlelink");
+        pretext: String = default_template!("slack.default.pretext");
+        text: String = default_template!("slack.default.text");
+        message_text: String;
+        fields: Vec<Option<SlackField>>;
+        short_fields: bool, always;
+        footer: String = default_template!("slack.default.footer");
+        fallback: String = default_template!("slack.default.fallback");
+        callback_id: String = default_template!("slack.default.callbackid");
+        icon_emoji: String = default_template!("slack.default.iconemoji");
+        icon_url: String = default_template!("slack.default.iconurl");
+        image_url: String;
+        thumb_url: String;
+        link_names: bool, always;
+        mrkdwn_in: Vec<String>;
+        actions: Vec<Option<SlackAction>>;
+        update_message: bool, always;
+        post_updates_to_thread: bool;
+        timeout: GoDuration, always;
+    }
+}
+
+impl SlackConfig {
+    fn has_token(&self) -> bool {
+        !self.app_token.is_empty() || !self.app_token_file.is_empty()
+    }
+
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        let (url, file) = (self.api_url.is_some(), !self.api_url_file.is_empty());
+        at_most_one(&[("api_url", url), ("api_url_file", file)])?;
+        inline_or_file("app_token", &self.app_token, &self.app_token_file)?;
+        at_most_one(&[("api_url/api_url_file", url || file), ("app_token/app_token_file", self.has_token())])?;
+        let authorized = self.http_config.as_ref().is_some_and(|http| http.authorization.is_some());
+        required(!(self.has_token() && authorized), "http authorization can't be set when using Slack App tokens")
+            .map_err(|stop| stop.at_key("http_config.authorization"))
+    }
+}
+
+structure! {
+    SlackField "slack field" checked {
+        title: String;
+        value: String;
+        short: Option<bool>;
+    }
+}
+
+impl SlackField {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.title.is_empty(), "missing title in Slack field configuration")?;
+        required(!self.value.is_empty(), "missing value in Slack field configuration")
+    }
+}
+
+structure! {
+    SlackAction "slack action" checked {
+        kind as "type": String;
+        text: String;
+        url: String;
+        style: String;
+        name: String;
+        value: String;
+        confirm: Option<SlackConfirmation>;
+    }
+}
+
+impl SlackAction {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.kind.is_empty(), "missing type in Slack action configuration")?;
+        required(!self.text.is_empty(), "missing text in Slack action configuration")?;
+        if self.url.is_empty() {
+            return required(!self.name.is_empty(), "missing name or url in Slack action configuration");
+        }
+        // A link has none of a button's parts.
+        self.name.clear();
+        self.value.clear();
+        self.confirm = None;
+        Ok(())
+    }
+}
+
+structure! {
+    SlackConfirmation "slack confirmation" checked {
+        text: String;
+        title: String;
+        ok_text: String;
+        dismiss_text: String;
+    }
+}
+
+impl SlackConfirmation {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(!self.text.is_empty(), "missing text in Slack confirmation configuration")
+    }
+}
+
+structure! {
+    /// The keys of `global` that `slack_configs` inherit.
+    SlackGlobal "global" {
+        slack_api_url: Option<SecretUrl>;
+        slack_api_url_file: String;
+        slack_app_token: SecretText;
+        slack_app_token_file: String;
+        slack_app_url: Option<HttpUrl> = HttpUrl::known(POST_URL);
+    }
+}
+
+impl GlobalKeys for SlackGlobal {
+    const POSITION: u8 = 2;
+
+    fn check(&self) -> Result<(), Stop> {
+        at_most_one(&[
+            ("slack_api_url", self.slack_api_url.is_some()),
+            ("slack_api_url_file", !self.slack_api_url_file.is_empty()),
+        ])?;
+        inline_or_file("slack_app_token", &self.slack_app_token, &self.slack_app_token_file)?;
+        let has_token = self.slack_app_token.or_file(&self.slack_app_token_file).is_some();
+        let has_url = self.slack_api_url.is_some() || !self.slack_api_url_file.is_empty();
+        // Both are allowed during a migration from one to the other, if the URLs are equal.
+        let is_same_url =
+            matches!((&self.slack_api_url, &self.slack_app_url), (Some(api), Some(app)) if api.0 == app.0);
+        required(
+            !has_token || !has_url || is_same_url,
+            "at most one of slack_app_token/slack_app_token_file & slack_api_url/slack_api_url_file must be configured",
+        )
+    }
+}
+
+impl Settings for SlackConfig {
+    type Global = SlackGlobal;
+
+    fn inherit(&mut self, global: &mut SlackGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        inherit_url(&mut self.app_url, &global.slack_app_url, "no global Slack App URL set")?;
+        let authorized = self.http_config.as_ref().is_some_and(|http| http.authorization.is_some());
+        if !self.has_token() && !authorized && self.api_url.is_none() && self.api_url_file.is_empty() {
+            self.app_token.clone_from(&global.slack_app_token);
+            self.app_token_file.clone_from(&global.slack_app_token_file);
+        }
+        shared.inherit_http(&mut self.http_config);
+        if self.has_token() {
+            let http = self.http_config.get_or_insert_with(|| Box::new(Http::initial()));
+            required(http.authorization.is_none(), "http authorization can't be set when using Slack App tokens")?;
+            let mut credentials_file = self.app_token_file.clone();
+            paths::join(shared.dir, &mut credentials_file);
+            http.authorization = Some(Authorization {
+                kind: "Bearer".to_owned(),
+                credentials: self.app_token.clone(),
+                credentials_file,
+                credentials_ref: String::new(),
+            });
+            self.api_url = self.app_url.as_ref().map(|url| SecretUrl(url.0.clone()));
+        }
+        if self.api_url.is_none() && self.api_url_file.is_empty() {
+            self.api_url.clone_from(&global.slack_api_url);
+            self.api_url_file.clone_from(&global.slack_api_url_file);
+        }
+        required(
+            self.api_url.is_some() || !self.api_url_file.is_empty(),
+            "no Slack API URL nor App token set either inline or in a file",
+        )?;
+        let is_bot = self.api_url.as_ref().is_some_and(|url| url.0.to_string() == POST_URL);
+        for (key, is_on) in
+            [("update_message", self.update_message), ("post_updates_to_thread", self.post_updates_to_thread)]
+        {
+            required(
+                is_bot || !is_on,
+                &format!("{key} can only be used with bot tokens. api_url must be set to {POST_URL}"),
+            )?;
+        }
+        Ok(())
+    }
+
+    fn timeout(&self) -> Option<std::time::Duration> {
+        self.timeout.positive()
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("slack", self.http_config.as_deref(), context)?
+            .with_timeout(self.timeout())
+            .escaping_markup()
+            .requiring(&["channel"]);
+        Ok(Box::new(Slack {
+            sender,
+            config: self.clone(),
+            url: SecretUrl::source(self.api_url.as_ref(), &self.api_url_file),
+        }))
+    }
+}
+
+/// One Slack receiver.
+struct Slack {
+    sender: Sender,
+    config: SlackConfig,
+    url: SecretSource,
+}
+
+/// The first message of a group.
+#[derive(Clone, Copy)]
+struct FirstMessage<'a> {
+    thread: &'a str,
+    channel: &'a str,
+}
+
+/// Where a notification goes.
+#[derive(Clone, Copy)]
+enum Target<'a> {
+    New,
+    Edit(FirstMessage<'a>),
+    Thread(FirstMessage<'a>),
+}
+
+/// The JSON response body.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Reply {
+    ok: bool,
+    error: String,
+    ts: String,
+    channel: String,
+}
+
+/// Why a message was not taken.
+enum Refusal {
+    /// The first message is gone.
+    Lost(NotifyError),
+    Final(NotifyError),
+}
+
+impl Slack {
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        let outcome = self.post_or_update(&mut render, notification).await;
+        outcome.map_err(|(Refusal::Lost(error) | Refusal::Final(error))| render.hide(error))
+    }
+
+    async fn post_or_update(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, Refusal> {
+        let keeps_first = self.config.update_message || self.config.post_updates_to_thread;
+        if keeps_first && let Some(first) = FirstMessage::of(&notification.memory) {
+            match self.update(render, first).await {
+                Ok(()) => return Ok(Receipt { memory: Some(notification.memory.clone()) }),
+                Err(Refusal::Lost(error)) => {
+                    tracing::warn!(integration = "slack", receiver = &*notification.receiver, err = %render.hide(error),
+                        "The group's first message is gone, posting a new one");
+                }
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        let reply = self.post_or_shorten(render, Target::New).await?;
+        if !keeps_first || reply.ts.is_empty() || reply.channel.is_empty() {
+            return Ok(Receipt::default());
+        }
+        let mut memory = notification.memory.clone();
+        memory.insert(THREAD.to_owned(), MemoryValue::Text(reply.ts));
+        memory.insert(CHANNEL.to_owned(), MemoryValue::Text(reply.channel));
+        Ok(Receipt { memory: Some(memory) })
+    }
+
+    /// The edit comes first: a retry can repeat it unnoticed, but not a reply.
+    async fn update(&self, render: &mut Render<'_>, first: FirstMessage<'_>) -> Result<(), Refusal> {
+        if self.config.update_message {
+            self.post_or_shorten(render, Target::Edit(first)).await?;
+        }
+        if self.config.post_updates_to_thread {
+            self.post_or_shorten(render, Target::Thread(first)).await?;
+        }
+        Ok(())
+    }
+
+    async fn post_or_shorten(&self, render: &mut Render<'_>, target: Target<'_>) -> Result<Reply, Refusal> {
+        match self.post(render, target, TEXT_RUNES_MAX).await {
+            Err(Refusal::Final(error)) if TOO_LONG.iter().any(|code| error.message.contains(code)) => {
+                tracing::warn!(integration = "slack", receiver = render.receiver(), err = %render.hide(error),
+                    "Message too long for Slack, sending a shorter one");
+                self.post(render, target, SHORT_RUNES_MAX).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn post(&self, render: &mut Render<'_>, target: Target<'_>, runes_max: usize) -> Result<Reply, Refusal> {
+        let url = match target {
+            Target::Edit(_) => UPDATE_URL.to_owned(),
+            Target::New | Target::Thread(_) => render.url("api_url", &self.url).await.map_err(Refusal::Final)?,
+        };
+        let channel = match target {
+            Target::Edit(first) | Target::Thread(first) => first.channel.to_owned(),
+            Target::New => render.text("channel", &self.config.channel).map_err(Refusal::Final)?,
+        };
+        let body = self.message(render, &channel, target, Limit::Runes(runes_max)).map_err(Refusal::Final)?;
+        let request = Request { body_wanted: true, ..Request::post_json(url, body) };
+        let response = self.sender.exchange(request).await.map_err(Refusal::Final)?;
+        self.check_response(&response).map_err(|refusal| refusal.in_channel(&channel))
+    }
+
+    fn message(
+        &self,
+        render: &Render<'_>,
+        channel: &str,
+        target: Target<'_>,
+        room: Limit,
+    ) -> Result<String, NotifyError> {
+        let config = &self.config;
+        json::try_body(1024, |out| {
+            let mut root = json::object(out);
+            root.text_unless_empty("channel", channel);
+            match target {
+                Target::New => {}
+                Target::Edit(first) => root.text("ts", first.thread),
+                Target::Thread(first) => root.text("thread_ts", first.thread),
+            }
+            root.text_unless_empty("username", &render.text("username", &config.username)?);
+            root.text_unless_empty("icon_emoji", &render.text("icon_emoji", &config.icon_emoji)?);
+            root.text_unless_empty("icon_url", &render.text("icon_url", &config.icon_url)?);
+            if config.link_names {
+                root.boolean("link_names", true);
+            }
+            root.text_unless_empty("text", &render.fitted("message_text", &config.message_text, room)?);
+            self.attachment(render, room, root.array("attachments").object())
+        })
+    }
+
+    fn attachment(&self, render: &Render<'_>, room: Limit, mut out: Object<'_>) -> Result<(), NotifyError> {
+        let config = &self.config;
+        out.text_unless_empty("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);
+        out.text_unless_empty("title_link", &render.text("title_link", &config.title_link)?);
+        out.text_unless_empty("pretext", &render.text("pretext", &config.pretext)?);
+        out.text("text", &render.fitted("text", &config.text, room)?);
+        out.text("fallback", &render.text("fallback", &config.fallback)?);
+        out.text("callback_id", &render.text("callback_id", &config.callback_id)?);
+        if config.fields.iter().any(Option::is_some) {
+            let mut fields = out.array("fields");
+            config.fields.iter().flatten().try_for_each(|field| self.field(render, field, &mut fields))?;
+        }
+        if config.actions.iter().any(Option::is_some) {
+            let mut actions = out.array("actions");
+            config.actions.iter().flatten().try_for_each(|action| push_action(render, action, &mut actions))?;
+        }
+        out.text_unless_empty("image_url", &render.text("image_url", &config.image_url)?);
+        out.text_unless_empty("thumb_url", &render.text("thumb_url", &config.thumb_url)?);
+        out.text("footer", &render.text("footer", &config.footer)?);
+        out.text_unless_empty("color", &render.text("color", &config.color)?);
+        let mut marked_up = out.array("mrkdwn_in");
+        match config.mrkdwn_in.as_slice() {
+            [] => MARKED_UP.iter().for_each(|part| marked_up.text(part)),
+            configured => configured.iter().for_each(|part| marked_up.text(part)),
+        }
+        Ok(())
+    }
+
+    fn field(&self, render: &Render<'_>, field: &SlackField, fields: &mut Array<'_>) -> Result<(), NotifyError> {
+        let mut out = fields.object();
+        out.text_unless_empty("title", &render.text("field title", &field.title)?);
+        out.text_unless_empty("value", &render.text("field value", &field.value)?);
+        out.boolean("short", field.short.unwrap_or(self.config.short_fields));
+        Ok(())
+    }
+
+    /// A good status is not enough: errors come with 200 as well.
+    fn check_response(&self, response: &Response) -> Result<Reply, Refusal> {
+        http_status::check(response, &[429], self.sender.now()).map_err(Refusal::Final)?;
+        let content_type = response.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        if !content_type.starts_with("application/json") {
+            let body = String::from_utf8_lossy(&response.body);
+            return match &*body {
+                "ok" if response.body_complete => Ok(Reply::default()),
+                _ if !response.body_complete => {
+                    Err(Refusal::Final(http_status::unreadable("could not read the answer")))
+                }
+                body => Err(Refusal::Final(http_status::refused(&format!("error response from Slack: {body}")))),
+            };
+        }
+        match serde_json::from_slice::<Reply>(&response.body) {
+            Err(error) => {
+                let message = format!("could not unmarshal JSON response: {error}");
+                Err(Refusal::Final(http_status::unreadable(&message)))
+            }
+            Ok(reply) if reply.ok => Ok(reply),
+            Ok(reply) => {
+                let error = http_status::refused(&format!("error response from Slack: {}", reply.error));
+                if MESSAGE_LOST.contains(&reply.error.as_str()) {
+                    return Err(Refusal::Lost(error));
+                }
+                let retry = TRANSIENT.contains(&reply.error.as_str());
+                let may_be_content = BAD_CONTENT.iter().chain(&TOO_LONG).any(|code| *code == reply.error);
+                Err(Refusal::Final(NotifyError { retry, may_be_content, ..error }))
+            }
+        }
+    }
+}
+
+impl Notifier for Slack {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}
+
+impl<'a> FirstMessage<'a> {
+    fn of(memory: &'a Memory) -> Option<Self> {
+        let text = |key| match memory.get(key) {
+            Some(MemoryValue::Text(text)) if !text.is_empty() => Some(text.as_str()),
+            _ => None,
+        };
+        Some(FirstMessage { thread: text(THREAD)?, channel: text(CHANNEL)? })
+    }
+}
+
+impl Refusal {
+    fn in_channel(self, channel: &str) -> Self {
+        let named = |error: NotifyError| NotifyError {
+            message: format!("channel {}: {}", quote(channel), error.message),
+            ..error
+        };
+        match self {
+            Refusal::Lost(error) => Refusal::Lost(named(error)),
+            Refusal::Final(error) => Refusal::Final(named(error)),
+        }
+    }
+}
+
+fn push_action(render: &Render<'_>, action: &SlackAction, actions: &mut Array<'_>) -> Result<(), NotifyError> {
+    let mut out = actions.object();
+    for (name, source) in [
+        ("type", &action.kind),
+        ("text", &action.text),
+        ("url", &action.url),
+        ("style", &action.style),
+        ("name", &action.name),
+        ("value", &action.value),
+    ] {
+        out.text_unless_empty(name, &render.text(name, source)?);
+    }
+    let Some(SlackConfirmation { text, title, ok_text, dismiss_text }) = &action.confirm else { return Ok(()) };
+    let mut out = out.object("confirm");
+    for (name, source) in [("text", text), ("title", title), ("ok_text", ok_text), ("dismiss_text", dismiss_text)] {
+        out.text_unless_empty(name, &render.text(name, source)?);
+    }
+    Ok(())
+}

@@ -1,0 +1,354 @@
+//! The SNS integration: a signed `Publish` to a topic, a target or a phone (docs/alertmanager/receivers.md).
+//!
+//! This file writes the message and checks the response. [`sign`] signs it, with [`credentials`] from [`environment`],
+//! [`profile`] (shared files), [`metadata`] (container, instance) or [`sts`] (roles). Like the AWS SDK, it retries
+//! twice within an attempt when it is throttled.
+
+mod credentials;
+mod environment;
+mod metadata;
+mod profile;
+mod response;
+mod sign;
+mod sts;
+
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use url::form_urlencoded::Serializer;
+
+use crate::{
+    base::random::Random,
+    go::yaml::{
+        decode::{Decoder, Stop, Structure as _},
+        structure::structure,
+    },
+    integrations::{
+        BuildContext, BuildError, FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
+        Settings, Shared,
+        common::{
+            http_status,
+            limit::Limit,
+            sender::{Render, Sender},
+            text::key_hash,
+        },
+        registry::default_template,
+    },
+    net::{
+        http_client::Response,
+        settings::{HttpConfig, TextSource, TlsConfig, client::http_config, http::Http, required, values::SecretText},
+    },
+};
+use credentials::{Cache, Credentials, Provider, unavailable};
+use environment::Environment;
+use profile::Profiles;
+use sign::{Endpoint, Scope};
+
+const VERSION: &str = "2010-03-31";
+const MESSAGE_BYTES_MAX: usize = 262_144;
+const SMS_BYTES_MAX: usize = 1600;
+const SUBJECT_RUNES_MAX: usize = 99;
+/// Of an attribute, beside its name and value: the type.
+const TYPE_BYTES: usize = "String".len();
+/// `truncated`, `String` and `true`.
+const TRUNCATED_BYTES: usize = 19;
+const FIFO: &str = ".fifo";
+const TRIES_MAX: u32 = 3;
+/// The pause before the second try, at most; it doubles.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// Error codes for throttling.
+const BUSY: [&str; 7] = [
+    "Throttling",
+    "ThrottlingException",
+    "ThrottledException",
+    "Throttled",
+    "RequestThrottled",
+    "RequestLimitExceeded",
+    "TooManyRequestsException",
+];
+
+structure! {
+    /// One entry of `sns_configs`.
+    SnsConfig "sns_configs" checked {
+        send_resolved: bool = true, always;
+        http_config: Option<Box<Http>>;
+        api_url: String;
+        sigv4: SigV4, always;
+        topic_arn: String;
+        phone_number: String;
+        target_arn: String;
+        subject: String = default_template!("sns.default.subject");
+        message: String = default_template!("sns.default.message");
+        attributes: BTreeMap<String, String>;
+        use_aws_http_client: bool;
+    }
+}
+
+impl SnsConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        // Alertmanager checks the parity, so all three together pass too.
+        let given = [&self.topic_arn, &self.phone_number, &self.target_arn].iter().filter(|to| !to.is_empty()).count();
+        required(given % 2 == 1, "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config")
+    }
+}
+
+structure! {
+    SigV4 "sigv4" checked {
+        region: String;
+        access_key: String;
+        secret_key: SecretText;
+        profile: String;
+        role_arn: String;
+        external_id: String;
+        use_fips_sts_endpoint: bool;
+        service_name: String;
+    }
+}
+
+impl SigV4 {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        required(
+            self.access_key.is_empty() == self.secret_key.is_empty(),
+            "must provide a AWS SigV4 Access key and Secret Key if credentials are specified in the SigV4 config",
+        )?;
+        required(self.external_id.is_empty() || !self.role_arn.is_empty(), "external_id can only be used with role_arn")
+    }
+}
+
+impl Settings for SnsConfig {
+    type Global = ();
+
+    fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        Ok(())
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        Ok(Box::new(Sns::within(Environment::from_process(), self, context)?))
+    }
+}
+
+/// One SNS topic, target or phone.
+struct Sns {
+    sender: Sender,
+    local: Sender,
+    config: SnsConfig,
+    environment: Environment,
+    random: Random,
+    cache: Cache,
+}
+
+impl Sns {
+    fn within(environment: Environment, config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
+        let bundle = environment.get("AWS_CA_BUNDLE").map(PathBuf::from);
+        let configured = config.http_config.as_deref().map_or_else(direct, http_config);
+        let http = match config.use_aws_http_client || bundle.is_some() {
+            true => aws_http(&configured, bundle),
+            false => configured,
+        };
+        Ok(Sns {
+            sender: Sender::with_client("sns", &http, context)?.requiring(&[
+                "topic_arn",
+                "phone_number",
+                "target_arn",
+                "api_url",
+            ]),
+            local: Sender::new("sns", None, context)?,
+            config: config.clone(),
+            environment,
+            random: context.random.clone(),
+            cache: Cache::default(),
+        })
+    }
+
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        let outcome = self.publish(&mut render, notification).await;
+        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
+    }
+
+    async fn publish(&self, render: &mut Render<'_>, notification: &Notification) -> Result<(), NotifyError> {
+        let subject = self.subject(render).map_err(template_error)?;
+        let form = self.form(render, notification).map_err(template_error)?;
+        let endpoint = render.text("api_url", &self.config.api_url).map_err(template_error)?;
+        let profiles = Profiles::load(&self.environment).await;
+        let region = self.region(&profiles).ok_or_else(|| {
+            unavailable("missing region: set sigv4.region, AWS_REGION, or a region in the shared config profile")
+        })?;
+        let endpoint = match endpoint.as_str() {
+            "" => self.environment.sns_endpoint(&region),
+            own => own.to_owned(),
+        };
+        let endpoint = Endpoint::parse(&endpoint).ok_or_else(|| http_status::unsendable("api_url is no URL"))?;
+        let provider = Provider {
+            sender: &self.sender,
+            local: &self.local,
+            settings: &self.config.sigv4,
+            environment: &self.environment,
+            profiles: &profiles,
+            region: &region,
+        };
+        let credentials = self.cache.or_from(&provider).await?;
+        render.add_secrets([credentials.secret_key.clone(), credentials.session_token.clone()]);
+        let with = |subject: &str| {
+            if subject.is_empty() { form.clone() } else { format!("{form}&{}", pair("Subject", subject)) }
+        };
+        match self.post(&endpoint, &with(&subject), &region, &credentials).await {
+            // The documentation of `Publish` requires ASCII, but it is not enforced everywhere.
+            Err(error) if error.message.contains("Subject") && !subject.is_ascii() => {
+                let subject: String = subject.chars().map(|c| if c.is_ascii() { c } else { '?' }).collect();
+                self.post(&endpoint, &with(&subject), &region, &credentials).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// What SNS takes: one line of less than 100 characters. A longer one would be refused with the whole message.
+    fn subject(&self, render: &Render<'_>) -> Result<String, NotifyError> {
+        let subject = render.text("subject", &self.config.subject)?;
+        let one_line: String = subject.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+        // A valid subject is sent unchanged, trailing space included.
+        let fits = one_line == subject && !subject.starts_with(' ') && subject.chars().count() <= SUBJECT_RUNES_MAX;
+        Ok(if fits { subject } else { render.cut("subject", one_line.trim(), SUBJECT_RUNES_MAX) })
+    }
+
+    fn region(&self, profiles: &Profiles) -> Option<String> {
+        let sigv4 = &self.config.sigv4;
+        let configured = Some(sigv4.region.as_str()).filter(|region| !region.is_empty());
+        let get = |name| self.environment.get(name);
+        let of_profile = || {
+            let named = Some(sigv4.profile.as_str()).filter(|name| !name.is_empty());
+            profiles.get(named.or_else(|| get("AWS_PROFILE")).unwrap_or("default"))?.get("region")
+        };
+        let region = configured.or_else(|| get("AWS_REGION")).or_else(|| get("AWS_DEFAULT_REGION")).or_else(of_profile);
+        region.map(str::to_owned)
+    }
+
+    async fn post(
+        &self,
+        endpoint: &Endpoint,
+        form: &str,
+        region: &str,
+        credentials: &Credentials,
+    ) -> Result<(), NotifyError> {
+        let scope = Scope { service: "sns", region };
+        let mut tries = 1;
+        loop {
+            let request = endpoint.post_signed(form.to_owned(), scope, credentials, self.sender.now());
+            let request = request.ok_or_else(|| {
+                http_status::unsendable("the AWS credentials hold characters that no HTTP header may have")
+            })?;
+            let response = self.sender.exchange(request).await?;
+            if tries < TRIES_MAX && is_busy(&response) {
+                let pause = FIRST_PAUSE * 2u32.pow(tries - 1);
+                tokio::time::sleep(pause.mul_f64(self.random.unit_f64())).await;
+                tries += 1;
+                continue;
+            }
+            if response.status == 403 {
+                self.cache.forget().await;
+            }
+            return http_status::check_with(&response, &[], self.sender.now(), response::error_detail);
+        }
+    }
+
+    fn form(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let text = |name: &str, source: &str| render.text(name, source);
+        let mut attributes = BTreeMap::new();
+        for (name, value) in &config.attributes {
+            let (name, value) = (text("attributes", name)?, text("attributes", value)?);
+            // SNS refuses a message with an empty one.
+            if !name.is_empty() && !value.is_empty() {
+                attributes.insert(name, value);
+            }
+        }
+        let mut message = text("message", &config.message)?;
+        let attributes_bytes: usize =
+            attributes.iter().map(|(name, value)| name.len() + value.len() + TYPE_BYTES).sum();
+        let (limit, reserved) = match config.phone_number.is_empty() {
+            true => (MESSAGE_BYTES_MAX.saturating_sub(attributes_bytes), TRUNCATED_BYTES),
+            false => (SMS_BYTES_MAX, 0),
+        };
+        if message.len() > limit {
+            let room = limit.saturating_sub(reserved);
+            match notification.alerts.len() {
+                1 => message.truncate(message.floor_char_boundary(room)),
+                _ => message = render.fitted("message", &config.message, Limit::Bytes(room))?,
+            }
+            attributes.insert("truncated".to_owned(), "true".to_owned());
+        }
+        let mut form = Serializer::new(String::new());
+        form.append_pair("Action", "Publish").append_pair("Version", VERSION);
+        for (index, (name, value)) in (1..).zip(&attributes) {
+            let key = |part: &str| format!("MessageAttributes.entry.{index}.{part}");
+            form.append_pair(&key("Name"), name);
+            form.append_pair(&key("Value.DataType"), "String").append_pair(&key("Value.StringValue"), value);
+        }
+        if !config.topic_arn.is_empty() {
+            let topic = text("topic_arn", &config.topic_arn)?;
+            form.append_pair("TopicArn", &topic);
+            if topic.ends_with(FIFO) {
+                form.append_pair("MessageDeduplicationId", &notification.id(&config.message));
+                form.append_pair("MessageGroupId", &key_hash(&notification.group_key));
+            }
+        }
+        if !config.phone_number.is_empty() {
+            form.append_pair("PhoneNumber", &text("phone_number", &config.phone_number)?);
+        }
+        if !config.target_arn.is_empty() {
+            form.append_pair("TargetArn", &text("target_arn", &config.target_arn)?);
+        }
+        form.append_pair("Message", &message);
+        Ok(form.finish())
+    }
+}
+
+impl Notifier for Sns {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}
+
+fn pair(name: &str, value: &str) -> String {
+    Serializer::new(String::new()).append_pair(name, value).finish()
+}
+
+fn is_busy(response: &Response) -> bool {
+    matches!(response.status, 500 | 502 | 503 | 504)
+        || (response.status >= 400 && response::code(response).is_some_and(|code| BUSY.contains(&code.as_str())))
+}
+
+/// Alertmanager counts these as the client's fault, and tries them again.
+fn template_error(error: NotifyError) -> NotifyError {
+    NotifyError { retry: true, reason: FailureReason::ClientError, progress: Progress::NotSent, ..error }
+}
+
+/// Of an `http_config`, what AWS's own client takes: TLS and proxy. The bundle is trusted beside a configured CA.
+fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
+    let ca = match (&config.tls.ca, bundle) {
+        (None, Some(bundle)) => Some(TextSource::File(bundle)),
+        (Some(TextSource::Inline(ca)), Some(bundle)) => Some(joined(ca, &bundle)),
+        (Some(TextSource::File(ca)), Some(bundle)) => match std::fs::read_to_string(ca) {
+            Ok(ca) => Some(joined(&ca, &bundle)),
+            Err(_) => config.tls.ca.clone(),
+        },
+        (ca, None) => ca.clone(),
+    };
+    HttpConfig { tls: TlsConfig { ca, ..config.tls.clone() }, proxy: config.proxy.clone(), ..direct() }
+}
+
+fn joined(ca: &str, bundle: &std::path::Path) -> TextSource {
+    // An unreadable bundle is passed on as a file, so that building the client reports it.
+    match std::fs::read_to_string(bundle) {
+        Ok(bundle) => TextSource::Inline(format!("{ca}\n{bundle}")),
+        Err(_) => TextSource::File(bundle.to_owned()),
+    }
+}
+
+/// No authentication, no proxy.
+fn direct() -> HttpConfig {
+    http_config(&Http::initial())
+}

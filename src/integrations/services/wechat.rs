@@ -1,0 +1,293 @@
+//! The WeChat Work integration: a token for the corporation's secret, then the message with it
+//! (docs/alertmanager/receivers.md).
+//!
+//! The token is kept as long as it is good, for the corporation and secret it was given for: both are templates
+//! and may differ from one notification to the next.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use tokio::{sync::Mutex, time::Instant};
+use url::form_urlencoded::Serializer;
+
+use crate::{
+    base::clock::Clock,
+    go::{
+        text::quote,
+        yaml::{
+            decode::{Decoder, Stop},
+            structure::structure,
+        },
+    },
+    integrations::{
+        BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
+        Progress, Receipt, Settings, Shared,
+        chat::wecom,
+        common::{
+            http_status,
+            inherit::{inherit_base, inherit_secret, inherit_text},
+            json,
+            limit::Limit,
+            sender::{Render, Sender},
+        },
+        registry::default_template,
+    },
+    net::{
+        http_client::{Request, Response},
+        settings::{
+            http::Http,
+            inline_or_file, required,
+            values::{HttpUrl, SecretText},
+        },
+    },
+};
+
+/// The service refuses longer ones, or cuts them itself.
+const MESSAGE_BYTES_MAX: usize = 2048;
+const TOKEN_LIFE: Duration = Duration::from_hours(2);
+/// Error codes for an invalid or expired token.
+const TOKEN_INVALID: i64 = 40014;
+const TOKEN_EXPIRED: i64 = 42001;
+/// "Busy, try again".
+const BUSY: i64 = -1;
+const WRONG_SECRET: i64 = 40001;
+/// Illegal characters, an invalid parameter, an empty text, and one that is too long.
+const BAD_CONTENT: [i64; 4] = [40033, 40058, 44004, 45002];
+
+structure! {
+    /// One entry of `wechat_configs`.
+    WeChatConfig "wechat_configs" checked {
+        send_resolved: bool = false, always;
+        http_config: Option<Box<Http>>;
+        api_secret: SecretText;
+        api_secret_file: String;
+        corp_id: String;
+        message: String = default_template!("wechat.default.message");
+        api_url: Option<HttpUrl>;
+        to_user: String = default_template!("wechat.default.to_user");
+        to_party: String = default_template!("wechat.default.to_party");
+        to_tag: String = default_template!("wechat.default.to_tag");
+        agent_id: String = default_template!("wechat.default.agent_id");
+        message_type: String;
+    }
+}
+
+impl WeChatConfig {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        if self.message_type.is_empty() {
+            "text".clone_into(&mut self.message_type);
+        }
+        if !matches!(self.message_type.as_str(), "text" | "markdown") {
+            return Err(Stop::because(format!(
+                "weChat message type {} does not match valid options ^(text|markdown)$",
+                quote(&self.message_type)
+            )));
+        }
+        inline_or_file("api_secret", &self.api_secret, &self.api_secret_file)
+    }
+}
+
+structure! {
+    /// The keys of `global` that `wechat_configs` inherit.
+    WeChatGlobal "global" {
+        wechat_api_url: Option<HttpUrl> = HttpUrl::known("https://qyapi.weixin.qq.com/cgi-bin/");
+        wechat_api_secret: SecretText;
+        wechat_api_secret_file: String;
+        wechat_api_corp_id: String;
+    }
+}
+
+impl GlobalKeys for WeChatGlobal {
+    const POSITION: u8 = 5;
+
+    fn check(&self) -> Result<(), Stop> {
+        inline_or_file("wechat_api_secret", &self.wechat_api_secret, &self.wechat_api_secret_file)
+    }
+}
+
+impl Settings for WeChatConfig {
+    type Global = WeChatGlobal;
+
+    fn inherit(&mut self, global: &mut WeChatGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        shared.inherit_http(&mut self.http_config);
+        inherit_base(&mut self.api_url, &mut global.wechat_api_url, "no global Wechat URL set")?;
+        let is_given = inherit_secret(
+            (&mut self.api_secret, &mut self.api_secret_file),
+            (&global.wechat_api_secret, &global.wechat_api_secret_file),
+        );
+        required(is_given, "no global Wechat Api Secret set either inline or in a file")?;
+        inherit_text(&mut self.corp_id, &global.wechat_api_corp_id);
+        required(!self.corp_id.is_empty(), "no global Wechat CorpID set")
+    }
+
+    fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
+        let sender = Sender::new("wechat", self.http_config.as_deref(), context)?
+            .escaping_markup()
+            .requiring(&["to_user", "to_party", "to_tag", "agent_id", "corp_id"]);
+        Ok(Box::new(WeChat {
+            sender,
+            config: self.clone(),
+            api_url: HttpUrl::text(self.api_url.as_ref()),
+            clock: context.clock.clone(),
+            token: Mutex::default(),
+        }))
+    }
+}
+
+/// One WeChat corporation.
+struct WeChat {
+    sender: Sender,
+    clock: Clock,
+    config: WeChatConfig,
+    api_url: String,
+    token: Mutex<Option<Token>>,
+}
+
+#[derive(Clone)]
+struct Token {
+    corporation: String,
+    secret: String,
+    text: String,
+    good_until: Instant,
+}
+
+/// The response body of both calls.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Reply {
+    errcode: i64,
+    errmsg: String,
+    access_token: String,
+}
+
+impl WeChat {
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(notification);
+        let outcome = self.send_with_token(&mut render).await;
+        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
+    }
+
+    async fn send_with_token(&self, render: &mut Render<'_>) -> Result<(), NotifyError> {
+        let message = self.message(render)?;
+        let corporation = render.text("corp_id", &self.config.corp_id)?;
+        let secret = render.secret("api_secret", &self.config.api_secret.source(&self.config.api_secret_file)).await?;
+        let (token, is_new) = self.token(corporation, secret).await?;
+        render.add_secrets([token.clone()]);
+        let query = Serializer::new(String::new()).append_pair("access_token", &token).finish();
+        let url = format!("{}message/send?{query}", self.api_url);
+        let request = Request { body_wanted: true, ..Request::post_json(url, message) };
+        let response = self.sender.exchange(request).await?;
+        let reply = self.read(&response)?;
+        match reply.errcode {
+            0 => Ok(()),
+            code => {
+                let token_is_bad = code == TOKEN_EXPIRED || code == TOKEN_INVALID;
+                if token_is_bad {
+                    self.forget(&token).await;
+                }
+                let error = refusal(&reply);
+                // A new token that is said to be invalid will not become valid by asking again.
+                let retry = error.retry || code == TOKEN_EXPIRED || (token_is_bad && !is_new);
+                Err(NotifyError { retry, may_be_content: BAD_CONTENT.contains(&code), ..error })
+            }
+        }
+    }
+
+    /// A valid token, and whether it was just fetched.
+    async fn token(&self, corporation: String, secret: String) -> Result<(String, bool), NotifyError> {
+        let mut kept = self.token.lock().await;
+        let now = self.clock.monotonic();
+        if let Some(token) = &*kept
+            && token.corporation == corporation
+            && token.secret == secret
+            && now < token.good_until
+        {
+            return Ok((token.text.clone(), false));
+        }
+        let text = self.fetch_token(&corporation, &secret).await?;
+        let good_until = now + TOKEN_LIFE;
+        *kept = Some(Token { corporation, secret, text: text.clone(), good_until });
+        Ok((text, true))
+    }
+
+    /// The status is not looked at: what counts is the token.
+    async fn fetch_token(&self, corporation: &str, secret: &str) -> Result<String, NotifyError> {
+        let query = Serializer::new(String::new())
+            .append_pair("corpid", corporation)
+            .append_pair("corpsecret", secret)
+            .finish();
+        let url = format!("{}gettoken?{query}", self.api_url);
+        // Nothing of the message has left, whatever becomes of this call.
+        let not_sent = |error: NotifyError| NotifyError { progress: Progress::NotSent, ..error };
+        let response = self.sender.exchange(Request::get(url)).await.map_err(not_sent)?;
+        let reply: Reply = serde_json::from_slice(&response.body).map_err(|error| {
+            http_status::unsendable(format!(
+                "could not read the answer to gettoken (status {}): {error}",
+                response.status
+            ))
+        })?;
+        if reply.access_token.is_empty() {
+            let error = not_sent(refusal(&reply));
+            let what = if reply.errcode == WRONG_SECRET { "invalid APISecret" } else { "no token" };
+            return Err(NotifyError { message: format!("{what} for CorpID: {corporation}: {error}"), ..error });
+        }
+        Ok(reply.access_token)
+    }
+
+    async fn forget(&self, token: &str) {
+        self.token.lock().await.take_if(|kept| kept.text == token);
+    }
+
+    fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let content = render.fitted("message", &config.message, Limit::Bytes(MESSAGE_BYTES_MAX))?;
+        let (text, markdown) = match config.message_type.as_str() {
+            "markdown" => ("", content.as_str()),
+            _ => (content.as_str(), ""),
+        };
+        json::try_body(content.len() + 256, |out| {
+            let mut root = json::object(out);
+            root.object("text").text("content", text);
+            root.text_unless_empty("touser", &render.text("to_user", &config.to_user)?);
+            root.text_unless_empty("toparty", &render.text("to_party", &config.to_party)?);
+            root.text_unless_empty("totag", &render.text("to_tag", &config.to_tag)?);
+            root.text_unless_empty("agentid", &render.text("agent_id", &config.agent_id)?);
+            root.text("safe", "0");
+            root.text_unless_empty("msgtype", &config.message_type);
+            root.object("markdown").text("content", markdown);
+            Ok(())
+        })
+    }
+
+    fn read(&self, response: &Response) -> Result<Reply, NotifyError> {
+        if response.status != 200 {
+            return Err(NotifyError {
+                message: format!("unexpected status code {}", response.status),
+                retry: true,
+                reason: FailureReason::from_status(response.status),
+                progress: Progress::Refused,
+                retry_after: http_status::retry_after(response, self.sender.now()),
+                counts_at_once: false,
+                may_be_content: false,
+            });
+        }
+        serde_json::from_slice(&response.body)
+            .map_err(|error| http_status::unreadable(&format!("could not read the answer: {error}")))
+    }
+}
+
+fn refusal(reply: &Reply) -> NotifyError {
+    let (code, wait) = (reply.errcode, wecom::rate_limit(reply.errcode));
+    NotifyError {
+        retry: code == BUSY || wait.is_some(),
+        reason: if wait.is_some() { FailureReason::RateLimited } else { FailureReason::Other },
+        retry_after: wait,
+        ..http_status::refused(&format!("{} (error code {code})", reply.errmsg))
+    }
+}
+
+impl Notifier for WeChat {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        Box::pin(self.send(notification))
+    }
+}

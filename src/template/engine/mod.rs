@@ -1,0 +1,23 @@
+//! Go's template language, without anything of Alertmanager's.
+//!
+//! `lex` and `parse` make the tree of `ast`; `exec` and `expression` walk it over the values of `value`, with `members`
+//! (fields and methods), `builtins` (Go's functions) and `format` (Go's `fmt`). `html` lets `gotmpl` decide how each printed
+//! value is escaped for its place.
+
+pub(super) mod ast;
+pub(super) mod builtins;
+pub(super) mod compare;
+pub(super) mod exec;
+pub(super) mod expression;
+pub(super) mod floats;
+pub(super) mod format;
+pub(super) mod html;
+pub(super) mod lex;
+pub(super) mod limits;
+pub(super) mod members;
+pub(super) mod numbers;
+pub(super) mod params;
+pub(super) mod parse;
+pub(super) mod reach;
+pub(super) mod value;
+pub(super) mod verbs;

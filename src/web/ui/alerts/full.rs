@@ -1,0 +1,46 @@
+//! The headline of the Alerts page while the memory for alerts is full, so that nobody takes the list for all that fires.
+
+use askama::Template;
+use chrono::TimeDelta;
+
+use crate::{
+    base::clock::Time,
+    state::alert_store::Usage,
+    web::ui::html::{self, Html},
+};
+
+/// Senders post again within this time.
+const SHOWN_FOR: TimeDelta = TimeDelta::minutes(5);
+
+#[derive(Template)]
+#[template(path = "full.html")]
+struct Headline {
+    mebibytes: usize,
+    largest: Option<String>,
+}
+
+/// Empty if all alerts have found room lately.
+pub fn headline(usage: Usage, now: Time) -> Html {
+    if usage.full_at.is_none_or(|at| now - at > SHOWN_FOR) {
+        return Html::default();
+    }
+    Html(
+        Headline { mebibytes: usage.limit >> 20, largest: usage.largest.map(|name| html::cut(&name, 200)) }.to_string(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_names_the_flag_and_the_largest_name_as_text_for_five_minutes() {
+        let at = Time::UNIX_EPOCH;
+        let usage = Usage { bytes: 0, limit: 64 << 20, full_at: Some(at), largest: Some("<Storm>".to_owned()) };
+        let text = headline(usage.clone(), at + SHOWN_FOR).0;
+        assert!(
+            text.contains("64 MB (<code>--alerts.max-memory") && text.contains("Storm") && !text.contains("<Storm")
+        );
+        assert_eq!(headline(usage, at + SHOWN_FOR * 2).0, "");
+    }
+}

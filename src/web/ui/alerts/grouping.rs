@@ -1,0 +1,249 @@
+//! Selects the alerts of a list, groups and sorts them, and cuts out the requested page.
+//!
+//! Routes with `continue` put an alert into several routing groups. Only [`View::Routes`] lists it in each of them.
+
+use std::{cmp::Reverse, collections::HashSet};
+
+use super::{
+    filter::Filter,
+    list_query::{ListQuery, Sort, SortKey, View, page_of},
+};
+use crate::{
+    alert::{Fingerprint, FingerprintMap, Labels, fingerprint_of},
+    web::ui::snapshot::{AlertState, Group, ShownAlert, Snapshot},
+};
+
+/// Groups of a page, and rows of the table.
+const PAGE: usize = 50;
+/// Groups in each of the two sections at the bottom of the first page.
+const FOLDED_MAX: usize = 20;
+/// Rows of one group that are sent at once.
+pub const ROWS_MAX: usize = 50;
+
+/// An alert, and the routing group that it is listed for.
+#[derive(Clone, Copy)]
+pub struct Member<'s> {
+    pub alert: &'s ShownAlert,
+    pub group: &'s Group,
+}
+
+impl Member<'_> {
+    pub fn id(&self) -> Fingerprint {
+        self.alert.entry.fingerprint()
+    }
+
+    pub fn state(&self) -> AlertState {
+        if self.alert.is_acknowledged { AlertState::Acknowledged } else { self.group.state(self.alert) }
+    }
+
+    pub fn is_active(&self) -> bool {
+        self.state() == AlertState::Active
+    }
+
+    pub fn is_wanted(&self, filter: &Filter) -> bool {
+        filter.wants(self.alert, self.group.is_muted())
+    }
+
+    /// Such an alert stays in sight on the page that confirms the acknowledgement.
+    pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
+        self.alert.is_acknowledged
+            && self.alert.silenced_by.iter().any(|id| query.created.as_deref() == Some(id.as_str()))
+    }
+
+    /// Sorts by state, then by severity, then the newest first.
+    fn order(&self) -> (AlertState, u8, Reverse<i64>) {
+        (self.state(), self.alert.severity.rank(), Reverse(self.since()))
+    }
+
+    /// In milliseconds.
+    pub fn since(&self) -> i64 {
+        self.alert.starts_at.timestamp_millis()
+    }
+}
+
+/// The alerts that match the filter, in any state. Each appears once, for the first of its routes that notifies.
+pub fn matching<'s>(filter: &Filter, snapshot: &'s Snapshot) -> Vec<Member<'s>> {
+    let groups: Vec<Option<&Group>> =
+        snapshot.groups.iter().map(|group| filter.matches_group(group).then_some(group)).collect();
+    let member = |alert: &'s ShownAlert| {
+        let groups = alert.group_indices().filter_map(|index| *groups.get(index)?);
+        let group = groups.min_by_key(|group| (group.is_muted(), !group.has_integrations(), group.info.route_index))?;
+        Some(Member { alert, group })
+    };
+    snapshot.alerts.iter().filter(|alert| filter.matches(alert)).filter_map(member).collect()
+}
+
+/// A group of the list. It has at least one member.
+#[derive(Clone)]
+pub struct ListGroup<'s> {
+    pub id: Fingerprint,
+    pub labels: Labels,
+    pub members: Vec<Member<'s>>,
+    /// Its labels include `alertname` and, with the filter's matchers, match only its members. Set for the groups of a
+    /// [`GroupPage`].
+    pub is_exact: bool,
+}
+
+impl ListGroup<'_> {
+    /// Puts the first [`ROWS_MAX`] members in order.
+    pub fn sort(&mut self) {
+        let key = |member: &Member<'_>| (member.order(), member.id());
+        if self.members.len() > ROWS_MAX {
+            self.members.select_nth_unstable_by_key(ROWS_MAX, key);
+        }
+        if let Some(first) = self.members.chunks_mut(ROWS_MAX).next() {
+            first.sort_unstable_by_key(|member| (member.order(), member.alert.labels()));
+        }
+    }
+
+    /// The least suppressed state of its members.
+    fn state(&self) -> AlertState {
+        self.members.iter().map(Member::state).min().unwrap_or(AlertState::Active)
+    }
+
+    fn sort_key(&self, sort: Sort) -> SortKey {
+        let (_, rank, Reverse(newest)) =
+            self.members.iter().map(Member::order).min().unwrap_or((AlertState::Active, 0, Reverse(0)));
+        SortKey::new(sort, rank, newest, self.labels.get("alertname").unwrap_or_default(), self.id)
+    }
+
+    /// Sorts the oldest acknowledgement first, because it is the most likely to be forgotten.
+    fn acknowledged_key(&self, snapshot: &Snapshot) -> SortKey {
+        let silences = self.members.iter().filter_map(|member| snapshot.acknowledgement(member.alert));
+        let oldest = silences.map(|silence| silence.starts_at.timestamp_millis()).min().unwrap_or_default();
+        SortKey::new(Sort::Since, 0, -oldest, "", self.id)
+    }
+}
+
+/// The groups of all pages, in no order. `matching` is the result of [`matching`].
+pub fn groups<'s>(query: &ListQuery, snapshot: &'s Snapshot, matching: &[Member<'s>]) -> Vec<ListGroup<'s>> {
+    if query.view == View::Routes {
+        return snapshot.groups.iter().filter_map(|group| routing_group(&query.filter, snapshot, group)).collect();
+    }
+    let is_custom = query.view == View::Custom;
+    let is_chosen = |name: &str| query.group_by.iter().any(|chosen| chosen == name);
+    let mut groups = FingerprintMap::default();
+    for member in matching.iter().filter(|member| member.is_wanted(&query.filter)) {
+        let (own, routed) = (member.alert.labels(), &member.group.info.labels);
+        let id = if is_custom {
+            fingerprint_of(own.iter().filter(|(name, _)| is_chosen(name)))
+        } else {
+            member.group.merged_id
+        };
+        let group = groups.entry(id).or_insert_with(|| {
+            let labels = if is_custom { own.restricted(is_chosen) } else { routed.clone() };
+            ListGroup { id, labels, members: Vec::new(), is_exact: false }
+        });
+        group.members.push(*member);
+    }
+    groups.into_values().collect()
+}
+
+fn routing_group<'s>(filter: &Filter, snapshot: &'s Snapshot, group: &'s Group) -> Option<ListGroup<'s>> {
+    if !filter.matches_group(group) {
+        return None;
+    }
+    let alerts = group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).filter(|alert| filter.matches(alert));
+    let members: Vec<_> =
+        alerts.map(|alert| Member { alert, group }).filter(|member| member.is_wanted(filter)).collect();
+    (!members.is_empty()).then(|| ListGroup {
+        id: group.id,
+        labels: group.info.labels.clone(),
+        members,
+        is_exact: false,
+    })
+}
+
+/// The part of a sorted list that is on the requested page.
+pub struct Section<T> {
+    pub items: Vec<T>,
+    /// Of all pages.
+    pub total: usize,
+    /// The cursor of the next page.
+    pub next: Option<SortKey>,
+}
+
+impl<T> Section<T> {
+    fn of(mut items: Vec<(SortKey, T)>, after: Option<&SortKey>, count: usize) -> Self {
+        let total = items.len();
+        let has_more = page_of(&mut items, after, count);
+        let next = items.last().filter(|_| has_more).map(|(key, _)| key.clone());
+        Section { items: items.into_iter().map(|(_, item)| item).collect(), total, next }
+    }
+}
+
+/// The groups of the requested page, with their members in order.
+pub struct GroupPage<'s> {
+    /// Groups with active alerts; with a filter for states, all groups.
+    pub main: Section<ListGroup<'s>>,
+    /// These two are on the first page only.
+    pub acknowledged: Section<ListGroup<'s>>,
+    pub suppressed: Section<ListGroup<'s>>,
+}
+
+impl<'s> GroupPage<'s> {
+    pub fn of(query: &ListQuery, snapshot: &Snapshot, groups: Vec<ListGroup<'s>>) -> Self {
+        let (mut main, mut acknowledged, mut suppressed) = (Vec::new(), Vec::new(), Vec::new());
+        for group in groups {
+            match if query.filter.states.is_empty() { group.state() } else { AlertState::Active } {
+                AlertState::Active => main.push((group.sort_key(query.sort), group)),
+                AlertState::Acknowledged if group.members.iter().any(|member| member.is_just_acknowledged(query)) => {
+                    main.push((group.sort_key(query.sort), group));
+                }
+                AlertState::Acknowledged => acknowledged.push((group.acknowledged_key(snapshot), group)),
+                _ => suppressed.push((group.sort_key(query.sort), group)),
+            }
+        }
+        let folded = if query.after.is_some() { 0 } else { FOLDED_MAX };
+        let mut page = GroupPage {
+            main: Section::of(main, query.after.as_ref(), PAGE),
+            acknowledged: Section::of(acknowledged, None, folded),
+            suppressed: Section::of(suppressed, None, folded),
+        };
+        for section in [&mut page.main, &mut page.acknowledged, &mut page.suppressed] {
+            section.items.iter_mut().for_each(ListGroup::sort);
+        }
+        mark_exact(&mut page.main.items, &query.filter, snapshot);
+        page
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &ListGroup<'s>> {
+        self.main.items.iter().chain(&self.acknowledged.items).chain(&self.suppressed.items)
+    }
+}
+
+/// Sets [`ListGroup::is_exact`], with one pass over the alerts for each set of label names.
+fn mark_exact(groups: &mut [ListGroup<'_>], filter: &Filter, snapshot: &Snapshot) {
+    let named = || groups.iter().map(|group| &group.labels).filter(|labels| labels.get("alertname").is_some());
+    let mut matched: FingerprintMap<usize> = named().map(|labels| (labels.fingerprint(), 0)).collect();
+    let name_sets: HashSet<Vec<&str>> = named().map(|labels| labels.names().collect()).collect();
+    for names in &name_sets {
+        let id_of =
+            |labels: &Labels| fingerprint_of(names.iter().map(|name| (*name, labels.get(name).unwrap_or_default())));
+        // An alert's routing group usually has all these labels, which saves reading its own.
+        let has_all = |labels: &&Labels| names.iter().all(|name| labels.get(name).is_some());
+        let routed: Vec<_> =
+            snapshot.groups.iter().map(|group| Some(&group.info.labels).filter(has_all).map(id_of)).collect();
+        for alert in &snapshot.alerts {
+            let id = routed.get(alert.group).copied().flatten().unwrap_or_else(|| id_of(alert.labels()));
+            if let Some(count) = matched.get_mut(&id) {
+                *count += usize::from(filter.matchers().all(|matcher| matcher.matches(alert.labels())));
+            }
+        }
+    }
+    drop(name_sets);
+    for group in groups {
+        group.is_exact = matched.get(&group.labels.fingerprint()) == Some(&group.members.len());
+    }
+}
+
+/// The rows of the requested page of the table. Suppressed alerts rank below all severities.
+pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
+    let keyed = |member: &Member<'s>| {
+        let is_last = !member.is_active() && !member.is_just_acknowledged(query) && query.filter.states.is_empty();
+        let rank = member.alert.severity.rank() + if is_last { 10 } else { 0 };
+        (SortKey::new(query.sort, rank, member.since(), member.alert.name(), member.id()), *member)
+    };
+    let wanted = matching.iter().filter(|member| member.is_wanted(&query.filter));
+    Section::of(wanted.map(keyed).collect(), query.after.as_ref(), PAGE)
+}

@@ -1,0 +1,158 @@
+//! Updates for an open list of alerts: counts, the state of each group and alert on the page, and new ones.
+//!
+//! The script requests them on an event from [`super::stream`], or else polls, and sends the ids that it shows. The
+//! response is empty if nothing has changed.
+
+use std::collections::HashSet;
+
+use askama::Template;
+use http::{Response, StatusCode};
+use xxhash_rust::xxh64::xxh64;
+
+use super::{
+    actions,
+    grouping::{self, GroupPage, ListGroup, Member},
+    list_query::{ListQuery, View},
+    overview::Overview,
+    rows::RowWriter,
+};
+use crate::{
+    alert::Fingerprint,
+    pipeline::dispatch::Dispatcher,
+    web::{
+        api::{Answer, Body},
+        ui::{
+            context::Context,
+            html::{self, Html},
+            layout::{Layout, Tab},
+            request::PageRequest,
+            response::{add_page_headers, html_answer, plain},
+        },
+    },
+};
+
+/// Ids read from one request: more than a page shows, and few enough for the URL limits of proxies.
+const NAMED_MAX: usize = 400;
+/// In a longer list, the counts by label stay as the page was loaded. They would double the cost of an update.
+const FACETS_ALERTS_MAX: usize = 2_000;
+
+#[derive(Template)]
+#[template(path = "live.html")]
+struct LiveFragment {
+    overview: Overview,
+    layout: Layout,
+    groups: Vec<LiveGroup>,
+    /// Of the table.
+    rows: Vec<LiveAlert>,
+}
+
+struct LiveGroup {
+    id: String,
+    /// False if the group still exists but has moved to another page.
+    is_listed: bool,
+    mark: Html,
+    meta: Html,
+    actions: Html,
+    /// Those that the browser shows, in this group or in another.
+    alerts: Vec<LiveAlert>,
+    /// The number of all its alerts.
+    size: usize,
+}
+
+struct LiveAlert {
+    id: String,
+    is_listed: bool,
+    /// Why the alert is suppressed; in the table, also its delivery state.
+    by: Html,
+    actions: Html,
+}
+
+/// The groups and alerts that the browser shows.
+struct Shown {
+    groups: HashSet<Fingerprint>,
+    alerts: HashSet<Fingerprint>,
+}
+
+impl Shown {
+    fn read(request: &PageRequest) -> Self {
+        let ids = |name: &str| {
+            let text = request.query.text(name).unwrap_or_default();
+            let ids = text.split('.').take(NAMED_MAX).filter_map(|id| u64::from_str_radix(id, 16).ok());
+            ids.map(Fingerprint).collect()
+        };
+        Shown { groups: ids("groups"), alerts: ids("alerts") }
+    }
+}
+
+pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let query = ListQuery::read(request, cx.mode);
+    let writer = RowWriter::new(cx, dispatcher, &query);
+    let matching = grouping::matching(&query.filter, snapshot);
+    let shown = Shown::read(request);
+    let is_table = query.view == View::Flat;
+    let fragment = LiveFragment {
+        overview: Overview::of(cx, &query, &matching, matching.len() <= FACETS_ALERTS_MAX),
+        layout: cx.layout(Tab::Alerts, ""),
+        groups: if is_table { Vec::new() } else { groups(&writer, &shown, &matching) },
+        rows: if is_table { table(&writer, &shown, &matching) } else { Vec::new() },
+    };
+    let Ok(text) = fragment.render() else { return plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
+    let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
+    if request.query.text("have") == Some(&version) {
+        let mut answer = Response::new(Body::empty());
+        *answer.status_mut() = StatusCode::NO_CONTENT;
+        add_page_headers(answer.headers_mut());
+        return answer;
+    }
+    html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
+}
+
+/// The groups of the page, and those that have moved off it.
+fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> Vec<LiveGroup> {
+    let all = grouping::groups(writer.query, writer.snapshot, matching);
+    let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
+    let page = GroupPage::of(writer.query, writer.snapshot, all);
+    off_page.retain(|group| page.iter().all(|listed| listed.id != group.id));
+    off_page.iter_mut().for_each(ListGroup::sort);
+    let listed = page.iter().map(|listed| group(writer, shown, listed, true));
+    listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect()
+}
+
+fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed: bool) -> LiveGroup {
+    let on_page = group.members.iter().filter(|member| shown.alerts.contains(&member.id()));
+    LiveGroup {
+        id: group.id.to_string(),
+        is_listed,
+        mark: group.members.first().map(|first| first.alert.severity.mark()).unwrap_or_default(),
+        meta: writer.meta(group),
+        actions: actions::of_group(writer, group).unwrap_or_default(),
+        alerts: on_page.map(|member| alert(writer, *member, true)).collect(),
+        size: group.members.len(),
+    }
+}
+
+/// The rows of the page, and those that have moved off it.
+fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Vec<LiveAlert> {
+    let listed = grouping::table(writer.query, matching).items;
+    let off_page = matching.iter().filter(|member| {
+        shown.alerts.contains(&member.id())
+            && member.is_wanted(&writer.query.filter)
+            && listed.iter().all(|other| other.id() != member.id())
+    });
+    let rows = listed.iter().map(|member| alert(writer, *member, true));
+    rows.chain(off_page.map(|member| alert(writer, *member, false))).collect()
+}
+
+fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAlert {
+    LiveAlert {
+        id: member.id().to_string(),
+        is_listed,
+        by: if writer.query.view == View::Flat {
+            writer.status_cell(member)
+        } else {
+            writer.reason(member).unwrap_or_default()
+        },
+        actions: actions::of_alert(writer, member).unwrap_or_default(),
+    }
+}

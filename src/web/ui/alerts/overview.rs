@@ -1,0 +1,215 @@
+//! What stands above the list of alerts and covers all its pages: failing receivers, and counts by severity, state and
+//! label.
+
+use std::{cmp::Reverse, collections::HashMap};
+
+use super::{full, grouping::Member, list_query::ListQuery};
+use crate::{
+    alert::Column,
+    web::ui::{
+        context::Context,
+        html::{Html, Icon, count, cut, number, shown_text},
+        request::PageRequest,
+        severities::{SEVERITY_FILTERS, Severity},
+        snapshot::AlertState,
+        status::failing,
+    },
+};
+
+/// A shorter list needs no counts by label.
+const FACETS_FROM: usize = 10;
+const FACETS_MAX: usize = 5;
+const FACET_VALUES_MAX: usize = 6;
+/// Characters of the values of one label: two lines on a phone. Two values are always shown.
+const FACET_WIDTH: usize = 64;
+/// Alerts sampled to choose the labels. The counts are exact.
+const SAMPLE: usize = 500;
+/// Labels that people filter by, best first.
+const PREFERRED: [&str; 7] = ["team", "cluster", "env", "environment", "namespace", "service", "alertname"];
+/// Critical alerts that the script compares to find new ones.
+const CRITICAL_MAX: usize = 50;
+
+/// For `sum.html`, `facets.html` and `critical.html`.
+pub struct Overview {
+    pub failing: Html,
+    pub title: String,
+    pub severities: Vec<CountLink>,
+    pub suppressed: Vec<CountLink>,
+    pub facets: Vec<Facet>,
+    /// The newest active ones.
+    pub critical: Vec<CriticalAlert>,
+    /// If critical alerts were left out, the start of the newest of those, in milliseconds.
+    pub critical_cutoff: Option<i64>,
+}
+
+/// A number of alerts, and the list of them.
+pub struct CountLink {
+    pub href: String,
+    pub icon: Html,
+    pub count: String,
+    pub text: String,
+}
+
+/// The most frequent values of a label.
+pub struct Facet {
+    pub name: String,
+    pub values: Vec<CountLink>,
+    pub more: usize,
+}
+
+pub struct CriticalAlert {
+    pub id: String,
+    pub name: String,
+    /// In milliseconds.
+    pub since: i64,
+}
+
+/// Active alerts by severity, and the others by state.
+#[derive(Default)]
+pub struct Counts {
+    by_severity: [usize; 4],
+    /// In the order of [`AlertState::SUPPRESSED`].
+    by_state: [usize; 4],
+}
+
+impl Counts {
+    pub fn of(members: &[Member<'_>]) -> Self {
+        let mut counts = Counts::default();
+        for member in members {
+            let state = member.state();
+            match AlertState::SUPPRESSED.iter().position(|other| *other == state) {
+                Some(index) => counts.by_state[index] += 1,
+                None => counts.by_severity[usize::from(member.alert.severity.rank())] += 1,
+            }
+        }
+        counts
+    }
+
+    pub fn active(&self) -> usize {
+        self.by_severity.iter().sum()
+    }
+
+    /// Rank, name and count of the severities that occur.
+    pub fn severities(&self) -> impl Iterator<Item = (usize, &'static str, usize)> {
+        let named = ["critical", "warning", "info", "other"].into_iter().zip(self.by_severity);
+        named.enumerate().map(|(rank, (name, n))| (rank, name, n)).filter(|(.., n)| *n > 0)
+    }
+
+    /// The suppressed states that occur.
+    pub fn states(&self) -> impl Iterator<Item = (AlertState, usize)> {
+        AlertState::SUPPRESSED.into_iter().zip(self.by_state).filter(|(_, n)| *n > 0)
+    }
+}
+
+impl Overview {
+    /// `matching`: the alerts that match the filter, in any state.
+    pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>], with_facets: bool) -> Self {
+        let (request, counts) = (cx.request, Counts::of(matching));
+        let is_counted = |member: &Member<'_>| {
+            if query.filter.states.is_empty() { member.is_active() } else { member.is_wanted(&query.filter) }
+        };
+        let counted: Vec<Member<'_>> = matching.iter().copied().filter(is_counted).collect();
+        let title = match *query.filter.states {
+            [] => format!("{} firing", number(counted.len())),
+            [state] => format!("{} {}", number(counted.len()), state.word()),
+            _ => count(counted.len(), "alert", "alerts"),
+        };
+        let suppressed = counts.states().map(|(state, n)| CountLink {
+            href: query.in_states(request, &[state]),
+            icon: Html::of(Icon(state.id(), "suppressed")),
+            count: number(n),
+            text: state.word().to_owned(),
+        });
+        let (critical, critical_cutoff) = newest_critical(&counted);
+        Overview {
+            failing: Html(
+                full::headline(cx.memory(), cx.snapshot.now).0 + &failing::headline(request, &cx.snapshot.failing).0,
+            ),
+            title,
+            severities: severity_links(request, query, &counts),
+            suppressed: suppressed.collect(),
+            facets: if with_facets { facets(request, query, &counted) } else { Vec::new() },
+            critical,
+            critical_cutoff,
+        }
+    }
+}
+
+fn severity_links(request: &PageRequest, query: &ListQuery, counts: &Counts) -> Vec<CountLink> {
+    const ICONS: [(&str, &str); 4] = [("crit", "f crit"), ("warn", "f warn"), ("info", "f info"), ("none", "dim")];
+    // Where no alert has a severity, "1 other" beside "1 firing" would read as two.
+    if counts.by_severity[3] == counts.active() {
+        return Vec::new();
+    }
+    let links = counts.severities().map(|(rank, name, n)| CountLink {
+        href: query.with_filter(request, SEVERITY_FILTERS[rank]),
+        icon: Html::of(Icon(ICONS[rank].0, ICONS[rank].1)),
+        count: number(n),
+        text: name.to_owned(),
+    });
+    links.collect()
+}
+
+fn newest_critical(members: &[Member<'_>]) -> (Vec<CriticalAlert>, Option<i64>) {
+    let mut critical: Vec<_> =
+        members.iter().filter(|member| member.alert.severity == Severity::Critical && member.is_active()).collect();
+    critical.sort_by_cached_key(|member| (Reverse(member.since()), member.id()));
+    let newest = critical.iter().take(CRITICAL_MAX).map(|member| CriticalAlert {
+        id: member.id().to_string(),
+        name: shown_text(&cut(member.alert.name(), 60)),
+        since: member.since(),
+    });
+    (newest.collect(), critical.get(CRITICAL_MAX).map(|member| member.since()))
+}
+
+/// Labels that split the alerts well: most alerts have them, no value covers nearly all, and values repeat.
+fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
+    if members.len() < FACETS_FROM {
+        return Vec::new();
+    }
+    // Sampling by fingerprint keeps the choice stable while alerts come and go.
+    let step = members.len().div_ceil(SAMPLE).next_power_of_two() as u64;
+    let sample: Vec<_> = members.iter().filter(|member| (member.id().0 >> 16).is_multiple_of(step)).collect();
+    let mut labels: HashMap<&str, HashMap<&str, usize>> = HashMap::new();
+    for (name, value) in sample.iter().flat_map(|member| member.alert.labels().iter()) {
+        *labels.entry(name).or_default().entry(value).or_default() += 1;
+    }
+    labels.remove("severity");
+    labels.retain(|_, values| {
+        let (total, largest) = (values.values().sum::<usize>(), values.values().copied().max().unwrap_or(0));
+        total * 2 >= sample.len() && largest * 5 <= total * 4 && values.len() * 2 <= total
+    });
+    let preference = |name: &str| PREFERRED.iter().position(|other| *other == name).unwrap_or(PREFERRED.len());
+    let mut names: Vec<_> = labels.into_iter().map(|(name, values)| (preference(name), values.len(), name)).collect();
+    names.sort_unstable();
+    names.into_iter().take(FACETS_MAX).map(|(.., name)| name).collect()
+}
+
+fn facets(request: &PageRequest, query: &ListQuery, members: &[Member<'_>]) -> Vec<Facet> {
+    let mut labels: Vec<(&str, Column<'_>, HashMap<&str, usize>)> =
+        facet_names(members).into_iter().map(|name| (name, Column::new(name), HashMap::new())).collect();
+    // Neighbours are usually in one routing group, so they share most values.
+    for neighbours in members.chunks(256) {
+        for (_, column, counts) in &mut labels {
+            let values: Vec<&str> = neighbours.iter().filter_map(|member| column.get(member.alert.labels())).collect();
+            for run in values.chunk_by(|a, b| a == b) {
+                *counts.entry(run[0]).or_default() += run.len();
+            }
+        }
+    }
+    labels.into_iter().map(|(name, _, counts)| facet(request, query, name, counts)).collect()
+}
+
+fn facet(request: &PageRequest, query: &ListQuery, name: &str, counts: HashMap<&str, usize>) -> Facet {
+    let mut counts: Vec<_> = counts.into_iter().collect();
+    counts.sort_unstable_by_key(|(value, n)| (Reverse(*n), *value));
+    let width = |n: usize| counts.iter().take(n).map(|(value, _)| value.chars().count()).sum::<usize>();
+    let shown = (2..=FACET_VALUES_MAX).rfind(|n| width(*n) <= FACET_WIDTH).unwrap_or(2);
+    let values = counts.iter().take(shown).map(|(value, n)| CountLink {
+        href: query.with_label(request, name, value),
+        icon: Html::default(),
+        count: number(*n),
+        text: cut(value, 40),
+    });
+    Facet { name: cut(name, 40), values: values.collect(), more: counts.len().saturating_sub(shown) }
+}

@@ -1,0 +1,158 @@
+//! The title of a group, and the labels that distinguish its alerts in their rows.
+//!
+//! The title is the alert name, even if the route does not group by it. If there are several names, each row begins
+//! with its own.
+
+use std::collections::{HashMap, HashSet};
+
+use super::grouping::{ListGroup, Member, ROWS_MAX};
+use crate::{
+    alert::Labels,
+    config::InhibitRule,
+    web::ui::html::{Breakable, Html, cut, number, shown_text},
+};
+
+/// Labels in a closed row.
+const ROW_LABELS: usize = 3;
+/// Labels that usually name the affected thing, best first.
+const IDENTIFYING: [&str; 12] = [
+    "persistentvolumeclaim",
+    "pod",
+    "deployment",
+    "statefulset",
+    "daemonset",
+    "job_name",
+    "mountpoint",
+    "service",
+    "node",
+    "host",
+    "instance",
+    "container",
+];
+/// Labels that mean little to a reader, even if they are unique.
+const TECHNICAL: [&str; 7] =
+    ["job", "prometheus", "prometheus_replica", "endpoint", "metrics_path", "uid", "container_id"];
+
+/// Chooses the labels of rows.
+pub struct Title<'s> {
+    /// Names of labels that are not shown.
+    hidden: Vec<&'s str>,
+    /// How many of the rows have each label.
+    counts: HashMap<(&'s str, &'s str), usize>,
+    rows: usize,
+}
+
+impl<'s> Title<'s> {
+    /// Shows all labels except `names`.
+    pub fn without(names: &[&'s str]) -> Self {
+        Title { hidden: names.to_vec(), counts: HashMap::new(), rows: 0 }
+    }
+
+    /// Prefers the labels that few of `rows` share.
+    pub fn among(rows: &[Member<'s>]) -> Self {
+        let mut counts = HashMap::new();
+        for pair in rows.iter().flat_map(|member| member.alert.labels().iter()) {
+            *counts.entry(pair).or_default() += 1;
+        }
+        Title { hidden: Vec::new(), counts, rows: rows.len() }
+    }
+
+    /// Also leaves out what the head of the group shows.
+    pub fn of(group: &'s ListGroup<'s>) -> Self {
+        let mut title = Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members));
+        title.hidden.extend(group.labels.names());
+        if name_count(group) == 1 {
+            title.hidden.push("alertname");
+        }
+        title
+    }
+
+    /// The alert's name, if its row has to show it.
+    pub fn name<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
+        labels.get("alertname").filter(|_| !self.hidden.contains(&"alertname"))
+    }
+
+    /// The labels that fit into `width` characters, at least one, and how many more the alert has.
+    pub fn fitting<'l>(&self, labels: &'l Labels, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
+        let (mut pairs, mut used) = (self.labels(labels), 0);
+        let fit = pairs
+            .iter()
+            .take_while(|(name, value)| {
+                used += name.len() + value.len() + 2;
+                used <= width
+            })
+            .count();
+        pairs.truncate(fit.clamp(1, ROW_LABELS));
+        let is_shown = |name: &str| {
+            matches!(name, "alertname" | "severity")
+                || self.hidden.contains(&name)
+                || pairs.iter().any(|pair| pair.0 == name)
+        };
+        let more = labels.names().filter(|name| !is_shown(name)).count();
+        (pairs, more)
+    }
+
+    /// The labels of a row, the most telling first.
+    fn labels<'l>(&self, labels: &'l Labels) -> Vec<(&'l str, &'l str)> {
+        let shared_by = |pair: (&str, &str)| self.counts.get(&pair).copied().unwrap_or(0);
+        let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows;
+        let mut pairs = identifying(labels);
+        pairs.retain(|(name, _)| !self.hidden.contains(name));
+        if pairs.iter().any(differs) {
+            pairs.retain(differs);
+            pairs.sort_by_key(|pair| (TECHNICAL.contains(&pair.0), shared_by(*pair)));
+        } else if let Some(severity) = labels.get("severity").map(|value| ("severity", value)).filter(differs) {
+            pairs.insert(0, severity);
+        }
+        pairs
+    }
+}
+
+/// All labels but `alertname` and `severity`, those that name the affected thing first.
+pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
+    let mut pairs: Vec<_> = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
+    // NodeDown is about its `node`, even if it also has the `pod` of an exporter.
+    let alertname = labels.get("alertname").unwrap_or_default().to_ascii_lowercase();
+    pairs.sort_by_cached_key(|(name, _)| {
+        let rank = IDENTIFYING.iter().position(|other| other == name);
+        let is_named = rank.is_some() && !matches!(*name, "container" | "service") && alertname.contains(name);
+        (TECHNICAL.contains(name), !is_named, rank.unwrap_or(IDENTIFYING.len()))
+    });
+    pairs
+}
+
+/// Names an inhibiting alert by the labels that the rule compares: one that names the affected thing, or else several.
+pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String {
+    let mut pairs = identifying(labels);
+    let is_compared = |pair: &(&str, &str)| rule.is_some_and(|rule| rule.equal.iter().any(|name| name == pair.0));
+    if pairs.iter().any(is_compared) {
+        pairs.retain(is_compared);
+    }
+    let is_specific = pairs.first().is_some_and(|(name, _)| IDENTIFYING.contains(name));
+    pairs.truncate(if is_specific { 1 } else { ROW_LABELS });
+    let alertname = cut(labels.get("alertname").unwrap_or("an alert"), 60);
+    pairs.iter().fold(alertname, |text, (name, value)| format!("{text} {name}={}", cut(value, 60)))
+}
+
+/// The group's title, with and without tags.
+pub fn group_name(group: &ListGroup<'_>) -> (Html, String) {
+    let name = group.members.first().map(|member| member.alert.name()).unwrap_or_default();
+    if name.is_empty() {
+        return (Html("<span class=\"dim\">no alertname</span>".to_owned()), "without alertname".to_owned());
+    }
+    let (html, text) = (format!("<bdi>{}</bdi>", Breakable(name)), shown_text(name));
+    match name_count(group) {
+        1 => (Html(html), text),
+        names => {
+            let more = format!("and {} more", number(names - 1));
+            (Html(format!("{html} <span class=\"dim\">{more}</span>")), format!("{text} {more}"))
+        }
+    }
+}
+
+fn name_count(group: &ListGroup<'_>) -> usize {
+    if group.labels.get("alertname").is_some() {
+        return 1;
+    }
+    group.members.iter().map(|member| member.alert.name()).collect::<HashSet<_>>().len()
+}

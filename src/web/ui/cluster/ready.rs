@@ -1,0 +1,185 @@
+//! The readiness and discovery settings on the Cluster page, for diagnosing a node that finds no peers. Pure.
+
+use crate::{
+    base::clock::{Time, delta},
+    web::{
+        api::{ClusterSetup, ClusterStatus},
+        ui::{
+            html::{Html, Icon, Shown, count},
+            times::LocalTime,
+        },
+    },
+};
+
+/// Host names that are listed.
+const NAMES_MAX: usize = 20;
+
+/// The rows of the section: name and text.
+pub fn readiness(
+    cluster: &ClusterStatus,
+    time: &LocalTime,
+    started_at: Time,
+    store_is_degraded: bool,
+) -> Vec<(&'static str, Html)> {
+    let mut facts = vec![("this node", state(cluster, time, started_at))];
+    if let Some(name) = &cluster.name {
+        let setup = &cluster.setup;
+        facts.extend([
+            ("name", Html(format!("<bdi>{}</bdi>", Shown(name)))),
+            ("cluster id", identity(setup)),
+            ("discovery", discovery(setup)),
+            ("rejected packets", rejected_packets(setup)),
+        ]);
+    }
+    facts.push(("up since", Html(format!("{}, {}", time.clock(started_at), time.ago(started_at)))));
+    let disk = if store_is_degraded {
+        tag("crit", "fail", "refuses writes") + " silences are in effect, but would not survive a restart"
+    } else {
+        tag("good", "ok", "writable")
+    };
+    facts.push(("disk", Html(disk)));
+    facts
+}
+
+fn tag(class: &str, icon: &'static str, words: &str) -> String {
+    format!("<span class=\"tag {class}\">{}{words}</span>", Icon(icon, ""))
+}
+
+fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
+    let ready = tag("good", "ok", "ready") + " the configuration is loaded";
+    Html(match (&cluster.name, cluster.settled) {
+        (None, _) => ready,
+        (Some(_), true) => ready + ", and state was exchanged with every node in reach",
+        (Some(_), false) => {
+            tag("warn", "wait", "not ready")
+                + " state has not been exchanged with every node in reach; nothing is sent until then"
+                + &settles_by(cluster, time, started_at)
+        }
+    })
+}
+
+/// `, or until 04:01:00 at the latest`. Empty after that time, which happens when a paused node settles again.
+pub fn settles_by(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> String {
+    let by = started_at + delta(cluster.setup.settle_timeout);
+    if by > time.now { format!(", or until {} at the latest", time.clock(by)) } else { String::new() }
+}
+
+/// What makes two nodes members of one cluster.
+fn identity(setup: &ClusterSetup) -> Html {
+    let label = if setup.label.is_empty() {
+        "no label".to_owned()
+    } else {
+        format!("label <span class=\"m\"><bdi>{}</bdi></span>", Shown(&setup.label))
+    };
+    let protection = match (setup.is_sealed, setup.has_tls) {
+        (true, true) => "packets are sealed by a secret, and go by TLS",
+        (true, false) => "packets are sealed by a secret",
+        (false, true) => "packets go by TLS",
+        (false, false) => {
+            "packets are not sealed: keep the port away from others, or use <code>--cluster.secret-file</code>"
+        }
+    };
+    Html(format!("{label}; {protection}"))
+}
+
+fn discovery(setup: &ClusterSetup) -> Html {
+    if setup.peers == 0 {
+        return Html("no peer is configured: others have to name this node".to_owned());
+    }
+    let mut parts: Vec<String> = Vec::new();
+    for name in setup.names.iter().take(NAMES_MAX) {
+        let host = format!("<span class=\"m\"><bdi>{}</bdi></span>", Shown(&name.host));
+        let addresses = count(name.addresses, "address", "addresses");
+        parts.push(match (name.is_failing, name.addresses) {
+            (false, 0) => format!("{host}: {}", tag("warn", "warn", "has no address")),
+            (false, _) => format!("{host}: {addresses}"),
+            (true, 0) => format!("{host}: {}", tag("crit", "fail", "does not resolve")),
+            (true, _) => format!("{host}: {}; {addresses} of before", tag("warn", "warn", "does not resolve now")),
+        });
+    }
+    if setup.names.len() > NAMES_MAX {
+        parts.push(count(setup.names.len() - NAMES_MAX, "more name", "more names"));
+    }
+    let fixed = setup.peers.saturating_sub(setup.names.len());
+    if fixed > 0 {
+        parts.push(count(fixed, "peer by its address", "peers by their addresses"));
+    }
+    Html(parts.join("; "))
+}
+
+/// Rejected packets by reason, each with the flag to check.
+fn rejected_packets(setup: &ClusterSetup) -> Html {
+    let refused = setup.strangers.iter().filter(|(_, n)| *n > 0);
+    let words = refused.map(|(reason, n)| {
+        let n = count(usize::try_from(*n).unwrap_or(usize::MAX), "packet", "packets");
+        match *reason {
+            "seal" => format!("{n} under another secret (<code>--cluster.secret-file</code>)"),
+            "label" => format!("{n} of another cluster (<code>--cluster.label</code>)"),
+            "tls" => format!("{n} with another <code>--cluster.tls-config</code>"),
+            "version" => format!("{n} of a release that is too old or too new"),
+            _ => format!("{n} of no node: an Alertmanager, or a port scan"),
+        }
+    });
+    let words: Vec<String> = words.collect();
+    if words.is_empty() {
+        return Html("none was refused since the start".to_owned());
+    }
+    Html(format!("{} {}", tag("warn", "warn", "refused since the start:"), words.join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::web::api::PeerName;
+
+    const START: i64 = 1_800_000_000;
+
+    fn facts(settled: bool, setup: ClusterSetup, seconds_up: i64) -> Vec<(&'static str, String)> {
+        let at = |seconds| Time::from_timestamp(START + seconds, 0).unwrap();
+        let cluster = ClusterStatus { name: Some("<a>".into()), settled, setup, ..ClusterStatus::default() };
+        let facts = readiness(&cluster, &LocalTime::new(at(seconds_up), None), at(0), false);
+        let plain = |html: &Html| -> String {
+            html.0.split('<').map(|part| part.rsplit('>').next().unwrap_or_default()).collect()
+        };
+        facts.iter().map(|(name, html)| (*name, plain(html))).collect()
+    }
+
+    fn fact(facts: &[(&'static str, String)], name: &str) -> String {
+        facts.iter().find(|(known, _)| *known == name).unwrap().1.clone()
+    }
+
+    #[test]
+    fn discovery_settings_and_rejected_packets_are_shown() {
+        let name = |host: &str, addresses, is_failing| PeerName { host: host.into(), addresses, is_failing };
+        let setup = ClusterSetup {
+            label: "pay-eu".into(),
+            is_sealed: true,
+            peers: 5,
+            names: vec![name("am.svc", 3, false), name("old.svc", 2, true), name("typo.svc", 0, true)],
+            strangers: vec![("foreign", 1), ("label", 0), ("seal", 12_000)],
+            ..ClusterSetup::default()
+        };
+        let facts = facts(true, setup, 60);
+        assert_eq!(fact(&facts, "name"), "&lt;a&gt;");
+        assert_eq!(fact(&facts, "cluster id"), "label pay-eu; packets are sealed by a secret");
+        assert_eq!(
+            fact(&facts, "discovery"),
+            "am.svc: 3 addresses; old.svc: does not resolve now; 2 addresses of before; typo.svc: does not resolve; 2 peers by their addresses"
+        );
+        assert_eq!(
+            fact(&facts, "rejected packets"),
+            "refused since the start: 1 packet of no node: an Alertmanager, or a port scan; 12,000 packets under another secret (--cluster.secret-file)"
+        );
+    }
+
+    #[test]
+    fn a_starting_node_shows_its_settle_deadline() {
+        let setup = ClusterSetup { settle_timeout: Duration::from_secs(60), ..ClusterSetup::default() };
+        let state = |seconds| fact(&facts(false, setup.clone(), seconds), "this node");
+        assert!(state(10).ends_with("nothing is sent until then, or until 08:01:00 at the latest"), "{}", state(10));
+        assert!(state(61).ends_with("nothing is sent until then"), "it stood still, and starts anew");
+        assert_eq!(fact(&facts(true, setup, 1), "rejected packets"), "none was refused since the start");
+    }
+}

@@ -1,0 +1,412 @@
+//! The fields of the silence editor: their defaults, and turning them into a draft. The matchers are in `lines`.
+
+use std::sync::Arc;
+
+use chrono::{TimeDelta, Weekday};
+
+use super::{
+    group_scopes::GroupScopes,
+    lines::Lines,
+    preview::{Preview, Times},
+    repeat::{self, Repeat},
+    selection::{self, SELECTED_MAX, Scope},
+    untouched,
+};
+use crate::{
+    alert::Fingerprint,
+    base::clock::{Time, delta},
+    go::text::parse_prometheus_duration,
+    pipeline::dispatch::Dispatcher,
+    state::silence::{ACK_PREFIX, Draft, Schedule, Silence, State},
+    web::ui::{
+        alerts::rows::alert_summary,
+        context::Context,
+        html::{self, Html, Shown},
+        request::{PageRequest, Pairs, escaped},
+        snapshot::{ShownAlert, Snapshot},
+        times::LocalTime,
+    },
+};
+
+/// Durations in the field `d`: value, text, minutes.
+const LENGTHS: [(&str, &str, i64); 4] =
+    [("30m", "30 min", 30), ("1h", "1 h", 60), ("2h", "2 h", 120), ("8h", "8 h", 480)];
+const LENGTH: &str = "2h";
+/// The longest duration that is filled in.
+const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
+
+/// The fields of the form.
+pub struct Form {
+    pub lines: Lines,
+    /// Instead of `lines`: selected alerts that get one silence each.
+    pub each: Vec<Fingerprint>,
+    pub scopes: Vec<Scope>,
+    /// Where the defaults come from.
+    pub lead: Html,
+    /// One of [`LENGTHS`], `morning`, `monday`, or `x` for the time in `ends`.
+    pub length: String,
+    pub starts: String,
+    pub ends: String,
+    pub repeat: Repeat,
+    /// Without the schedule that [`Self::repeat`] adds.
+    pub comment: String,
+    pub author: String,
+    pub annotations: Vec<(String, String)>,
+    /// The user confirmed a silence that matches everything.
+    pub sure: bool,
+}
+
+/// A radio button of the duration.
+pub struct Length {
+    pub value: &'static str,
+    pub text: String,
+    /// For the script: the duration, or 0 if the end does not depend on the start.
+    pub minutes: i64,
+    /// For the script: the end if the silence starts now. Empty for the exact end.
+    pub end: String,
+}
+
+/// What the page is about.
+pub enum Subject {
+    New,
+    /// Of a silence that is active or pending.
+    Edit(Arc<Silence>, State),
+    /// A copy of an expired silence.
+    Again(Arc<Silence>),
+}
+
+impl Form {
+    /// Parses a submitted form.
+    pub fn read(pairs: &Pairs, request: &PageRequest) -> Self {
+        let text = |name: &str| pairs.last(name).unwrap_or_default().to_owned();
+        let is_length =
+            |text: &str| matches!(text, "morning" | "monday") || LENGTHS.iter().any(|known| known.0 == text);
+        let annotations = pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        Form {
+            lines: Lines::read(pairs),
+            each: selection::fingerprints(pairs.all("each")),
+            scopes: Vec::new(),
+            lead: Html::default(),
+            length: pairs.text("d").map_or(LENGTH, |text| if is_length(text) { text } else { "x" }).to_owned(),
+            starts: text("sa"),
+            ends: text("ea"),
+            repeat: Repeat::parse(&text("repeat")),
+            comment: text("comment"),
+            author: request.visitor.login.clone().unwrap_or_else(|| text("author")),
+            annotations: annotations.filter(|(name, value)| !name.is_empty() || !value.is_empty()).collect(),
+            sure: pairs.has("sure"),
+        }
+    }
+
+    fn new(request: &PageRequest, lines: Lines) -> Self {
+        let mut form = Form {
+            lines,
+            each: Vec::new(),
+            scopes: Vec::new(),
+            lead: Html::default(),
+            length: LENGTH.to_owned(),
+            starts: String::new(),
+            ends: request.time.field(request.time.now + TimeDelta::minutes(120)),
+            repeat: Repeat::Never,
+            comment: request.query.text("comment").unwrap_or_default().to_owned(),
+            author: request.visitor.login.clone().or_else(|| request.author.clone()).unwrap_or_default(),
+            annotations: Vec::new(),
+            sure: false,
+        };
+        if let Some(length) = request.query.text("for").and_then(|text| parse_prometheus_duration(text).ok()) {
+            form.set_end(&request.time, request.time.now + delta(length).min(SILENCE_MAX));
+            if let Some((value, ..)) =
+                LENGTHS.iter().find(|(.., minutes)| delta(length) == TimeDelta::minutes(*minutes))
+            {
+                form.length = (*value).to_owned();
+            }
+        }
+        form
+    }
+
+    /// A new form for the alerts, the group or the filter in the URL.
+    pub fn from_query(cx: &Context<'_>) -> Self {
+        let Context { request, snapshot, mode, .. } = *cx;
+        let mut form = Form::new(request, Lines::default());
+        if let Some(group) = GroupScopes::of(cx) {
+            match group.lines.or_else(|| selection::exact_lines(snapshot, &group.alerts)) {
+                Some(lines) => form.lines = lines,
+                None => form.each = group.alerts.iter().map(|alert| alert.entry.fingerprint()).collect(),
+            }
+            return Form { scopes: group.scopes, lead: group.lead, ..form };
+        }
+        let ids = selection::fingerprints(request.query.all("from").chain(request.query.all("pick")));
+        let selected: Vec<&ShownAlert> = ids.iter().filter_map(|id| snapshot.find(*id)).collect();
+        let source = match *selected {
+            [] => {
+                (form.lines, form.lead) = Lines::from_query(&request.query, mode);
+                return form;
+            }
+            [alert] => format!("<b><bdi>{}</bdi></b>", Shown(&alert_summary(alert.labels()))),
+            _ => format!("{} selected alerts", selected.len()),
+        };
+        let (scopes, lines) = selection::scopes(cx, &selected);
+        form.scopes = scopes;
+        match lines {
+            Some(lines) => {
+                (form.lines, form.lead) = (lines, Html(format!("From {source}. Untick a line to silence more.")))
+            }
+            None => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
+        }
+        if request.query.all("pick").count() > SELECTED_MAX {
+            let text =
+                format!("Only the first {SELECTED_MAX} selected alerts are silenced. For more, silence their group.");
+            form.lead = Html(format!("<b class=\"crit\">{text}</b>"));
+        }
+        form
+    }
+
+    /// Whether the user has to choose a scope before the form is shown.
+    pub fn needs_scope(&self) -> bool {
+        !self.scopes.is_empty() && self.scopes.iter().all(|scope| !scope.is_chosen)
+    }
+
+    pub fn selected<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s ShownAlert> {
+        self.each.iter().filter_map(|id| snapshot.find(*id)).collect()
+    }
+
+    /// Removes selected alerts that no longer fire, and returns a message if there are any.
+    fn drop_resolved(&mut self, snapshot: &Snapshot) -> Option<Html> {
+        let before = self.each.len();
+        self.each.retain(|id| snapshot.find(*id).is_some());
+        if self.each.len() == before {
+            return None;
+        }
+        if self.each.is_empty() {
+            self.lines = Lines::blank();
+        }
+        let resolved = html::count(before - self.each.len(), "selected alert has", "selected alerts have");
+        Some(Html(format!("<b>{resolved} resolved</b> and will not be silenced. Check the form and send it again.")))
+    }
+
+    /// Also records each line's effect or error.
+    pub fn preview(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Preview {
+        let (times, errors) = self.times(&cx.request.time, subject);
+        let mut preview = if self.each.is_empty() {
+            Preview::of(cx, dispatcher, &mut self.lines, times, subject.silence().map(|old| &old.id))
+        } else {
+            Preview::of_each(cx, dispatcher, self.selected(cx.snapshot), times)
+        };
+        preview.blocks.extend(errors);
+        preview
+    }
+
+    /// Validates the form. Returns all errors at once, except those that are recorded in the lines.
+    pub fn draft(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Result<Draft, Vec<Html>> {
+        let source = subject.source();
+        let (times, _) = self.times(&cx.request.time, subject);
+        let comment = self.full_comment(subject, times.schedule);
+        let mut errors = Vec::from_iter(self.drop_resolved(cx.snapshot));
+        if self.comment.trim().is_empty() && self.repeat != Repeat::Unchanged {
+            errors.push(Html("<b>A comment is missing.</b> Say why, and where to read more.".to_owned()));
+        }
+        if self.lines.is_blank() {
+            errors.push(Html("<b>The labels are missing.</b> Say what to silence.".to_owned()));
+        }
+        if self.author.trim().is_empty() {
+            errors.push(Html("<b>An author is missing.</b> Who is to be asked about this?".to_owned()));
+        }
+        let preview = self.preview(cx, dispatcher, subject);
+        errors.extend(preview.blocks);
+        if !errors.is_empty() || self.lines.errors().next().is_some() {
+            return Err(errors);
+        }
+        if preview.is_wide && !self.sure {
+            return Err(vec![Html("<b>This silences everything.</b> If that is meant, say so below.".to_owned())]);
+        }
+        Ok(Draft {
+            id: subject.silence().map(|old| old.id.to_string()),
+            matchers: self.lines.matchers(),
+            starts_at: times.start,
+            ends_at: times.end,
+            created_by: untouched::line(&self.author, source.map(|old| &*old.created_by)),
+            comment,
+            annotations: untouched::pairs(&self.annotations, source.map(|old| &old.annotations)),
+        })
+    }
+
+    /// The comment as it is stored, with the schedule in front.
+    fn full_comment(&self, subject: &Subject, schedule: Option<Schedule>) -> String {
+        let text = untouched::text(&self.comment, subject.source().map(free_text));
+        match (subject.source(), schedule) {
+            (Some(old), _) if schedule == subject.schedule() && text == free_text(old) => old.comment.to_string(),
+            (_, Some(schedule)) if matches!(Schedule::parse(&text), Ok(None)) => schedule.comment(&text),
+            _ => text,
+        }
+    }
+
+    /// The radio buttons of the duration. On Sundays both mornings are one.
+    pub fn lengths(&self, time: &LocalTime) -> Vec<Length> {
+        let mut lengths = Vec::from(LENGTHS.map(|(value, text, minutes)| Length {
+            value,
+            text: text.to_owned(),
+            minutes,
+            end: time.field(time.now + TimeDelta::minutes(minutes)),
+        }));
+        let (morning, monday) = (time.next(8, None), time.next(8, Some(Weekday::Mon)));
+        let mut mornings = vec![("morning", morning), ("monday", monday)];
+        if morning == monday {
+            mornings.remove(usize::from(self.length != "monday"));
+        }
+        lengths.extend(mornings.into_iter().map(|(value, at)| Length {
+            value,
+            text: format!("until {}", time.short(at).text()),
+            minutes: 0,
+            end: time.field(at),
+        }));
+        lengths.push(Length { value: "x", text: "exact".to_owned(), minutes: 0, end: String::new() });
+        lengths
+    }
+
+    /// Shows the end of the chosen duration in the field for the exact end.
+    pub fn fill_in_end(&mut self, time: &LocalTime, subject: &Subject) {
+        let start = self.start(time, subject.silence()).ok().flatten();
+        if let Ok(end) = self.end(time, start, subject.silence()) {
+            self.ends = time.field(end);
+        }
+    }
+
+    /// The form of an existing silence. The query parameter `extend` moves its end.
+    pub fn of(request: &PageRequest, silence: &Silence, state: State) -> Self {
+        let time = &request.time;
+        let mut form = Form {
+            repeat: if silence.schedule().is_some() { Repeat::Unchanged } else { Repeat::Never },
+            comment: free_text(silence).to_owned(),
+            author: request.visitor.login.clone().unwrap_or_else(|| silence.created_by.to_string()),
+            annotations: silence.annotations.iter().map(|(name, value)| (name.clone(), value.clone())).collect(),
+            ..Form::new(request, Lines::of_matchers(silence.matchers().unwrap_or_default()))
+        };
+        let extended = request.query.text("extend").and_then(|text| parse_prometheus_duration(text).ok());
+        match (state, extended) {
+            (State::Expired, _) => form.set_end(
+                time,
+                time.now + (silence.ends_at - silence.starts_at).clamp(TimeDelta::minutes(1), SILENCE_MAX),
+            ),
+            (_, Some(by)) => form.set_end(time, silence.ends_at + delta(by).min(SILENCE_MAX)),
+            (_, None) => form.set_end(time, silence.ends_at),
+        }
+        if state == State::Expired
+            && request.visitor.login.is_none()
+            && let Some(author) = &request.author
+        {
+            form.author.clone_from(author);
+        }
+        if state == State::Pending {
+            form.starts = time.field(silence.starts_at);
+        }
+        form
+    }
+
+    fn set_end(&mut self, time: &LocalTime, at: Time) {
+        self.length = "x".to_owned();
+        self.ends = time.field(at);
+    }
+
+    /// `None`: now.
+    fn start(&self, time: &LocalTime, subject: Option<&Silence>) -> Result<Option<Time>, Html> {
+        match subject {
+            Some(old) if old.starts_at <= time.now || self.starts == time.field(old.starts_at) => {
+                Ok(Some(old.starts_at))
+            }
+            _ if self.starts.trim().is_empty() => Ok(None),
+            _ => match time.read_field(&self.starts) {
+                Some(at) => Ok(Some(at).filter(|at| *at > time.now)),
+                None => Err(Html("The start is no time; leave it empty for now.".to_owned())),
+            },
+        }
+    }
+
+    fn end(&self, time: &LocalTime, start: Option<Time>, subject: Option<&Silence>) -> Result<Time, Html> {
+        if let Some((.., minutes)) = LENGTHS.iter().find(|(value, ..)| *value == self.length) {
+            return Ok(start.unwrap_or(time.now).max(time.now) + TimeDelta::minutes(*minutes));
+        }
+        match self.length.as_str() {
+            "morning" => return Ok(time.next(8, None)),
+            "monday" => return Ok(time.next(8, Some(Weekday::Mon))),
+            _ => {}
+        }
+        // A field has no seconds: an end that was not touched stays as it is.
+        if let Some(old) = subject.filter(|old| self.ends == time.field(old.ends_at)) {
+            return Ok(old.ends_at);
+        }
+        time.read_field(&self.ends)
+            .ok_or_else(|| Html("The end is no time. It is written like 2026-11-22 05:58.".to_owned()))
+    }
+
+    /// The times that the silence would get, as far as they are valid, and what is wrong with them.
+    fn times(&self, time: &LocalTime, subject: &Subject) -> (Times, Vec<Html>) {
+        let (old, mut errors) = (subject.silence(), Vec::new());
+        let start = self.start(time, old).map_err(|error| errors.push(error)).unwrap_or_default();
+        let end = self.end(time, start, old).map_err(|error| errors.push(error)).ok();
+        let comment = self.comment.trim();
+        let mut times = Times { start, end, schedule: None, is_acknowledgement: comment.starts_with(ACK_PREFIX) };
+        let Some(end) = end else { return (times, errors) };
+        let schedule = match Schedule::parse(comment) {
+            _ if end <= time.now => Err(Html(format!("<b>It would end in the past</b>, {}.", time.clock(end)))),
+            _ if start.is_some_and(|start| start >= end) => {
+                Err(Html("<b>It would end before it begins.</b>".to_owned()))
+            }
+            // A schedule that is typed into the comment takes precedence.
+            Ok(Some((typed, _))) => Ok(Some(typed)),
+            Ok(None) => self.repeat.schedule(time, (start.unwrap_or(time.now), end), subject.schedule()),
+            Err(error) => Err(repeat::invalid(&error)),
+        };
+        times.schedule = schedule.map_err(|error| errors.push(error)).unwrap_or_default();
+        // A new schedule sets the times. With an unchanged one, the fields move the next window.
+        let new = times.schedule.filter(|schedule| old.is_none() || Some(*schedule) != subject.schedule());
+        if let Some(window) = new.and_then(|schedule| schedule.window_at(time.now)) {
+            times.start = Some(window.starts_at).filter(|start| *start > time.now);
+            times.end = Some(window.ends_at);
+        }
+        (times, errors)
+    }
+}
+
+/// The comment without its schedule.
+fn free_text(silence: &Silence) -> &str {
+    silence.schedule().map_or(&*silence.comment, |(_, text)| text)
+}
+
+impl Subject {
+    /// The silence that the form was filled in from.
+    pub fn source(&self) -> Option<&Silence> {
+        match self {
+            Subject::Edit(silence, _) | Subject::Again(silence) => Some(silence),
+            Subject::New => None,
+        }
+    }
+
+    pub fn schedule(&self) -> Option<Schedule> {
+        Some(self.source()?.schedule()?.0)
+    }
+
+    /// The silence that saving changes.
+    pub fn silence(&self) -> Option<&Silence> {
+        match self {
+            Subject::Edit(silence, _) => Some(silence),
+            Subject::New | Subject::Again(_) => None,
+        }
+    }
+
+    pub fn path(&self) -> String {
+        match self {
+            Subject::New => "silences/new".to_owned(),
+            Subject::Edit(silence, _) | Subject::Again(silence) => {
+                format!("silences/{}/edit", escaped(silence.id.as_str()))
+            }
+        }
+    }
+
+    pub fn words(&self) -> (&'static str, &'static str) {
+        match self {
+            Subject::New => ("New silence", "Create silence"),
+            Subject::Edit(..) => ("Edit silence", "Change silence"),
+            Subject::Again(_) => ("Silence again", "Create silence"),
+        }
+    }
+}

@@ -1,0 +1,274 @@
+//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a filter.
+
+use crate::{
+    alert::matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers, valid_label_name},
+    state::silence::{MatcherText, limits_label_names},
+    web::ui::{
+        alerts::filter::unfinished_pattern,
+        html::{Html, Shown},
+        request::Pairs,
+    },
+};
+
+/// Lines of one form.
+const LINES_MAX: usize = 200;
+
+/// One matcher, with a checkbox.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Line {
+    pub on: bool,
+    pub name: String,
+    pub op: MatchOp,
+    pub value: String,
+    /// How the line changes the number of alerts: `narrows to 3`.
+    pub effect: String,
+    pub error: Option<String>,
+}
+
+/// In the order of the form.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Lines(pub Vec<Line>);
+
+impl Line {
+    fn new(on: bool, op: MatchOp, name: &str, value: &str) -> Self {
+        Line { on, name: name.to_owned(), op, value: value.to_owned(), effect: String::new(), error: None }
+    }
+
+    pub fn text(&self) -> MatcherText {
+        MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
+    }
+
+    /// Whether the fields are written with `\n`, `\r` and `\0`, which inputs cannot hold, and read without trimming.
+    pub fn is_escaped(&self) -> bool {
+        self.name != self.name.trim() || [&self.name, &self.value].iter().any(|text| text.contains(['\n', '\r', '\0']))
+    }
+
+    /// The line's name or value as its input shows it.
+    pub fn field(&self, text: &str) -> String {
+        if self.is_escaped() {
+            text.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r").replace('\0', "\\0")
+        } else {
+            text.to_owned()
+        }
+    }
+
+    pub fn limits_label_names(&self) -> bool {
+        limits_label_names(&self.name, self.op, &self.value)
+    }
+
+    pub fn op_text(&self) -> &'static str {
+        self.op.as_str()
+    }
+
+    /// The line's label. A long list of alternatives is shown as a count.
+    pub fn shown(&self, all: &Lines) -> Html {
+        if self.limits_label_names() {
+            return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
+        }
+        let alternatives = self.value.matches('|').count() + 1;
+        let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
+            format!("{alternatives} values")
+        } else {
+            crate::web::ui::html::cut(&self.value, 120)
+        };
+        if self.name.is_empty() && self.value.is_empty() {
+            return Html("<span class=\"l\">new line</span>".to_owned());
+        }
+        Html::of(crate::web::ui::html::Label { name: &self.name, op: self.op.as_str(), value: &value })
+    }
+
+    /// The matcher, or what is wrong with the line.
+    pub fn compile(&self, mode: ParseMode) -> Result<Matcher, String> {
+        if !valid_label_name(mode, &self.name) {
+            return Err(if self.name.is_empty() {
+                "A line has no label name.".into()
+            } else {
+                format!("{} is no label name.", Shown(&self.name))
+            });
+        }
+        Matcher::new(self.op, self.name.as_str(), self.value.as_str())
+            .map_err(|error| error.to_string())
+            .map_err(|error| format!("{}: {}", Shown(&self.name), Shown(&unfinished_pattern(&error).unwrap_or(error))))
+    }
+}
+
+impl Lines {
+    /// From a form: `on` has the numbers of those that are ticked, `n`, `o`, `v` come once for each; `e` has the numbers
+    /// of those that are escaped.
+    pub fn read(pairs: &Pairs) -> Self {
+        let on: Vec<&str> = pairs.all("on").collect();
+        let escaped: Vec<&str> = pairs.all("e").collect();
+        let fields = pairs.all("n").zip(pairs.all("o")).zip(pairs.all("v")).take(LINES_MAX).enumerate();
+        let lines = fields.map(|(index, ((name, op), value))| {
+            let op = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex]
+                .into_iter()
+                .find(|known| known.as_str() == op);
+            let index = index.to_string();
+            let (name, value) = if escaped.contains(&&*index) {
+                (unescaped(name), unescaped(value))
+            } else {
+                (name.trim().to_owned(), value.to_owned())
+            };
+            Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), &name, &value)
+        });
+        Lines(lines.collect())
+    }
+
+    pub fn of_matchers(matchers: &[Matcher]) -> Self {
+        Lines(matchers.iter().map(|m| Line::new(true, m.op(), m.name(), m.value())).collect())
+    }
+
+    pub fn blank() -> Self {
+        Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")])
+    }
+
+    /// Whether the form is still as [`Self::blank`] made it.
+    pub fn is_blank(&self) -> bool {
+        self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
+    }
+
+    /// The index from which all lines are unticked. The page folds those.
+    pub fn folded_from(&self) -> usize {
+        self.0.iter().rposition(|line| line.on).map_or(self.0.len(), |last| last + 1)
+    }
+
+    pub fn chosen(&self) -> impl Iterator<Item = &Line> {
+        self.0.iter().filter(|line| line.on)
+    }
+
+    /// The ticked lines.
+    pub fn matchers(&self) -> Vec<MatcherText> {
+        self.chosen().map(Line::text).collect()
+    }
+
+    /// What is wrong with ticked lines.
+    pub fn errors(&self) -> impl Iterator<Item = Html> {
+        self.chosen().filter_map(|line| line.error.clone().map(Html))
+    }
+
+    /// The default lines for the editor's URL, and a sentence that says where they come from.
+    pub fn from_query(query: &Pairs, mode: ParseMode) -> (Self, Html) {
+        // The filter beside a group is that of its list, and matches far more.
+        if query.has("from") || query.has("pick") {
+            return (Self::blank(), Html("The alert is gone meanwhile. Enter the labels to silence.".to_owned()));
+        }
+        let (lines, bad) = Self::of_filters(query, mode);
+        let lead = match (lines.0.is_empty(), bad.is_empty()) {
+            (_, false) => format!("Could not be read and was left out: <code>{}</code>.", Shown(&bad)),
+            (true, true) => "Enter the labels to silence.".to_owned(),
+            (false, true) => "From a filter. Every matcher is ticked.".to_owned(),
+        };
+        if lines.0.is_empty() {
+            return (Self::blank(), Html(lead));
+        }
+        (lines, Html(lead))
+    }
+
+    /// Each `filter` is one matcher, or several in braces.
+    fn of_filters(query: &Pairs, mode: ParseMode) -> (Self, String) {
+        let (mut lines, mut bad) = (Vec::new(), String::new());
+        for text in query.all("filter").map(str::trim).filter(|text| !text.is_empty()) {
+            let parse = |mode| {
+                if text.starts_with('{') {
+                    parse_matchers(mode, text)
+                } else {
+                    parse_matcher(mode, text).map(|one| vec![one])
+                }
+            };
+            // Templates quote values with toJson or %q. The classic grammar would keep `\u0026` as six characters.
+            let read = if text.contains("\\u") { parse(ParseMode::Utf8).or_else(|_| parse(mode)) } else { parse(mode) };
+            match read {
+                Ok(matchers) => lines.extend(Self::of_matchers(&matchers).0),
+                Err(_) => text.clone_into(&mut bad),
+            }
+        }
+        lines.truncate(LINES_MAX);
+        (Lines(lines), bad)
+    }
+}
+
+/// How the pages show the value of [`crate::state::silence::LABEL_NAMES`] beside matchers on the labels `shown`.
+pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
+    let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
+    let rest = rest.trim_matches('|').replace('|', ", ");
+    let except = if rest.is_empty() { "" } else { " except " };
+    Html(format!("<span class=\"l\"><i>no further labels{except}{}</i></span>", Shown(&rest)))
+}
+
+/// The opposite of [`Line::field`].
+fn unescaped(field: &str) -> String {
+    let mut out = String::with_capacity(field.len());
+    let mut chars = field.chars();
+    while let Some(c) = chars.next() {
+        if c != '\\' {
+            out.push(c);
+            continue;
+        }
+        match chars.next() {
+            Some('n') => out.push('\n'),
+            Some('0') => out.push('\0'),
+            Some('r') => out.push('\r'),
+            Some('\\') | None => out.push('\\'),
+            Some(other) => out.extend(['\\', other]),
+        }
+    }
+    out
+}
+
+/// A line that matches any of `values`.
+pub fn alternatives(on: bool, name: &str, values: &[&str]) -> Line {
+    match *values {
+        [one] => Line::new(on, MatchOp::Equal, name, one),
+        _ => {
+            let quoted: Vec<String> = values.iter().map(|value| quoted(value)).collect();
+            Line::new(on, MatchOp::Regex, name, &quoted.join("|"))
+        }
+    }
+}
+
+/// Escapes a value for use as a literal in a regular expression.
+pub fn quoted(value: &str) -> String {
+    let mut out = String::with_capacity(value.len());
+    for c in value.chars() {
+        if "\\.+*?()|[]{}^$".contains(c) {
+            out.push('\\');
+        }
+        out.push(c);
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quoted_value_matches_only_itself() {
+        for value in ["a.b:9100", "x|y", "(a)[b]{c}^$*+?\\", "ü"] {
+            let line = Line::new(true, MatchOp::Regex, "n", &quoted(value));
+            let matcher = line.compile(ParseMode::Fallback).unwrap();
+            assert!(matcher.matches_value(value) && !matcher.matches_value("axb:9100"), "{value}");
+        }
+    }
+
+    #[test]
+    fn a_value_with_line_breaks_survives_a_field_of_one_line() {
+        for value in ["a\nb\r\n\\n c\\", "\n", r"C:\new\dir"] {
+            let line = Line::new(true, MatchOp::Equal, "n", value);
+            assert!(!line.field(&line.value).contains(['\n', '\r']));
+            let escaped = if line.is_escaped() { "&e=0" } else { "" };
+            let field: String = url::form_urlencoded::byte_serialize(line.field(&line.value).as_bytes()).collect();
+            let lines = Lines::read(&Pairs::parse(format!("on=0&n=n&o=%3D&v={field}{escaped}").as_bytes()));
+            assert_eq!(lines.0, [line]);
+        }
+    }
+
+    #[test]
+    fn lines_are_read_with_their_ticks() {
+        let pairs = Pairs::parse(b"on=1&n=a&o=%3D&v=1&n=+b+&o=%21%7E&v=2&n=c&o=zz&v=3");
+        let lines = Lines::read(&pairs);
+        let read: Vec<_> =
+            lines.0.iter().map(|line| (line.on, line.name.as_str(), line.op_text(), line.value.as_str())).collect();
+        assert_eq!(read, [(false, "a", "=", "1"), (true, "b", "!~", "2"), (false, "c", "=", "3")]);
+    }
+}

@@ -1,0 +1,221 @@
+//! The silence editor: the page, and saving it. The fields are in `editor_form`, their effect in `preview`.
+//!
+//! The form works without the script. After an error it is shown again with everything that was typed.
+
+pub(super) mod editor_form;
+pub(super) mod group_scopes;
+pub(super) mod lines;
+pub(super) mod preview;
+pub(super) mod repeat;
+pub(super) mod selection;
+pub(super) mod untouched;
+
+use std::sync::Arc;
+
+use askama::Template;
+use http::StatusCode;
+
+use self::{
+    editor_form::{Form, Length, Subject},
+    preview::Preview,
+    repeat::Repeat,
+};
+use super::{
+    context::Context,
+    html::{self, Html},
+    layout::{Layout, Tab},
+    response::{render, see_other},
+    silences::{
+        done::{self, Change},
+        saving::{self, refusal, stale_form},
+    },
+    snapshot::{ShownAlert, Snapshot},
+};
+use crate::{
+    alert::Fingerprint,
+    pipeline::dispatch::Dispatcher,
+    state::silence::{Draft, SetError, Silence, SilenceId, Silences, State},
+    web::api::Answer,
+};
+
+#[derive(Template)]
+#[template(path = "editor.html")]
+struct EditorPage {
+    layout: Layout,
+    title: &'static str,
+    form: Form,
+    lengths: Vec<Length>,
+    repeats: Vec<(&'static str, String, bool)>,
+    starts_fixed: Option<Html>,
+    login: Option<String>,
+    action: String,
+    back: String,
+    preview_at: String,
+    preview: Preview,
+    errors: Vec<Html>,
+    needs_confirmation: bool,
+    button: &'static str,
+    is_new: bool,
+    /// The labels of the alerts in [`Form::each`].
+    selected: Vec<Vec<Html>>,
+}
+
+#[derive(Template)]
+#[template(path = "preview.html")]
+struct PreviewFragment {
+    preview: Preview,
+}
+
+fn subject(silences: &Silences, id: Option<&str>) -> Option<Subject> {
+    let Some(id) = id else { return Some(Subject::New) };
+    let id = percent_encoding::percent_decode_str(id).decode_utf8_lossy();
+    let (silence, state) = silences.get(&id)?;
+    silence.matchers()?;
+    Some(if state == State::Expired { Subject::Again(silence) } else { Subject::Edit(silence, state) })
+}
+
+/// The form of a new silence, or of the silence `id`.
+pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: Option<&str>) -> Answer {
+    let request = cx.request;
+    let Some(subject) = subject(silences, id) else {
+        return cx.not_found("There is no silence of this id that can be edited.");
+    };
+    if !request.may_write() {
+        return cx.not_found("You may read. To silence, sign in with a login that may.");
+    }
+    // Without a script the preview is the same page with the form in its URL.
+    let form = match &subject {
+        _ if request.query.has("n") || request.query.has("each") => Form::read(&request.query, request),
+        Subject::New => Form::from_query(cx),
+        Subject::Edit(silence, state) => Form::of(request, silence, *state),
+        Subject::Again(silence) => Form::of(request, silence, State::Expired),
+    };
+    form_page(cx, dispatcher, &subject, form, Vec::new(), StatusCode::OK)
+}
+
+fn form_page(
+    cx: &Context<'_>,
+    dispatcher: &Dispatcher,
+    subject: &Subject,
+    mut form: Form,
+    mut errors: Vec<Html>,
+    status: StatusCode,
+) -> Answer {
+    let request = cx.request;
+    let time = &request.time;
+    let preview = form.preview(cx, dispatcher, subject);
+    errors.extend(form.lines.errors());
+    let (title, button) = subject.words();
+    form.fill_in_end(time, subject);
+    let starts_fixed =
+        subject.silence().filter(|old| old.starts_at <= time.now).map(|old| Html::of(time.clock(old.starts_at)));
+    let page = EditorPage {
+        layout: cx.layout(Tab::Silences, title),
+        title,
+        lengths: form.lengths(time),
+        repeats: form.repeat.choices(subject.schedule()),
+        starts_fixed,
+        login: request.visitor.login.clone(),
+        action: request.to(&subject.path()).done(),
+        back: request.back_field(),
+        preview_at: {
+            let to = request.to("ui/preview").with("up", &request.root.matches("..").count().to_string());
+            subject.source().map_or(to.clone(), |old| to.with("own", old.id.as_str())).done()
+        },
+        needs_confirmation: preview.is_wide,
+        preview,
+        errors,
+        button: if form.each.len() > 1 { "Create silences" } else { button },
+        selected: form.selected(cx.snapshot).into_iter().map(labels).collect(),
+        is_new: !matches!(subject, Subject::Edit(..)),
+        form,
+    };
+    render(status, &page)
+}
+
+/// The preview alone, for the script.
+pub fn preview(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Answer {
+    let request = cx.request;
+    let mut form = Form::read(&request.query, request);
+    let subject = subject(silences, request.query.text("own")).unwrap_or(Subject::New);
+    let preview = form.preview(cx, dispatcher, &subject);
+    render(StatusCode::OK, &PreviewFragment { preview })
+}
+
+/// Saves the posted form. `trusted`: it passed the CSRF check.
+pub async fn save(
+    cx: &Context<'_>,
+    silences: &Silences,
+    dispatcher: &Dispatcher,
+    id: Option<&str>,
+    trusted: bool,
+) -> Answer {
+    let request = cx.request;
+
+    let Some(subject) = subject(silences, id) else {
+        return cx.not_found("There is no silence of this id that can be edited; it may have been removed meanwhile.");
+    };
+    let mut form = Form::read(&request.form, request);
+    if !trusted {
+        return form_page(cx, dispatcher, &subject, form, vec![stale_form()], StatusCode::FORBIDDEN);
+    }
+    let draft = match form.draft(cx, dispatcher, &subject) {
+        Ok(draft) => draft,
+        Err(errors) => {
+            return form_page(cx, dispatcher, &subject, form, errors, StatusCode::UNPROCESSABLE_ENTITY);
+        }
+    };
+    let selected = form.each.len();
+    let author = draft.created_by.clone();
+    let saved = if form.each.is_empty() {
+        saving::set(silences, draft).await
+    } else {
+        save_each(cx.snapshot, silences, &draft, &mut form.each).await
+    };
+    match saved {
+        Ok(ids) => {
+            let change = if subject.silence().is_some() { Change::Edited } else { Change::Created };
+            let mut answer = see_other(&done::address(request, change, &ids).done());
+            // Editing a colleague's silence must not make that colleague the author of the next one.
+            if subject.source().is_none_or(|old| *old.created_by != author) {
+                saving::remember_author(request, &author, &mut answer);
+            }
+            answer
+        }
+        Err(error) => {
+            let (status, mut words) = refusal(&error);
+            if form.each.len() < selected {
+                words.0 += &format!(" Saved: {} of {selected}. The form has the rest.", selected - form.each.len());
+            }
+            form_page(cx, dispatcher, &subject, form, vec![words], status)
+        }
+    }
+}
+
+/// Creates a copy of `draft` for each alert. After an error, `alerts` has those that were not saved.
+async fn save_each(
+    snapshot: &Snapshot,
+    silences: &Silences,
+    draft: &Draft,
+    alerts: &mut Vec<Fingerprint>,
+) -> Result<Vec<SilenceId>, SetError> {
+    let mut created = Vec::new();
+    while let Some(id) = alerts.last() {
+        let lines = snapshot.find(*id).and_then(|alert| selection::exact_lines(snapshot, &[alert])).unwrap_or_default();
+        created.extend(saving::set(silences, Draft { id: None, matchers: lines.matchers(), ..draft.clone() }).await?);
+        alerts.pop();
+    }
+    Ok(created)
+}
+
+/// The form of an expired silence that could not be recreated, with the error.
+pub fn not_restored(cx: &Context<'_>, dispatcher: &Dispatcher, old: &Arc<Silence>, error: &SetError) -> Answer {
+    let request = cx.request;
+    let (status, words) = refusal(error);
+    let form = Form::of(request, old, State::Expired);
+    form_page(cx, dispatcher, &Subject::Again(Arc::clone(old)), form, vec![words], status)
+}
+
+fn labels(alert: &ShownAlert) -> Vec<Html> {
+    alert.labels().iter().map(|(name, value)| Html::of(html::label(name, &html::cut(value, 120)))).collect()
+}

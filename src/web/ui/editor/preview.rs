@@ -1,0 +1,295 @@
+//! The editor's preview: the alerts that the form matches now, and the effect of each line.
+
+use super::lines::{Line, Lines};
+use crate::{
+    alert::{Labels, matcher::Matcher},
+    base::clock::Time,
+    pipeline::dispatch::Dispatcher,
+    state::silence::{self, Schedule, SilenceId, Window},
+    web::ui::{
+        alerts::{receivers, rows::silence_summary},
+        context::Context,
+        distinct,
+        html::{Breakable, Html, Plain, Shown, count, number},
+        request::{PageRequest, escaped},
+        severities::Severity,
+        silences::forecast::Forecast,
+        snapshot::{ShownAlert, Snapshot},
+    },
+};
+
+/// Alerts that are listed.
+const SHOWN: usize = 8;
+
+/// For `preview.html`.
+#[derive(Default)]
+pub struct Preview {
+    /// `Silences 3 alerts now`.
+    pub headline: String,
+    pub severities: Vec<(Html, String)>,
+    pub already: Option<Html>,
+    /// Severity, name, what sets it apart.
+    pub alerts: Vec<(Html, Html, Html)>,
+    pub more: Option<String>,
+    pub receivers: Html,
+    pub end: Html,
+    pub end_short: Html,
+    pub warnings: Vec<Html>,
+    /// Errors that prevent saving.
+    pub blocks: Vec<Html>,
+    /// The form matches all alerts and needs a confirmation.
+    pub is_wide: bool,
+    /// The effect of each line, for the script.
+    pub effects: Vec<String>,
+}
+
+/// The form's start and end, where they are valid.
+#[derive(Clone, Copy, Default)]
+pub struct Times {
+    /// `None`: now.
+    pub start: Option<Time>,
+    pub end: Option<Time>,
+    pub schedule: Option<Schedule>,
+    /// The comment makes it an acknowledgement, whose end moves.
+    pub is_acknowledgement: bool,
+}
+
+/// The result of one pass over all alerts.
+struct Tally<'s> {
+    matching: Vec<&'s ShownAlert>,
+    /// For a ticked line, the alerts that only this line excludes. For another, the matching alerts that it would keep.
+    by_line: Vec<usize>,
+}
+
+impl Preview {
+    /// `own` is the silence being edited. Its alerts do not count as already silenced.
+    pub fn of(
+        cx: &Context<'_>,
+        dispatcher: &Dispatcher,
+        lines: &mut Lines,
+        times: Times,
+        own: Option<&SilenceId>,
+    ) -> Self {
+        let Context { request, snapshot, mode, .. } = *cx;
+        let compiled: Vec<Option<Matcher>> = lines
+            .0
+            .iter_mut()
+            .map(|line| match line.compile(mode) {
+                Ok(matcher) => Some(matcher),
+                Err(error) => {
+                    line.error = Some(error);
+                    None
+                }
+            })
+            .collect();
+        let mut preview = Preview::default();
+        preview.describe_times(request, times);
+        if lines.is_blank() {
+            preview.headline = "No labels yet".to_owned();
+            return preview;
+        }
+        let chosen = lines.chosen().count();
+        if lines.errors().next().is_some() || chosen == 0 {
+            preview.headline =
+                if chosen == 0 { "No line is ticked".to_owned() } else { "A line cannot be read".to_owned() };
+            preview.warnings.extend(lines.errors());
+            if chosen == 0 {
+                preview.blocks.push(Html("<b>No line is ticked.</b> Tick at least one.".to_owned()));
+            }
+            return preview;
+        }
+        let on: Vec<bool> = lines.0.iter().map(|line| line.on).collect();
+        // A silence for selected alerts needs all its lines, to keep later alerts out.
+        let is_exact = lines.chosen().any(Line::limits_label_names);
+        let tally = Tally::of(snapshot, &on, &compiled);
+        for (index, line) in lines.0.iter_mut().enumerate() {
+            let n = tally.matching.len();
+            let k = tally.by_line.get(index).copied().unwrap_or_default();
+            line.effect = match (line.on, &line.error) {
+                (_, Some(_)) => String::new(),
+                (true, _) if k == 0 => {
+                    if n > 0 && chosen > 1 && !is_exact {
+                        "not needed now".to_owned()
+                    } else {
+                        String::new()
+                    }
+                }
+                (true, _) => format!("would be {} without it", number(n + k)),
+                (false, _) if k == n => "no difference".to_owned(),
+                (false, _) => format!("narrows to {}", number(k)),
+            };
+        }
+        preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
+        preview.count(snapshot, request, &tally, own);
+        preview.predict(cx, dispatcher, &tally, times, own);
+        preview.warn(snapshot, &tally, lines, &compiled);
+        preview
+    }
+
+    /// The preview of one silence for each of `alerts`.
+    pub fn of_each(cx: &Context<'_>, dispatcher: &Dispatcher, alerts: Vec<&ShownAlert>, times: Times) -> Self {
+        let tally = Tally { matching: alerts, by_line: Vec::new() };
+        let mut preview = Preview::default();
+        preview.describe_times(cx.request, times);
+        preview.count(cx.snapshot, cx.request, &tally, None);
+        preview.predict(cx, dispatcher, &tally, times, None);
+        preview
+    }
+
+    fn count(&mut self, snapshot: &Snapshot, request: &PageRequest, tally: &Tally<'_>, own: Option<&SilenceId>) {
+        let n = tally.matching.len();
+        self.headline = if n == 0 {
+            "Silences nothing now".to_owned()
+        } else {
+            format!("Silences {} now", count(n, "alert", "alerts"))
+        };
+        let mut by_rank = [0usize; 4];
+        for alert in &tally.matching {
+            if let Some(slot) = by_rank.get_mut(usize::from(alert.severity.rank())) {
+                *slot += 1;
+            }
+        }
+        let kinds = [Severity::Critical, Severity::Warning, Severity::Info, Severity::None(None)];
+        let words = ["critical", "warning", "info", "other"];
+        self.severities = by_rank
+            .iter()
+            .zip(kinds)
+            .zip(words)
+            .filter(|((n, _), _)| **n > 0)
+            .map(|((n, kind), word)| (kind.mark(), format!("{} {word}", number(*n))))
+            .collect();
+        let others = |alert: &&&ShownAlert| alert.silenced_by.iter().find(|id| Some(*id) != own).cloned();
+        let already: Vec<SilenceId> = tally.matching.iter().filter_map(|alert| others(&alert)).collect();
+        if let Some(first) = already.first() {
+            let href = request.to(&format!("silences/{}", escaped(first.as_str()))).done();
+            let words = snapshot.silences.get(first).map(|silence| silence_summary(silence)).unwrap_or_default();
+            let are = if already.len() == 1 {
+                "1 of these is".to_owned()
+            } else {
+                format!("{} of these are", number(already.len()))
+            };
+            self.already = Some(Html(format!("{are} already silenced, by <a href=\"{}\">{words}</a>.", Plain(&href))));
+        }
+        let shown = tally.matching.iter().take(SHOWN);
+        let labels: Vec<&Labels> = shown.clone().map(|alert| alert.labels()).collect();
+        self.alerts = shown.map(|alert| listed(alert, &labels)).collect();
+        self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
+        if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
+            self.receivers = Html(format!("No longer notified: {names}."));
+        }
+    }
+
+    /// Adds what depends on the times: whether it silences now, and who is notified after the end.
+    fn predict(
+        &mut self,
+        cx: &Context<'_>,
+        dispatcher: &Dispatcher,
+        tally: &Tally<'_>,
+        times: Times,
+        own: Option<&SilenceId>,
+    ) {
+        let now = cx.request.time.now;
+        if times.start.is_some_and(|start| start > now) {
+            self.headline = format!("Would silence {} now", count(tally.matching.len(), "alert", "alerts"));
+        }
+        let Some(end) = times.end.filter(|end| *end > now && !times.is_acknowledgement) else { return };
+        let first = Window { starts_at: times.start.unwrap_or(now), ends_at: end };
+        let forecast = Forecast::new(cx, dispatcher).ending(own).with_draft(first, times.schedule);
+        self.end = Html(format!("{} {}", self.end, forecast.text(&tally.matching, end)));
+    }
+
+    /// Repeats the times, because the browser may format date fields differently from the page.
+    fn describe_times(&mut self, request: &PageRequest, Times { start, end, schedule, is_acknowledgement }: Times) {
+        let Some(end) = end else { return };
+        let time = &request.time;
+        let start = start.filter(|start| *start > time.now);
+        let begins = start.map(|start| format!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
+        let long = crate::web::ui::times::span(end - start.unwrap_or(time.now));
+        self.end_short = Html(format!("{long}, until {}", time.short(end)));
+        let ends = if schedule.is_some() { "This time it ends" } else { "Ends" };
+        self.end =
+            Html(format!("{}{ends} <b>{}</b>, in {}.", begins.unwrap_or_default(), time.short(end), time.until(end)));
+        if let Some(schedule) = schedule {
+            self.end_short = Html::of(Shown(&schedule.describe()));
+            self.end = Html(format!("Repeats <b>{}</b>. {}", self.end_short, self.end));
+        } else if is_acknowledgement {
+            self.end.0 += " As an acknowledgement it is extended while its alerts fire, for up to 24 h.";
+        }
+        if end <= time.now {
+            self.end = Html(format!("<b class=\"crit\">Ends in the past</b>, {}.", time.clock(end)));
+            self.end_short = Html("<b class=\"crit\">ends in the past</b>".to_owned());
+        }
+    }
+
+    fn warn(&mut self, snapshot: &Snapshot, tally: &Tally<'_>, lines: &Lines, compiled: &[Option<Matcher>]) {
+        let chosen: Vec<&Matcher> = lines
+            .0
+            .iter()
+            .zip(compiled)
+            .filter(|(line, _)| line.on)
+            .filter_map(|(_, matcher)| matcher.as_ref())
+            .collect();
+        if chosen.iter().all(|matcher| matcher.op().is_equal() && matcher.matches_empty()) {
+            self.blocks.push(Html("<b>Every ticked line matches an empty value:</b> the silence would match alerts without these labels. Tick a more specific line.".to_owned()));
+        }
+        let all = snapshot.alerts.len();
+        let any_name =
+            chosen.iter().all(|matcher| ["x", "Zz-9", "🔔 any"].iter().all(|value| matcher.matches_value(value)));
+        if any_name || (all > 1 && tally.matching.len() == all) {
+            self.is_wide = true;
+            let words = if any_name {
+                "This matches every alert, also those to come."
+            } else {
+                "This silences every alert that there is now."
+            };
+            self.warnings.push(Html(format!("<b>{words}</b> Tick a more specific line, or confirm it below.")));
+        } else if tally.matching.is_empty() {
+            let advice = if chosen.iter().any(|matcher| matcher.value().contains('*')) {
+                "A pattern needs the operator =~, and .* for any text."
+            } else {
+                "That is fine for planned work. Otherwise check the labels."
+            };
+            self.warnings.push(Html(format!("<b>No alert matches now.</b> {advice}")));
+        }
+    }
+}
+
+impl<'s> Tally<'s> {
+    fn of(snapshot: &'s Snapshot, on: &[bool], compiled: &[Option<Matcher>]) -> Self {
+        let mut tally = Tally { matching: Vec::new(), by_line: vec![0; compiled.len()] };
+        let lines = || compiled.iter().enumerate().filter_map(|(index, matcher)| Some((index, matcher.as_ref()?)));
+        let is_on = |index: usize| on.get(index) == Some(&true);
+        for alert in &snapshot.alerts {
+            let mut failing = None;
+            let mut failures = 0;
+            for (index, matcher) in lines().filter(|(index, _)| is_on(*index)) {
+                if !silence::matches(matcher, alert.labels()) {
+                    failing = Some(index);
+                    failures += 1;
+                    if failures == 2 {
+                        break;
+                    }
+                }
+            }
+            match (failures, failing) {
+                (0, _) => {
+                    tally.matching.push(alert);
+                    for (index, matcher) in lines().filter(|(index, _)| !is_on(*index)) {
+                        if silence::matches(matcher, alert.labels()) {
+                            tally.by_line[index] += 1;
+                        }
+                    }
+                }
+                (1, Some(index)) => tally.by_line[index] += 1,
+                _ => {}
+            }
+        }
+        tally.matching.sort_by_key(|alert| (alert.severity.rank(), -alert.starts_at.timestamp_millis()));
+        tally
+    }
+}
+
+fn listed(alert: &ShownAlert, all: &[&Labels]) -> (Html, Html, Html) {
+    let name = if alert.name().is_empty() { "no name" } else { alert.name() };
+    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Breakable(name))), distinct::labels(alert.labels(), all))
+}

@@ -1,0 +1,111 @@
+//! The editor's Repeat choice. It turns the form's start and end into a schedule, which is stored in the comment.
+
+use chrono::{Datelike as _, NaiveDateTime, TimeDelta, Timelike as _};
+
+use crate::{
+    base::clock::Time,
+    state::silence::{Days, Schedule, ScheduleError},
+    web::ui::{
+        html::{Html, Shown},
+        times::LocalTime,
+    },
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repeat {
+    Never,
+    Daily,
+    Weekdays,
+    Weekly,
+    /// The schedule that the edited silence has.
+    Unchanged,
+}
+
+/// With the value of the field `repeat`, and the text.
+const CHOICES: [(Repeat, &str, &str); 4] = [
+    (Repeat::Never, "never", "never"),
+    (Repeat::Daily, "daily", "every day"),
+    (Repeat::Weekdays, "weekdays", "Monday to Friday"),
+    (Repeat::Weekly, "weekly", "every week"),
+];
+const UNCHANGED: &str = "unchanged";
+
+impl Repeat {
+    pub fn parse(field: &str) -> Self {
+        match CHOICES.iter().find(|(_, value, _)| *value == field) {
+            Some((repeat, ..)) => *repeat,
+            None if field == UNCHANGED => Repeat::Unchanged,
+            None => Repeat::Never,
+        }
+    }
+
+    /// The radio buttons: value, text, and whether it is this one.
+    pub fn choices(self, old: Option<Schedule>) -> Vec<(&'static str, String, bool)> {
+        let unchanged = old.map(|old| (UNCHANGED, old.describe(), self == Repeat::Unchanged));
+        let others = CHOICES.map(|(repeat, value, text)| (value, text.to_owned(), repeat == self));
+        unchanged.into_iter().chain(others).collect()
+    }
+
+    /// The schedule that repeats the time from `start` to `end` in the user's zone.
+    pub fn schedule(
+        self,
+        time: &LocalTime,
+        (start, end): (Time, Time),
+        old: Option<Schedule>,
+    ) -> Result<Option<Schedule>, Html> {
+        let (from, to) = (whole_minute(time.local(start)), whole_minute(time.local(end)));
+        let days = match self {
+            Repeat::Never => return Ok(None),
+            Repeat::Unchanged => return Ok(old),
+            Repeat::Daily => Days::ALL,
+            Repeat::Weekdays => Days::MONDAY_TO_FRIDAY,
+            Repeat::Weekly => Days::only(from.weekday()),
+        };
+        if to <= from || to - from > TimeDelta::days(1) {
+            return Err(Html("<b>A repeated silence lasts between 1 min and 24 h.</b> Change the end.".to_owned()));
+        }
+        let schedule = Schedule::new(days, from.time(), to.time(), time.zone).map_err(|error| invalid(&error))?;
+        // A schedule has no first date, so it would silence earlier than the form says.
+        let early = schedule.window_at(time.now).filter(|first| first.ends_at <= start && Some(schedule) != old);
+        match early {
+            Some(first) => Err(Html(format!(
+                "<b>It would first begin {}, before the start.</b> Start on that day; you can skip windows afterwards.",
+                time.short(first.starts_at)
+            ))),
+            None => Ok(Some(schedule)),
+        }
+    }
+}
+
+/// The message for a schedule that cannot be used.
+pub fn invalid(error: &ScheduleError) -> Html {
+    Html(format!("<b>It cannot repeat:</b> {}", Shown(&error.to_string())))
+}
+
+fn whole_minute(at: NaiveDateTime) -> NaiveDateTime {
+    at.date().and_hms_opt(at.hour(), at.minute(), 0).unwrap_or(at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn start_and_end_become_a_schedule_in_the_users_zone() {
+        // Sunday in UTC, Monday 06:00 in Vietnam.
+        let time = LocalTime::new("2026-11-22T23:00:30Z".parse().unwrap(), Some("Asia/Ho_Chi_Minh"));
+        let at = |hours| time.now + TimeDelta::hours(hours);
+        for (repeat, start, end, expected) in [
+            (Repeat::Weekly, 0, 2, "monday 06:00-08:00 Asia/Ho_Chi_Minh"),
+            (Repeat::Weekly, 44, 46, "wednesday 02:00-04:00"),
+            (Repeat::Weekdays, 16, 24, "monday:friday 22:00-06:00"),
+            (Repeat::Weekly, 0, 25, "between 1 min and 24 h"),
+            (Repeat::Daily, 0, 24, "It cannot repeat"),
+            (Repeat::Daily, 44, 46, "before the start"),
+        ] {
+            let schedule = repeat.schedule(&time, (at(start), at(end)), None);
+            let text = schedule.map_or_else(|error| error.0, |schedule| schedule.unwrap().to_string());
+            assert!(text.contains(expected), "{text}");
+        }
+    }
+}

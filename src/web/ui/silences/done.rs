@@ -1,0 +1,212 @@
+//! The confirmation at the top of the page that follows a change of silences, with its Undo.
+//!
+//! What was done is in the page's URL, so the server keeps no state and any node can show and undo it.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use super::{
+    forecast::Forecast,
+    undo::{self, SILENCES_MAX},
+};
+use crate::{
+    pipeline::dispatch::Dispatcher,
+    state::silence::{self, Silence, SilenceId, Silences, State},
+    web::ui::{
+        alerts::rows::alert_summary,
+        context::Context,
+        html::{Html, Plain, Shown, count, cut, listing},
+        request::{Address, PageRequest, escaped},
+        snapshot::{AlertState, ShownAlert},
+    },
+};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    Created,
+    Edited,
+    Extended,
+    Skipped,
+    Expired,
+    Restored,
+    /// Nothing was created, because the alerts were acknowledged before.
+    AlreadyAcknowledged,
+}
+
+/// The values of the parameter `done`.
+const CHANGES: [(Change, &str); 7] = [
+    (Change::Created, "created"),
+    (Change::Edited, "changed"),
+    (Change::Extended, "extended"),
+    (Change::Skipped, "skipped"),
+    (Change::Expired, "expired"),
+    (Change::Restored, "restored"),
+    (Change::AlreadyAcknowledged, "already"),
+];
+
+/// For `done.html`.
+#[derive(Clone)]
+pub struct Done {
+    pub text: Html,
+    pub undo_path: &'static str,
+    /// Empty if nothing can be undone.
+    pub undo_fields: Vec<(&'static str, String)>,
+}
+
+/// The page that confirms a change: the one that the user came from, or else that of the silences.
+pub fn address(request: &PageRequest, change: Change, ids: &[SilenceId]) -> Address {
+    address_with(request, change, ids, ids.iter().map(|id| ("id", id.to_string())))
+}
+
+/// The same for a change that Undo reverses with the times of `former`.
+pub fn undoable_address(request: &PageRequest, change: Change, former: &[Arc<Silence>]) -> Address {
+    let ids: Vec<SilenceId> = former.iter().map(|old| old.id.clone()).collect();
+    address_with(request, change, &ids, former.iter().map(|old| ("was", undo::former_times(old))))
+}
+
+fn address_with(
+    request: &PageRequest,
+    change: Change,
+    ids: &[SilenceId],
+    parameters: impl Iterator<Item = (&'static str, String)>,
+) -> Address {
+    let to = match (&request.back, ids) {
+        (Some(back), _) => back.address(request.root),
+        (None, [id]) => request.to(&format!("silences/{}", escaped(id.as_str()))),
+        (None, _) => request.to("silences").with("sort", "new"),
+    };
+    let to = to.with("done", CHANGES.iter().find(|(known, _)| *known == change).map_or("", |(_, name)| name));
+    if (1..=SILENCES_MAX).contains(&ids.len()) {
+        return parameters.fold(to, |to, (name, value)| to.with(name, &value));
+    }
+    let to = to.with("count", &ids.len().to_string());
+    match ids {
+        [first, .., last] if change == Change::Created => to.with("id", first.as_str()).with("id", last.as_str()),
+        _ => to,
+    }
+}
+
+/// The silences that the URL names. Of a large batch it has only the first, the last and the count.
+fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State)> {
+    let ids = request.query.all("id").chain(undo::ids(request)).take(SILENCES_MAX);
+    let found: Vec<_> = ids.filter_map(|id| silences.get(id)).collect();
+    let Some(count) = request.query.text("count") else { return found };
+    let [(first, _), (last, _)] = &*found else { return Vec::new() };
+    let mut batch = silences.query(&silence::Query::default());
+    batch.retain(|(silence, _)| {
+        silence.created_by == first.created_by && (first.updated_at..=last.updated_at).contains(&silence.updated_at)
+    });
+    // Undo must not end another silence from the same moment.
+    if count.parse() == Ok(batch.len()) { batch } else { Vec::new() }
+}
+
+impl Done {
+    /// `None` if the URL names no change, or the silences are no longer as the change left them.
+    pub fn of(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Option<Self> {
+        let request = cx.request;
+        let (change, _) = CHANGES.into_iter().find(|(_, name)| request.query.text("done") == Some(name))?;
+        let changed: Vec<Arc<Silence>> = named(request, silences)
+            .into_iter()
+            .filter(|(_, state)| (*state == State::Expired) == (change == Change::Expired))
+            .map(|(silence, _)| silence)
+            .collect();
+        let text = match changed.first() {
+            None => counted(change, request.query.text("count")?.parse().ok()?),
+            Some(_) if change == Change::Expired => expired(cx, dispatcher, &changed),
+            Some(first) => saved(cx, change, first, &changed),
+        };
+        let (undo_path, undo_fields) = match change {
+            _ if !request.may_write() => ("", Vec::new()),
+            Change::Created | Change::Restored => {
+                ("silences/expire", changed.iter().map(|silence| ("id", silence.id.to_string())).collect())
+            }
+            _ => ("silences/restore", undo::fields(silences, request, change)),
+        };
+        Some(Done { text: Html(text + &unreachable_nodes(cx)), undo_path, undo_fields })
+    }
+}
+
+fn counted(change: Change, n: usize) -> String {
+    let silences = count(n, "silence", "silences");
+    match change {
+        Change::Expired if n == 0 => "<b>The silence had already ended.</b>".to_owned(),
+        Change::Restored if n == 0 => "<b>Nothing to undo:</b> the silence would have ended by now.".to_owned(),
+        Change::Expired => format!("<b>{silences} ended.</b>"),
+        Change::Restored => format!("<b>{silences} made again,</b> until the same time as before."),
+        _ => format!("<b>{silences} created,</b> one for each alert."),
+    }
+}
+
+fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]) -> String {
+    let time = &cx.request.time;
+    let (from, until) = (time.short(first.starts_at), time.short(first.ends_at));
+    let is_silenced = |alert: &&ShownAlert| all.iter().any(|silence| alert.silenced_by.contains(&silence.id));
+    let silenced: Vec<_> = cx.snapshot.alerts.iter().filter(is_silenced).collect();
+    let alerts = count(silenced.len(), "alert", "alerts");
+    let schedule = all.iter().find_map(|silence| silence.schedule()).map(|(schedule, _)| schedule.describe());
+    let href = cx.request.to(&format!("silences/{}", escaped(first.id.as_str()))).done();
+    let silence = format!("<a href=\"{}\">Silence</a>", Plain(&href));
+    let author = format!("<bdi>{}</bdi>", Shown(&first.created_by));
+    let verb = if change == Change::Edited { "changed" } else { "created" };
+    let text = match change {
+        Change::AlreadyAcknowledged => format!("<b>{author} is already on it,</b> since {from}."),
+        Change::Extended => format!("<b>{silence} extended</b> until {until}."),
+        Change::Skipped => format!("<b>{silence} skipped once;</b> it next begins {from}."),
+        _ if first.state(time.now) == State::Pending && all.len() == 1 => {
+            format!("<b>{silence} {verb};</b> it begins {from}.")
+        }
+        _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => {
+            let list = cx.request.to("alerts").with("state", "acknowledged").done();
+            format!(
+                "<b>{alerts} acknowledged by {author}:</b> silenced until resolved, for up to 24 h. <a href=\"{}\">Show acknowledged</a>",
+                Plain(&list)
+            )
+        }
+        _ if all.len() > 1 + usize::from(schedule.is_some()) => match change {
+            Change::Created => {
+                // A repeated silence comes with its next window.
+                let mut distinct: Vec<_> = all.iter().map(|silence| &silence.matcher_sets).collect();
+                distinct.sort_unstable();
+                distinct.dedup();
+                format!("{} They last until {until}.", counted(change, distinct.len()))
+            }
+            _ => counted(change, all.len()),
+        },
+        _ => format!("<b>{silence} {verb}; silences {alerts}</b> until {until}."),
+    };
+    subject(cx, &silenced)
+        + &text
+        + &schedule.map(|schedule| format!(" Repeats {}.", Shown(&schedule))).unwrap_or_default()
+}
+
+fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> String {
+    let headline = match all {
+        _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => "<b>Handed back.</b>".to_owned(),
+        [one] if one.schedule().is_some() => "<b>The silence no longer repeats.</b>".to_owned(),
+        [_] => "<b>Silence ended.</b>".to_owned(),
+        _ => counted(Change::Expired, all.len()),
+    };
+    // One that never began ends where it starts.
+    let begun = || all.iter().filter(|silence| silence.starts_at < silence.ends_at);
+    let alerts: Vec<_> =
+        cx.snapshot.alerts.iter().filter(|alert| begun().any(|old| old.matches(alert.labels()))).collect();
+    let (active, suppressed): (Vec<_>, Vec<_>) = alerts.iter().partition(|alert| alert.state() == AlertState::Active);
+    let forecast = Forecast::new(cx, dispatcher).text_after_end(&active, &suppressed);
+    format!("{}{headline} {forecast}", subject(cx, &alerts))
+}
+
+/// A line that names the alerts of a change, because their rows may have moved.
+fn subject(cx: &Context<'_>, alerts: &[&ShownAlert]) -> String {
+    if let [alert] = alerts {
+        let href = cx.request.to(&format!("why/{}", alert.entry.fingerprint())).done();
+        return format!("<p><a href=\"{}\">{}</a></p>", Plain(&href), Shown(&alert_summary(alert.labels())));
+    }
+    let names: BTreeSet<&str> = alerts.iter().map(|alert| alert.name()).filter(|name| !name.is_empty()).collect();
+    format!("<p>{}</p>", listing(names.into_iter().map(|name| format!("<bdi>{}</bdi>", Shown(&cut(name, 60))))))
+}
+
+/// Names the nodes that are down and so have not received the change.
+fn unreachable_nodes(cx: &Context<'_>) -> String {
+    let down = cx.cluster().members.into_iter().filter(|member| member.state == "down");
+    let names = listing(down.map(|member| format!("<bdi>{}</bdi>", Shown(&member.name))));
+    if names.is_empty() { names } else { format!(" Not known yet on {names}: unreachable.") }
+}

@@ -1,0 +1,162 @@
+//! Expires one or several silences, after a confirmation that names the receivers that will be notified.
+
+use std::{collections::HashSet, sync::Arc};
+
+use askama::Template;
+use http::StatusCode;
+
+use super::{
+    Effects, SilenceView,
+    done::{self, Change},
+    forecast::Forecast,
+    last_silenced::LastSilenced,
+    saving,
+};
+use crate::{
+    pipeline::dispatch::Dispatcher,
+    state::silence::{ExpireError, Silence, Silences, State},
+    web::{
+        api::Answer,
+        ui::{
+            context::Context,
+            html::{self, Html, Shown, count, number},
+            layout::{Layout, Tab},
+            request::escaped,
+            response::{render, see_other},
+            snapshot::ShownAlert,
+        },
+    },
+};
+
+/// Silences that are expired at once.
+const AT_ONCE_MAX: usize = 500;
+
+#[derive(Template)]
+#[template(path = "expire.html")]
+struct ExpirePage {
+    layout: Layout,
+    title: String,
+    effect: Html,
+    silences: Vec<SilenceView>,
+    ids: Vec<String>,
+    action: String,
+    keep: String,
+    back: String,
+    error: Option<Html>,
+}
+
+type Chosen = Vec<(Arc<Silence>, State)>;
+
+fn to_expire(silences: &Silences, ids: &[&str]) -> Chosen {
+    let found = ids.iter().take(AT_ONCE_MAX).filter_map(|id| silences.get(id));
+    found.filter(|(_, state)| *state != State::Expired).collect()
+}
+
+/// The confirmation page. With `single`, cancelling leads to the silence instead of the list.
+pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, ids: &[&str], single: bool) -> Answer {
+    confirmation(cx, silences, dispatcher, ids, single, None)
+}
+
+fn confirmation(
+    cx: &Context<'_>,
+    silences: &Silences,
+    dispatcher: &Dispatcher,
+    ids: &[&str],
+    single: bool,
+    error: Option<Html>,
+) -> Answer {
+    let Context { request, snapshot, .. } = *cx;
+    let chosen = to_expire(silences, ids);
+    if chosen.is_empty() {
+        return cx.not_found("There is nothing to end: no silence was chosen, or it is over already.");
+    }
+    let effects = Effects::of(snapshot);
+    // This page does not show the history.
+    let history = LastSilenced::default();
+    let views: Vec<SilenceView> = chosen
+        .iter()
+        .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
+        .collect();
+    let title = match &*views {
+        [one] if one.skip.is_some() => format!("Stop repeating “{}”?", one.plain),
+        [one] => format!("End the silence “{}”?", one.plain),
+        _ => format!("End {} silences?", number(views.len())),
+    };
+    let status = if error.is_some() { StatusCode::FORBIDDEN } else { StatusCode::OK };
+    let path = if single {
+        format!("silences/{}/expire", escaped(ids.first().unwrap_or(&"")))
+    } else {
+        "silences/expire".to_owned()
+    };
+    let page = ExpirePage {
+        layout: cx.layout(Tab::Silences, title.clone()),
+        effect: effect_of_expiry(cx, dispatcher, &chosen),
+        ids: chosen.iter().map(|(silence, _)| silence.id.as_str().to_owned()).collect(),
+        silences: views,
+        action: request.to(&path).done(),
+        keep: match ids {
+            [id] if single => request.back_or(&format!("silences/{}", escaped(id))),
+            _ => request.back_or("silences"),
+        },
+        back: request.back_field(),
+        title,
+        error,
+    };
+    render(status, &page)
+}
+
+/// Expires the silences. `trusted`: the form passed the CSRF check.
+pub async fn submit(
+    cx: &Context<'_>,
+    silences: &Silences,
+    dispatcher: &Dispatcher,
+    ids: &[&str],
+    single: bool,
+    trusted: bool,
+) -> Answer {
+    let request = cx.request;
+
+    if !trusted {
+        return confirmation(cx, silences, dispatcher, ids, single, Some(saving::stale_form()));
+    }
+    let chosen = to_expire(silences, ids);
+    for (silence, _) in &chosen {
+        match silences.expire(silence.id.as_str()).await {
+            Ok(()) | Err(ExpireError::NotFound) => {}
+            Err(ExpireError::NotDurable(error)) => {
+                tracing::error!(component = "ui", err = %error, "The end of a silence could not be made durable");
+
+                let words = format!(
+                    "<b>Not kept.</b> {}. The end is in effect on this node; a restart may undo it.",
+                    Shown(&error.to_string())
+                );
+                return saving::refused(cx, (StatusCode::INTERNAL_SERVER_ERROR, Html(words)));
+            }
+        }
+    }
+
+    let former: Vec<_> = chosen.into_iter().map(|(silence, _)| silence).collect();
+    see_other(&done::undoable_address(request, Change::Expired, &former).done())
+}
+
+/// Which alerts become active, and their receivers.
+fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) -> Html {
+    let ids: HashSet<_> = chosen.iter().map(|(silence, _)| &silence.id).collect();
+    let silenced = cx.snapshot.alerts.iter().filter(|alert| alert.silenced_by.iter().any(|id| ids.contains(id)));
+    // Another silence, an inhibition or a time interval may still suppress the alert.
+    let becomes_active = |alert: &&ShownAlert| {
+        alert.silenced_by.iter().all(|id| ids.contains(id)) && alert.inhibited_by.is_none() && alert.is_unmuted
+    };
+    let (active, suppressed): (Vec<_>, Vec<_>) = silenced.partition(becomes_active);
+    let forecast = Forecast::new(cx, dispatcher).ending(ids.iter().copied()).text_after_end(&active, &suppressed);
+    if active.is_empty() {
+        return Html(format!("No alert becomes active now. {forecast}"));
+    }
+    let critical = active.iter().filter(|alert| alert.severity.rank() == 0).count();
+    let worst = match (critical, active.len()) {
+        (0, _) => String::new(),
+        (_, 1) => "; it is critical".to_owned(),
+        _ => format!(", {critical} of them critical"),
+    };
+    Html(format!("{} active{worst}. {forecast}", count(active.len(), "alert becomes", "alerts become")))
+}

@@ -1,0 +1,118 @@
+//! Describes when a silence last held back alerts: the newest flush, on any node that answers, that left out firing
+//! alerts because of it. A silence can match alerts and have no such flush yet.
+
+use std::sync::Arc;
+
+use crate::{
+    history::decision_log::{Activity, Reader, SilenceActivity},
+    state::silence::{Silence, State},
+    web::ui::{
+        html::{Html, Shown, count},
+        times::LocalTime,
+    },
+};
+
+/// The activity of some silences. The default knows of none.
+#[derive(Default)]
+pub struct LastSilenced(SilenceActivity);
+
+impl LastSilenced {
+    /// Asks all nodes.
+    pub async fn query<'s>(decisions: &Reader, silences: impl Iterator<Item = &'s Silence>) -> LastSilenced {
+        let ids: Vec<Arc<str>> = silences.map(|silence| silence.id.as_str().into()).collect();
+        LastSilenced(decisions.silence_activity(&ids).await)
+    }
+
+    /// A short remark that follows the silence's current effect; may be empty.
+    pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> String {
+        let last = self.0.get(silence.id.as_str());
+        match (state, last, self.0.since) {
+            (State::Pending, ..) | (_, None, None) => String::new(),
+            (State::Active, Some(last), _) => format!(", last {} ago: {}", time.ago(last.at), alerts(last)),
+            (State::Expired, Some(last), _) => {
+                format!("last held back {} ago: {}", time.ago(last.at), alerts(last))
+            }
+            (State::Active, None, Some(since)) if since <= silence.starts_at => {
+                " and has held back nothing yet".to_owned()
+            }
+            (State::Expired, None, Some(since)) if since <= silence.starts_at => "held back nothing".to_owned(),
+            (State::Active, None, Some(since)) => format!(" and has held back nothing since {}", time.short(since)),
+            (State::Expired, None, Some(since)) => format!("held back nothing since {}", time.short(since)),
+        }
+    }
+
+    /// The long form, for the silence's own page.
+    pub fn fact(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
+        if state == State::Pending {
+            return None;
+        }
+        let mut words = match (self.0.get(silence.id.as_str()), self.0.since) {
+            (Some(last), _) => format!(
+                "{}, {} ago: {} of one group. <span class=\"two\">The latest check of a group, on any node, that left firing alerts out because of this silence.</span>",
+                time.clock(last.at),
+                time.ago(last.at),
+                alerts(last)
+            ),
+            (None, Some(since)) if since <= silence.starts_at && state == State::Expired => {
+                "Did not hold back a notification.".to_owned()
+            }
+            (None, Some(since)) if since <= silence.starts_at => "Has not held back a notification yet.".to_owned(),
+            (None, Some(since)) => {
+                format!("not since {}; what was before is not in the decision log any more.", time.clock(since))
+            }
+            (None, None) => "not known: no decision log is kept.".to_owned(),
+        };
+        if !self.0.unanswered.is_empty() {
+            let names: Vec<String> =
+                self.0.unanswered.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+            words += &format!(" Without {}, which did not answer.", names.join(", "));
+        }
+        Some(Html(words))
+    }
+}
+
+fn alerts(last: Activity) -> String {
+    let words = count(usize::try_from(last.alerts).unwrap_or(usize::MAX), "alert", "alerts");
+    if last.or_more { format!("{words} or more") } else { words }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+
+    use super::*;
+    use crate::{base::clock::Time, history::decision_log::NodeActivity};
+
+    #[test]
+    fn the_last_activity_has_its_time_and_count() {
+        let now = Time::from_timestamp(1_800_000_000, 0).unwrap();
+        let time = LocalTime::new(now, None);
+        let silence = Silence::with_matchers("s", vec![], now - TimeDelta::days(10), now + TimeDelta::days(1), now);
+        let history = |since: i64, last: Option<(i64, u32, bool)>| {
+            let last =
+                last.map(|(days, alerts, or_more)| Activity { at: now - TimeDelta::days(days), alerts, or_more });
+            let known = NodeActivity { last: vec![last], since: now - TimeDelta::days(since) };
+            LastSilenced(SilenceActivity::of(Some(known), &["s".into()]))
+        };
+        let remark = |history: LastSilenced, state| history.remark(&time, &silence, state);
+        assert_eq!(remark(history(20, Some((6, 3, false))), State::Active), ", last 6 d ago: 3 alerts");
+        assert_eq!(remark(history(5, Some((3, 1, true))), State::Expired), "last held back 3 d ago: 1 alert or more");
+        assert_eq!(remark(history(20, None), State::Active), " and has held back nothing yet");
+        assert_eq!(remark(history(20, None), State::Expired), "held back nothing");
+        assert!(remark(history(5, None), State::Active).starts_with(" and has held back nothing since <time"));
+        assert!(remark(history(5, None), State::Expired).starts_with("held back nothing since <time"));
+        assert_eq!(remark(history(5, None), State::Pending) + &remark(LastSilenced::default(), State::Active), "");
+        let fact = |history: LastSilenced| history.fact(&time, &silence, State::Active).unwrap().0;
+        assert!(fact(history(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
+        assert!(
+            fact(history(20, None)).starts_with("Has not held back")
+                && fact(history(5, None)).starts_with("not since <time")
+        );
+        let mut unanswered = SilenceActivity::default();
+        unanswered.add(&"<n2>".into(), None, &[]);
+        assert_eq!(
+            fact(LastSilenced(unanswered)),
+            "not known: no decision log is kept. Without <bdi>&lt;n2&gt;</bdi>, which did not answer."
+        );
+    }
+}

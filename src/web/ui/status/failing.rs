@@ -1,0 +1,123 @@
+//! Receivers to which this node cannot deliver, for the header and the first line of the Alerts page.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
+};
+
+use askama::Template;
+
+use crate::{
+    base::clock::Time,
+    pipeline::dispatch::{DeliveryStatus, Dispatcher},
+    state::nflog::{AlertHash, LogKey},
+    web::ui::{
+        html::{self, Html, count},
+        request::{PageRequest, escaped},
+        snapshot::{AlertState, Group, ShownAlert},
+    },
+};
+
+/// Receivers that the headline names.
+const NAMED_MAX: usize = 4;
+
+/// A receiver with an integration that fails.
+pub struct FailingReceiver {
+    pub name: Arc<str>,
+    pub since: Time,
+    pub error: String,
+    /// Active alerts in the groups that wait for it.
+    pub alerts: usize,
+}
+
+/// The failing receivers, oldest failure first. Also sets [`Group::failure`].
+pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]) -> Vec<FailingReceiver> {
+    let mut deliveries = dispatcher.failing_deliveries();
+    deliveries.extend(groups.iter().flat_map(|group| from_before_restart(dispatcher, group, alerts)));
+    if deliveries.is_empty() {
+        return Vec::new();
+    }
+    // Those that were not tried yet come last.
+    deliveries.sort_by_key(|(_, status)| (status.failures == 0, status.since));
+    let mut receivers: BTreeMap<&str, (FailingReceiver, HashSet<usize>)> = BTreeMap::new();
+    let mut by_group = HashMap::new();
+    for (key, status) in &deliveries {
+        let error = status.error.as_ref().map(|error| format!("{}: {}", key.integration, plain_error(error)));
+        let (receiver, _) = receivers.entry(&key.receiver).or_insert_with(|| {
+            let error = error.clone().unwrap_or_else(|| "no answer".to_owned());
+            (FailingReceiver { name: key.receiver.clone(), since: status.since, error, alerts: 0 }, HashSet::new())
+        });
+        let error = error.or_else(|| Some(receiver.error.clone()));
+        by_group.entry((&*key.group_key, &*key.receiver)).or_insert(DeliveryStatus { error, ..*status });
+    }
+    for group in groups {
+        let name = &*group.info.receiver.name;
+        group.failure = by_group.get(&(&*group.info.key, name)).cloned().map(Box::new);
+        if let Some((_, waiting)) = receivers.get_mut(name).filter(|_| group.failure.is_some()) {
+            let is_active = |at: &usize| alerts.get(*at).is_some_and(|alert| group.state(alert) == AlertState::Active);
+            waiting.extend(group.members.iter().copied().filter(is_active));
+        }
+    }
+    let mut found: Vec<FailingReceiver> = receivers
+        .into_values()
+        .map(|(receiver, waiting)| FailingReceiver { alerts: waiting.len(), ..receiver })
+        .collect();
+    found.sort_by_key(|receiver| receiver.since.timestamp());
+    found
+}
+
+/// Undelivered notifications of restored alerts. No attempt is made until the alerts are confirmed, so only the log
+/// knows of them.
+fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
+    let members = group.members.iter().filter_map(|at| alerts.get(*at));
+    let (hashes, deadlines): (Vec<_>, Vec<_>) = members
+        .filter(|alert| group.state(alert) == AlertState::Active)
+        .filter_map(|alert| alert.unconfirmed_until.map(|until| (AlertHash::of(alert.labels()), until)))
+        .unzip();
+    let Some(deadline) = deadlines.into_iter().min() else { return Vec::new() };
+    let status = |since| DeliveryStatus {
+        since,
+        failures: 0,
+        error: Some("after its restart, this node waits for the alert to be posted again".to_owned()),
+        next_try: Some(deadline.max(group.info.next_flush)),
+        is_running: false,
+    };
+    let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
+        let since = hashes.iter().filter_map(|hash| log.entry.as_ref()?.history(*hash)?.undelivered_since()).min()?;
+        Some((log.key, status(since)))
+    });
+    missed.collect()
+}
+
+/// An integration's error as the pages word it. The log and the API keep Alertmanager's text.
+pub fn plain_error(error: &str) -> String {
+    error.replacen("unexpected status code ", "answered ", 1)
+}
+
+#[derive(Template)]
+#[template(path = "failing.html")]
+struct Headline<'a> {
+    root: &'a str,
+    title: String,
+    /// Each with its URL on the Status page, its number of alerts, and its error.
+    named: Vec<(&'a FailingReceiver, String, String, String)>,
+    more: usize,
+}
+
+/// The first line of the Alerts page; empty if all receivers work.
+pub fn headline(request: &PageRequest, failing: &[FailingReceiver]) -> Html {
+    let Some(first) = failing.first() else { return Html::default() };
+    let receivers = count(failing.len(), "receiver", "receivers");
+    let title = format!("Not delivered to {receivers} since {}", request.time.short(first.since).text());
+    let named = failing.iter().take(NAMED_MAX).map(|receiver| {
+        let href = format!("{}status#r-{}", request.root, escaped(&receiver.name));
+        (receiver, href, count(receiver.alerts, "alert", "alerts"), html::cut(&receiver.error, 200))
+    });
+    let more = failing.len().saturating_sub(NAMED_MAX);
+    Html(Headline { root: request.root, title, named: named.collect(), more }.to_string())
+}
+
+/// The text in the header of every page; empty if all receivers work.
+pub fn badge(failing: &[FailingReceiver]) -> String {
+    if failing.is_empty() { String::new() } else { count(failing.len(), "receiver fails", "receivers fail") }
+}

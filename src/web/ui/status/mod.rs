@@ -1,0 +1,396 @@
+//! The Status page: deliveries by receiver, this node's state, flags and configuration.
+
+pub(super) mod failing;
+pub(super) mod send_test;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    sync::Arc,
+};
+
+use askama::Template;
+use http::StatusCode;
+
+use self::failing::plain_error;
+use super::{
+    context::Context,
+    html::{self, Html, Icon, Shown, cut, number},
+    layout::{Layout, Tab},
+    response::render,
+    times::{LocalTime, took},
+    why::history::{PERIOD, SLOTS, slot_of},
+};
+use crate::{
+    base::{
+        clock::Time,
+        metrics::{BuildInfo, Metrics},
+    },
+    config::{Config, server_flags::ShownFlag},
+    history::decision_log::{Answered, Decision, LIMIT_MAX, Outcome, Query, Reader},
+    pipeline::{
+        dispatch::Dispatcher,
+        on_call::{ExpectedState, expected_alerts},
+    },
+    state::{alert_store::Alerts, silence::Silences},
+    web::api::Answer,
+};
+
+/// Pages of decisions that are read, each of 500.
+const PAGES_MAX: usize = 6;
+
+/// The sources of what the page shows about this node.
+#[derive(Clone, Copy)]
+pub struct NodeInfo<'a> {
+    pub build: BuildInfo,
+    pub flags: &'a [ShownFlag],
+    /// With secrets masked.
+    pub config_text: &'a str,
+    pub metrics: &'a Metrics,
+    pub alerts: &'a Alerts,
+    pub silences: &'a Silences,
+    pub dispatcher: &'a Dispatcher,
+}
+
+struct Row {
+    receiver: String,
+    /// The receiver's first row has its anchor and its test button.
+    is_first: bool,
+    integration: Html,
+    outcome: Html,
+    spark: Html,
+    sent: String,
+    slowest: String,
+    last: Html,
+    /// Failing ones first, then those that send most.
+    order: (bool, std::cmp::Reverse<usize>, String),
+}
+
+#[derive(Template)]
+#[template(path = "status.html")]
+struct StatusPage {
+    layout: Layout,
+    rows: Vec<Row>,
+    may_test: bool,
+    /// Name, labels and state.
+    expected: Vec<(String, Vec<Html>, Html)>,
+    since: Html,
+    note: Option<Html>,
+    facts: Vec<(&'static str, Html)>,
+    flags: Vec<ShownFlag>,
+    defaults: Vec<ShownFlag>,
+    config: Html,
+}
+
+/// What one integration did.
+struct Attempts {
+    sent: [usize; SLOTS],
+    failed: [usize; SLOTS],
+    took: Vec<std::time::Duration>,
+    /// The newest attempt.
+    last: Option<(Time, Option<String>)>,
+}
+
+impl Default for Attempts {
+    fn default() -> Self {
+        Attempts { sent: [0; SLOTS], failed: [0; SLOTS], took: Vec::new(), last: None }
+    }
+}
+
+pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_test: bool) -> Answer {
+    let request = cx.request;
+    let now = request.time.now;
+    let outcomes = vec![Outcome::Notified, Outcome::Failed];
+    let query = Query { outcomes, since: Some(now - PERIOD), limit: LIMIT_MAX, ..Query::default() };
+    let (mut attempts, mut oldest) = (BTreeMap::new(), now);
+    let found = decisions
+        .for_each(&query, PAGES_MAX, |decision| {
+            oldest = oldest.min(decision.at);
+            note(&mut attempts, &decision, now);
+        })
+        .await;
+    let unanswered: Vec<_> =
+        found.nodes.iter().filter(|node| node.state == Answered::No).map(|node| node.node.clone()).collect();
+    let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
+        node.flags.iter().cloned().partition(|flag| flag.is_default);
+    let page = StatusPage {
+        layout: cx.layout(Tab::Status, "Status"),
+        rows: rows(cx.config, &attempts, &request.time),
+        may_test,
+        expected: expected(cx, node.alerts),
+        since: if found.next.is_none() {
+            Html("last 24 h".to_owned())
+        } else {
+            Html(format!("since {}", request.time.short(oldest)))
+        },
+        note: log_note(decisions, &unanswered),
+
+        flags,
+        defaults,
+        config: config_lines(node.config_text),
+        facts: node_facts(cx, node),
+    };
+    render(StatusCode::OK, &page)
+}
+
+/// The expected alerts, those that do not arrive first.
+fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)> {
+    let time = &cx.request.time;
+    let mut expected = expected_alerts(cx.config, alerts, time.now);
+    expected.sort_by_key(|alert| matches!(alert.state, ExpectedState::Received { .. }));
+    let rows = expected.into_iter().map(|alert| {
+        let state = match alert.state {
+            ExpectedState::Received { at } => tag("good", "ok", &format!("received {} ago", time.ago(at))),
+            ExpectedState::Missing { since } => tag("crit", "fail", &format!("missing since {}", time.short(since))),
+            ExpectedState::NeverReceived => tag("warn", "warn", "never received, so not watched yet"),
+        };
+        let labels = alert.labels.iter().map(|(name, value)| Html::of(html::label(name, value))).collect();
+        (alert.name, labels, Html(state))
+    });
+    rows.collect()
+}
+
+fn tag(class: &str, icon: &'static str, text: &str) -> String {
+    format!("<span class=\"tag {class}\">{}{text}</span>", Icon(icon, ""))
+}
+
+fn log_note(decisions: &Reader, unanswered: &[Arc<str>]) -> Option<Html> {
+    if !decisions.is_on() {
+        return Some(Html("This node keeps no record of decisions (<code>--decisions.max-size</code> or <code>--decisions.max-age</code> is 0): what it sent is not in this table.".to_owned()));
+    }
+    let names: Vec<String> = unanswered.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+    (!names.is_empty()).then(|| Html(format!("Without {}, which did not answer.", names.join(", "))))
+}
+
+fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
+    let Context { request, snapshot, .. } = *cx;
+    let (metrics, time) = (node.metrics, &request.time);
+    let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
+    let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| format!(" {}", time.clock(at))).unwrap_or_default();
+    let reload = if metrics.config_last_reload_successful.get() == 1 {
+        format!("{}{loaded}", tag("good", "ok", "loaded"))
+    } else {
+        format!(
+            "{} the last reload failed; what was loaded{loaded} goes on. The log says why.",
+            tag("crit", "fail", "not as in the file")
+        )
+    };
+    let disk = if metrics.store_degraded.get() == 0 {
+        format!(
+            "{} {} commits, {} writes wait",
+            tag("good", "ok", "durable"),
+            metrics.store_commits_total.get(),
+            metrics.store_queue_length.get()
+        )
+    } else {
+        format!(
+            "{} {} writes failed; silences made now are in effect, but would not survive a restart",
+            tag("crit", "fail", "refuses writes"),
+            metrics.store_write_errors_total.get()
+        )
+    };
+    let counts = node.silences.counts(snapshot.now);
+    let limits: u64 = ["rate", "connections", "body_size", "bodies_size"]
+        .iter()
+        .map(|limit| metrics.http_limit_reached_total.with_label_values(&[limit]).get())
+        .sum();
+    let build = node.build;
+    let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
+        let peers: Vec<String> = held.peers.iter().map(|peer| format!("<bdi>{}</bdi>", Shown(peer))).collect();
+        let text = format!(
+            "{} Alerts that timed out are not notified as resolved before {}: {} may still receive them. If they are gone for good, \
+             restart this node without them in <code>--cluster.peer</code>.",
+            tag("warn", "wait", "nodes unreachable"),
+            time.clock(held.until),
+            peers.join(", ")
+        );
+        ("ends", Html(text))
+    });
+    let mut facts = vec![
+        (
+            "version",
+            Html(format!(
+                "Carillon {} (build date {}), compatible with Alertmanager {}",
+                env!("CARILLON_VERSION"),
+                Shown(build.build_date),
+                Shown(build.version)
+            )),
+        ),
+        ("up since", Html(format!("{}, {}", time.clock(cx.started_at), time.ago(cx.started_at)))),
+        ("configuration", Html(reload)),
+        ("disk", Html(disk)),
+        (
+            "alerts",
+            Html(format!(
+                "{} in {} groups, {} of them firing",
+                number(snapshot.alerts.len()),
+                number(snapshot.groups.len()),
+                number(snapshot.firing())
+            )),
+        ),
+        (
+            "silences",
+            Html(format!(
+                "{} active, {} pending, {} expired",
+                number(counts.active),
+                number(counts.pending),
+                number(counts.expired)
+            )),
+        ),
+        ("under way", Html(format!("{} notifications being sent", metrics.notifications_in_flight.get()))),
+        (
+            "limits",
+            Html(if limits == 0 {
+                "none reached".to_owned()
+            } else {
+                format!("requests were refused {limits} times; see <code>alertmanager_http_limit_reached_total</code>")
+            }),
+        ),
+    ];
+    facts.extend(held);
+    facts
+}
+
+#[allow(clippy::cast_possible_truncation, reason = "seconds since 1970")]
+fn seconds(timestamp: f64) -> i64 {
+    timestamp as i64
+}
+
+type Key = (Arc<str>, String);
+
+fn note(attempts: &mut BTreeMap<Key, Attempts>, decision: &Decision, now: Time) {
+    let Some(slot) = &decision.integration else { return };
+    let entry = attempts.entry((decision.receiver.clone(), format!("{}/{}", slot.kind, slot.index))).or_default();
+    let slots = if decision.outcome == Outcome::Failed { &mut entry.failed } else { &mut entry.sent };
+    // Repeated failures are one decision with a count, which is spread over its time.
+    let covered = slots.get_mut(slot_of(now, decision.at)..=slot_of(now, decision.last)).unwrap_or_default();
+    let (count, parts) = (u32::try_from(decision.count).unwrap_or(u32::MAX) as usize, covered.len());
+    for (index, slot) in covered.iter_mut().enumerate() {
+        *slot += (count + index) / parts;
+    }
+    let Some(attempt) = &decision.attempt else { return };
+    if decision.outcome == Outcome::Notified {
+        entry.took.push(attempt.took);
+    }
+    if entry.last.as_ref().is_none_or(|(at, _)| decision.last > *at) {
+        entry.last = Some((decision.last, attempt.error.clone().filter(|_| decision.outcome == Outcome::Failed)));
+    }
+}
+
+/// One for each integration of each receiver, also of those that sent nothing.
+fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -> Vec<Row> {
+    let nothing = Attempts::default();
+    let mut rows = Vec::new();
+    for receiver in &config.receivers {
+        for integration in &receiver.integrations {
+            let name = format!("{}/{}", integration.kind, integration.index);
+            let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
+            rows.push(row(&receiver.name, &name, attempts, time));
+        }
+    }
+    rows.sort_by(|a, b| a.order.cmp(&b.order));
+    let mut seen = BTreeSet::new();
+    for row in &mut rows {
+        row.is_first = seen.insert(row.receiver.clone());
+    }
+    rows
+}
+
+fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row {
+    let (sent, failed): (usize, usize) = (attempts.sent.iter().sum(), attempts.failed.iter().sum());
+    let fails = attempts.last.as_ref().is_some_and(|(_, error)| error.is_some());
+    let outcome = match (sent, failed, fails) {
+        (0, 0, _) => "<span class=\"dim\">nothing sent</span>".to_owned(),
+        (_, _, true) => {
+            format!("<span class=\"tag crit\">{}failing, {} failed</span>", Icon("fail", ""), number(failed))
+        }
+        (_, 0, _) => format!("<span class=\"tag good\">{}all delivered</span>", Icon("ok", "")),
+        _ => format!("<span class=\"tag warn\">{}works, {} failed before</span>", Icon("half", ""), number(failed)),
+    };
+    let mut times = attempts.took.clone();
+    times.sort_unstable();
+    let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
+    let last = attempts.last.as_ref().map_or_else(String::new, |(at, error)| {
+        let words = error
+            .as_ref()
+            .map_or_else(|| "delivered".to_owned(), |error| Shown(&cut(&plain_error(error), 120)).to_string());
+        format!("{} {words}", time.short(*at))
+    });
+    Row {
+        receiver: receiver.to_owned(),
+        is_first: false,
+        integration: Html(Shown(name).to_string()),
+        outcome: Html(outcome),
+        spark: spark(attempts),
+        sent: number(sent),
+        slowest: slowest.unwrap_or_default(),
+        last: Html(last),
+        order: (!fails, std::cmp::Reverse(sent), receiver.to_owned()),
+    }
+}
+
+/// A line for what was sent, bars for what failed.
+fn spark(attempts: &Attempts) -> Html {
+    let most = attempts.sent.iter().chain(&attempts.failed).copied().max().unwrap_or(0);
+    if most == 0 {
+        return Html::default();
+    }
+    let height = |n: usize| n * 20 / most;
+    let mut out =
+        String::from("<svg class=\"spark\" viewBox=\"0 0 240 24\" preserveAspectRatio=\"none\" aria-hidden=\"true\">");
+    for (index, n) in attempts.failed.iter().enumerate().filter(|(_, n)| **n > 0) {
+        let height = height(*n).max(2);
+        let _ = write!(
+            out,
+            "<rect class=\"ko\" x=\"{}\" y=\"{}\" width=\"4\" height=\"{height}\"/>",
+            index * 5,
+            24 - height
+        );
+    }
+    let points: Vec<String> =
+        attempts.sent.iter().enumerate().map(|(index, n)| format!("{},{}", index * 5 + 2, 22 - height(*n))).collect();
+    let _ = write!(out, "<polyline class=\"ok\" points=\"{}\"/></svg>", points.join(" "));
+    Html(out)
+}
+
+/// Each line in an element of its own, so that the style sheet can number them.
+fn config_lines(original: &str) -> Html {
+    let mut out = String::with_capacity(original.len() * 2);
+    for line in original.lines() {
+        let line = Shown(line).to_string().replace("&lt;secret&gt;", "<b class=\"sec\">&lt;secret&gt;</b>");
+        let _ = write!(out, "<span>{line}</span>");
+    }
+    Html(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        history::decision_log::{Attempt, Slot},
+        web::ui::testing::{decision, noon},
+    };
+
+    #[test]
+    fn repeated_failures_count_until_their_last_repetition() {
+        let (took, error) = (std::time::Duration::ZERO, Some("refused".to_owned()));
+        let failures = Decision {
+            count: 7,
+            integration: Some(Slot { kind: "email".into(), index: 0 }),
+            attempt: Some(Attempt {
+                number: 11,
+                sent: noon(),
+                took,
+                error: error.clone(),
+                kind: None,
+                handed_over: false,
+            }),
+            ..decision(Outcome::Failed, 70, 2)
+        };
+        let mut all = BTreeMap::new();
+        note(&mut all, &failures, noon());
+        let attempts = all.values().next().unwrap();
+        assert_eq!(attempts.failed[SLOTS - 4..], [0, 2, 2, 3]);
+        assert_eq!(attempts.last, Some((failures.last, error)));
+    }
+}

@@ -1,0 +1,61 @@
+//! Send a test: notifies a receiver of a test alert and shows what each integration answered.
+//!
+//! As in the API, this needs a login or `--web.enable-receiver-test`.
+
+use askama::Template;
+use http::StatusCode;
+
+use crate::web::{
+    api::{Answer, TestAttempt, TestError, TestOutcome, TestReceiver, TestRequest},
+    ui::{
+        context::Context,
+        html::{self, Html, Shown},
+        layout::{Layout, Tab},
+        response::render,
+        silences::saving::refused,
+    },
+};
+
+#[derive(Template)]
+#[template(path = "send_test.html")]
+struct ResultPage {
+    layout: Layout,
+    receiver: String,
+    /// The last attempt of each integration.
+    attempts: Vec<TestAttempt>,
+    is_resolved: bool,
+    any_sent: bool,
+    any_failed: bool,
+}
+
+/// `tester` is `None` if this user may not send tests.
+pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
+    let Some(tester) = tester else {
+        let text = "Sending a test needs a login, or the flag <code>--web.enable-receiver-test</code>.";
+        return refused(cx, (StatusCode::FORBIDDEN, Html(text.to_owned())));
+    };
+    let receiver = cx.request.form.text("receiver").unwrap_or_default().to_owned();
+    let is_resolved = cx.request.query.has("resolved");
+    let report = match tester(receiver, TestRequest { resolved: is_resolved, ..TestRequest::default() }).await {
+        Ok(report) => report,
+        Err(error) => {
+            let status = match error {
+                TestError::NoSuchReceiver(_) => StatusCode::NOT_FOUND,
+                TestError::Unusable(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            };
+            return refused(cx, (status, Html(format!("<b>No test was sent:</b> {}", Shown(&error.to_string())))));
+        }
+    };
+    let by_integration = report.attempts.chunk_by(|a, b| (a.integration, a.index) == (b.integration, b.index));
+    let attempts: Vec<TestAttempt> = by_integration.filter_map(|attempts| attempts.last().cloned()).collect();
+    let any = |outcome| attempts.iter().any(|attempt| attempt.outcome == outcome);
+    let page = ResultPage {
+        layout: cx.layout(Tab::Status, "Test notification"),
+        receiver: report.receiver,
+        is_resolved,
+        any_sent: any(TestOutcome::Sent),
+        any_failed: any(TestOutcome::Failed),
+        attempts,
+    };
+    render(StatusCode::OK, &page)
+}
