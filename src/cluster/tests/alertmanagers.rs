@@ -1,4 +1,4 @@
-//! Nodes beside a memberlist member that only answers. `tests/migration.rs` and `tests/mixed` use real Alertmanagers.
+//! Nodes beside a memberlist member that only answers. `tests/server/migration.rs` and `tests/mixed` use real Alertmanagers.
 
 use std::{net::SocketAddr, time::Duration};
 

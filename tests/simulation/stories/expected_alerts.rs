@@ -281,7 +281,7 @@ fn a_node_that_missed_the_start_of_the_alarm_does_not_resolve_it() {
     assert_sent(&site, &[(330, MISSING)]);
 }
 
-/// Runs both sites, and posts each one's webhook payload to the other. `tests/on_call.rs` checks the real request.
+/// Runs both sites, and posts each one's webhook payload to the other. `tests/server/on_call.rs` checks the real request.
 fn run_both(sites: &mut [Site; 2], until: u64) {
     // A site also sends while it handles the other's post.
     let mut forwarded = sites.each_ref().map(|site| site.sent("other-site").len());

@@ -1,7 +1,5 @@
 //! What `carillonctl` has beyond amtool, with real servers and real shells.
 
-mod support;
-
 use std::{
     fs,
     path::Path,
@@ -10,7 +8,8 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use support::{Server, cluster::LocalCluster, dir_with, hook::Hook, wait_for};
+
+use crate::support::{Server, cluster::LocalCluster, dir_with, hook::Hook, wait_for};
 
 const CTL: &str = env!("CARGO_BIN_EXE_carillonctl");
 

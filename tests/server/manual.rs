@@ -1,9 +1,5 @@
 //! The manual's commands are valid and its examples work. `tests/packages/run` runs those that need root.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{
     collections::BTreeMap,
     fs,
@@ -13,7 +9,8 @@ use std::{
 };
 
 use carillon::{carillonctl::read_command_line, config::server_flags};
-use support::{Server, cluster::free_ports, dir_with, http, wait_for};
+
+use crate::support::{Server, cluster::free_ports, dir_with, http, wait_for};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use crate::support::{cluster, dir_with, wait_for};
+use super::support::{cluster, dir_with, wait_for};
 
 const CONFIG: &str = "{route: {receiver: r}, receivers: [{name: r}]}";
 

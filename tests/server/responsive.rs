@@ -1,10 +1,6 @@
 //! `/-/healthy` answers within 100 ms while the log or a name look-up is stuck, and while templates, regular
 //! expressions or a large configuration keep a processor busy. A stuck disk is tested in `src/web/server/tests.rs`.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{
     io::{BufRead, BufReader, Read},
     path::Path,
@@ -15,7 +11,8 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, http, pass, wait_for};
+
+use crate::support::{Server, dir_with, hook::Hook, http, pass, wait_for};
 
 const NO_INTEGRATION: &str = "{route: {receiver: r, group_wait: 1h}, receivers: [{name: r}]}";
 

@@ -2,7 +2,7 @@
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
-use crate::{
+use super::{
     deploy, output, read,
     support::{Server, dir_with},
     tool,

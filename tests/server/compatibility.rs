@@ -2,14 +2,11 @@
 //!
 //! `tests/stored/interfaces` has a file for each release, with one item a line. A release's file never changes.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{collections::BTreeSet, fs, path::Path, process::Command, time::Duration};
 
 use serde_json::{Value, json};
-use support::{cluster::LocalCluster, hook::Hook, wait_for};
+
+use crate::support::{cluster::LocalCluster, hook::Hook, wait_for};
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/interfaces");
 

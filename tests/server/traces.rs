@@ -1,9 +1,5 @@
 //! Tracing in the real program: the traces of a post and of a flush, an unreachable collector, reload and shutdown.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{
     collections::BTreeMap,
     convert::Infallible,
@@ -20,7 +16,8 @@ use hyper::{body::Incoming, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message as _;
 use serde_json::json;
-use support::{Server, cluster::LocalCluster, dir_with, wait_for};
+
+use crate::support::{Server, cluster::LocalCluster, dir_with, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{deploy, loads, options, output, read, texts, tool, yaml};
+use super::{deploy, loads, options, output, read, texts, tool, yaml};
 
 pub const FILES: &[&str] = &[
     "systemd/carillon.service",

@@ -1,15 +1,12 @@
 //! The event recorder of the real program: events are written to a file and posted to a
 //! webhook; a reload changes the outputs.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{path::Path, time::Duration};
 
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, wait_for};
+
+use crate::support::{Server, dir_with, hook::Hook, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(30);
 

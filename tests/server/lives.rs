@@ -1,15 +1,12 @@
 //! Notifications for alerts that fire, resolve, are garbage-collected and fire again. The real program runs with a very
 //! short GC interval.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{collections::BTreeMap, time::Duration};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, pass, wait_for};
+
+use crate::support::{Server, dir_with, hook::Hook, pass, wait_for};
 
 const FORGETS_AT_ONCE: &[&str] = &["--alerts.gc-interval=50ms"];
 const LIMIT: Duration = Duration::from_secs(40);
@@ -80,7 +77,7 @@ fn a_repeated_resolution_of_a_silenced_and_collected_alert_is_not_notified() {
     let end = Utc::now();
     server.post_alerts(&is_over(since, end));
     pass(FORGOTTEN);
-    support::http::request(&server.address, "DELETE", &format!("/api/v2/silence/{id}"), None).unwrap();
+    crate::support::http::request(&server.address, "DELETE", &format!("/api/v2/silence/{id}"), None).unwrap();
     server.post_alerts(&is_over(since, end));
     pass(Duration::from_millis(400));
     assert_eq!(statuses(&hook), ["firing", "resolved"]);

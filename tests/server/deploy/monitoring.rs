@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use serde_json::{Value, json};
 
-use crate::{
+use super::{
     deploy, output, read,
     support::{cluster::LocalCluster, hook::Hook, wait_for},
     yaml,
@@ -123,7 +123,7 @@ fn promtool_takes_the_rules_and_they_fire_when_they_should() {
         ["test", "rules", "monitoring/alerts_test.yml"],
         ["check", "rules", "docker/rules.yml"],
     ] {
-        let Some(mut command) = crate::tool(program.to_str().unwrap()) else { return };
+        let Some(mut command) = super::tool(program.to_str().unwrap()) else { return };
         command.args(&arguments[..2]).arg(deploy(arguments[2])).current_dir(deploy("monitoring"));
         output(command);
     }

@@ -1,14 +1,10 @@
 //! A long run: many alerts refreshed each minute as Prometheus does it, with churn, silences, reloads and kills, and what
 //! each node takes meanwhile: memory, CPU, files, descriptors, tasks.
 //!
-//! `cargo test --release --test soak -- --ignored --nocapture`, with
+//! `cargo test --release --test server soak -- --ignored --nocapture`, with
 //! `CARILLON_SOAK_MINUTES` (60), `CARILLON_SOAK_SECONDS` (length of a minute, 60), `CARILLON_SOAK_ALERTS` (10000),
 //! `CARILLON_SOAK_NODES` (3), `CARILLON_SOAK_TROUBLE` (1: kills, reloads and churn; 0: only refreshes, for sizing).
 //! The first node is never killed: its figures are the ones that must not grow.
-
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
 
 use std::{
     path::Path,
@@ -18,7 +14,8 @@ use std::{
 
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{
+
+use crate::support::{
     cluster::{LocalCluster, Node},
     hook::Hook,
     pass,
@@ -133,7 +130,13 @@ fn post(node: &Node, bodies: &[String], minute: Duration) {
     for body in bodies {
         let started = Instant::now();
         // A node that is down gets the next minute's.
-        let _ = support::http::request_within(Duration::from_secs(10), &node.web, "POST", "/api/v2/alerts", Some(body));
+        let _ = crate::support::http::request_within(
+            Duration::from_secs(10),
+            &node.web,
+            "POST",
+            "/api/v2/alerts",
+            Some(body),
+        );
         pass(pause.saturating_sub(started.elapsed()));
     }
 }
@@ -162,7 +165,7 @@ fn trouble(cluster: &LocalCluster, minute: u64, notifications: usize) {
 }
 
 #[test]
-#[ignore = "takes an hour: cargo test --release --test soak -- --ignored --nocapture"]
+#[ignore = "takes an hour: cargo test --release --test server soak -- --ignored --nocapture"]
 fn nothing_grows() {
     let plan = Plan::from_environment();
     let hook = Hook::start();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::{deploy, loads, options, read, root, texts, yaml};
+use super::{deploy, loads, options, read, root, texts, yaml};
 
 pub const FILES: &[&str] = &[
     "docker/Dockerfile",

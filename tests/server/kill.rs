@@ -1,10 +1,6 @@
 //! After `kill -9` at any moment, no acknowledged silence is lost and no notification is repeated. A killed demo leaves
 //! no processes or files behind.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{BufRead, BufReader},
@@ -15,7 +11,8 @@ use std::{
 
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, pass, wait_for};
+
+use crate::support::{Server, dir_with, hook::Hook, pass, wait_for};
 
 /// How often the server is killed.
 const KILLS: u32 = 50;

@@ -1,10 +1,9 @@
 //! Typical production configurations load unchanged, and mail arrives with and without STARTTLS and AUTH. For sending,
 //! the smarthost is replaced with a local mail server.
 
-mod support;
-
 use serde_json::json;
-use support::{
+
+use crate::support::{
     Server, dir_with,
     smtp::{Mail, Offer, Smtp},
 };

@@ -1,10 +1,6 @@
 //! A real Prometheus with two rules, our server, a webhook receiver and a mail server: firing, grouping,
 //! silencing and resolving, end to end. Skipped where `CARILLON_PEER_DIR` names no folder with `prometheus`.
 
-#![allow(clippy::disallowed_methods, reason = "the real programs run in real time")]
-
-mod support;
-
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpListener,
@@ -19,7 +15,8 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use support::{
+
+use crate::support::{
     Server, dir_with,
     hook::Hook,
     pass, peer,

@@ -1,13 +1,10 @@
 //! Silences and log entries of one node soon reach the others: three real nodes on loopback. `tests/bench` measures how soon.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{thread, time::Duration};
 
 use serde_json::{Value, json};
-use support::{
+
+use crate::support::{
     cluster::{LocalCluster, Node},
     hook::Hook,
     wait_for,

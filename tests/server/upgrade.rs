@@ -1,14 +1,11 @@
 //! A node of an earlier release and one of this build form one cluster. Runs if `CARILLON_PREVIOUS` names the earlier
 //! binary; `coordination::tests::upgrade` checks the same from recorded traffic.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::json;
-use support::{
+
+use crate::support::{
     cluster::{LocalCluster, Node},
     hook::Hook,
     pass, wait_for,

@@ -1,10 +1,6 @@
 //! Limits: too many alerts, silences and connections, oversized bodies and heads, and slow clients. Each is rejected
 //! with a reason and counted, without affecting other clients.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{
     io::{self, Read, Write},
     net::TcpStream,
@@ -13,7 +9,8 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use support::{
+
+use crate::support::{
     Server,
     cluster::{self, Node},
     dir_with,
@@ -227,7 +224,7 @@ fn slow_clients_do_not_hold_up_others() {
     assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
 }
 
-/// Takes over a minute; `cargo test --test limits -- --ignored`.
+/// Takes over a minute; `cargo test --test server limits -- --ignored`.
 #[test]
 #[ignore = "waits for the time limits of a minute"]
 fn a_client_that_stalls_for_a_minute_is_disconnected() {

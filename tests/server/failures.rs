@@ -1,15 +1,12 @@
 //! Three real nodes while one is killed, the receiver fails, and one is paused: each group is notified once when it fires
 //! and once when it has ended. `tests/chaos` has many more such failures, and takes longer.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::{collections::BTreeMap, time::Duration};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{cluster::LocalCluster, hook::Hook, pass, wait_for};
+
+use crate::support::{cluster::LocalCluster, hook::Hook, pass, wait_for};
 
 const GROUP_WAIT: Duration = Duration::from_secs(1);
 const GROUP_INTERVAL: Duration = Duration::from_secs(3);
@@ -67,8 +64,8 @@ receivers: [{{name: hook, webhook_configs: [{{url: '{}'}}]}}]
     }
 
     /// The node that notifies first.
-    fn first(&self) -> &support::cluster::Node {
-        let is_first = |node: &&support::cluster::Node| node.metric("alertmanager_peer_position") == Some(0.0);
+    fn first(&self) -> &crate::support::cluster::Node {
+        let is_first = |node: &&crate::support::cluster::Node| node.metric("alertmanager_peer_position") == Some(0.0);
         self.local.nodes.iter().find(is_first).expect("a node has position 0")
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::{deploy, loads, options, output, texts, tool, yaml};
+use super::{deploy, loads, options, output, texts, tool, yaml};
 
 pub const FILES: &[&str] = &[
     "kubernetes/base/kustomization.yaml",

@@ -1,11 +1,6 @@
 //! Checks the files under `deploy/`: they parse, their references resolve, their flags and configurations are accepted,
 //! and their metrics exist. systemd-analyze, kubectl and promtool are run too if they are installed.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-#[path = "../support/mod.rs"]
-mod support;
-
 mod build_script;
 mod deployers;
 mod docker;
@@ -26,6 +21,8 @@ use carillon::{
     config::{LoadOptions, load, server_flags},
 };
 use serde_json::Value;
+
+use crate::support;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

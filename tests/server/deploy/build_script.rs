@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command};
 
-use crate::root;
+use super::root;
 
 #[test]
 fn every_release_build_is_identified_and_debug_builds_watch_no_files() {

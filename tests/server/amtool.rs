@@ -4,8 +4,6 @@
 //!
 //! Skipped where `CARILLON_PEER_DIR` names no folder with `amtool` and `alertmanager`.
 
-mod support;
-
 use std::{
     net::TcpListener,
     os::unix::fs::symlink,
@@ -15,7 +13,8 @@ use std::{
 };
 
 use serde_json::json;
-use support::{Server, dir_with, http, peer, wait_for};
+
+use crate::support::{Server, dir_with, http, peer, wait_for};
 
 const CONFIG: &str = "
 global: {slack_api_url: 'https://slack.example/secret'}

@@ -1,14 +1,13 @@
 //! The examples of docs/on-call.md in real processes, with shorter times: in Carillon, and in Alertmanager if
 //! `CARILLON_PEER_DIR` has it. The rules themselves are tested in `tests/simulation/stories`.
 
-mod support;
-
 use std::{path::Path, process::Command, time::Duration};
 
 use carillon::base::clock::Clock;
 use chrono::TimeDelta;
 use serde_json::{Value, json};
-use support::{
+
+use crate::support::{
     Server,
     cluster::{Node, command, free_ports},
     dir_with,
@@ -16,9 +15,9 @@ use support::{
     pass, peer, wait_for,
 };
 
-const ESCALATION: &str = include_str!("../config/escalation.yml");
-const EXPECTED: &str = include_str!("../config/expected-alerts.yml");
-const TWO_SITES: &str = include_str!("../config/two-sites.yml");
+const ESCALATION: &str = include_str!("../../config/escalation.yml");
+const EXPECTED: &str = include_str!("../../config/expected-alerts.yml");
+const TWO_SITES: &str = include_str!("../../config/two-sites.yml");
 const CARILLON: &str = env!("CARGO_BIN_EXE_carillon");
 const LIMIT: Duration = Duration::from_secs(30);
 

@@ -2,15 +2,12 @@
 //! notification is repeated. Also replaces a cluster of three node by node. Skipped unless `CARILLON_PEER_DIR` names a
 //! folder with `alertmanager`.
 
-#![allow(clippy::disallowed_methods, reason = "the real programs run in real time")]
-
-mod support;
-
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{
+
+use crate::support::{
     cluster::{self, Node},
     hook::{Hook, Notification},
     pass, peer, wait_for,

@@ -1,6 +1,6 @@
 //! The command lines that operators, charts and roles pass to Alertmanager (docs/alertmanager/deployers.md).
 
-use crate::options;
+use super::options;
 
 fn accepted(args: &str) -> carillon::config::server_flags::Options {
     options(&args.split_whitespace().map(str::to_owned).collect::<Vec<_>>())

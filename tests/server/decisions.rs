@@ -1,15 +1,12 @@
 //! The decision log of the real program: alerts are silenced, inhibited, muted, notified, rejected and retried, and the
 //! API reports each reason, also after a restart.
 
-#![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
-
-mod support;
-
 use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
-use support::{Server, dir_with, hook::Hook, wait_for};
+
+use crate::support::{Server, dir_with, hook::Hook, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -154,7 +151,7 @@ fn every_reason_to_notify_or_not_is_recorded() {
     assert!(moments.is_sorted_by(|a, b| a >= b), "{moments:?}");
     assert!(!server.text("/api/v2/carillon/decisions?limit=500").contains("hidden-in-the-url"));
     let number = notifications["id"].clone();
-    support::pass(Duration::from_millis(1_500));
+    crate::support::pass(Duration::from_millis(1_500));
     server.kill();
     let server = Server::start(dir.path(), &[]);
     let again = wait(&server, "filter=alertname%3DStubborn&outcome=told", |_| true);
@@ -195,7 +192,7 @@ fn pages_follow_their_cursor_and_bad_parameters_are_refused() {
         ("cursor=!", "bad parameter cursor"),
     ] {
         let path = format!("/api/v2/carillon/decisions?{parameters}");
-        let answer = support::http::request(&server.address, "GET", &path, None).unwrap();
+        let answer = crate::support::http::request(&server.address, "GET", &path, None).unwrap();
         assert_eq!(answer.status, 400, "{parameters}");
         let message: String = serde_json::from_slice(&answer.body).unwrap();
         assert!(message.contains(text), "{parameters}: {message}");

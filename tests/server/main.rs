@@ -1,0 +1,30 @@
+//! The programs as processes, in real time, and the files that are shipped with them. One test program, because each
+//! links the whole library.
+
+#![allow(clippy::disallowed_methods, reason = "the real programs run in real time")]
+
+mod amtool;
+mod compatibility;
+mod config_files;
+mod ctl;
+mod decisions;
+mod deploy;
+mod docs;
+mod events;
+mod examples;
+mod failures;
+mod kill;
+mod limits;
+mod lives;
+mod manual;
+mod migration;
+mod on_call;
+mod prometheus;
+mod responsive;
+mod soak;
+mod spread;
+mod stored;
+#[path = "../support/mod.rs"]
+mod support;
+mod traces;
+mod upgrade;
