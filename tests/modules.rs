@@ -1,5 +1,5 @@
-//! The direction of imports: `docs/architecture.md` lists the modules of `src` in layers, and a module imports only from
-//! layers above its own.
+//! The shape of `src`: `docs/architecture.md` lists its folders, and each imports only from those above it. So do the
+//! parts of the folders that gather several.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,19 @@ use std::{
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-/// Module and its place in the table.
+const FILES_MAX: usize = 21;
+
+/// The parts of a folder, each importing only from those before it.
+const PARTS: [(&str, &str); 6] = [
+    ("base", "clock pauses random host_port sockets blocking shrink time_zones metrics logging storage"),
+    ("go", "text json url re2 yaml"),
+    ("net", "settings trace tls http_client otlp web_file"),
+    ("state", "alert_store outbox nflog silence replication"),
+    ("pipeline", "inhibit notify dispatch intake coordination on_call"),
+    ("web", "api ui server"),
+];
+
+/// Folder and its place in the table.
 fn layers() -> BTreeMap<String, usize> {
     let page = fs::read_to_string(Path::new(ROOT).join("docs/architecture.md")).unwrap();
     let table = page.split("<!-- layers -->").nth(1).expect("the table of layers stands between two marks");
@@ -50,66 +62,88 @@ fn product_code(source: &str) -> String {
     code
 }
 
-/// The modules that a source names after `crate::`, in a path or in a list of imports.
-fn imports(code: &str) -> BTreeSet<String> {
-    let name =
-        |text: &str| -> String { text.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect() };
+/// The first two names of each path after `crate::`, also in lists of imports.
+fn imports(code: &str) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     for (at, _) in code.match_indices("crate::") {
-        let rest = &code[at + "crate::".len()..];
-        let Some(list) = rest.strip_prefix('{') else {
-            found.insert(name(rest));
-            continue;
-        };
-        let (mut depth, mut start) = (0, 0);
-        for (i, c) in list.char_indices() {
-            match c {
-                '{' => depth += 1,
-                ',' if depth == 0 => {
-                    found.insert(name(&list[start..i]));
-                    start = i + 1;
-                }
-                '}' if depth == 0 => {
-                    found.insert(name(&list[start..i]));
-                    break;
-                }
-                '}' => depth -= 1,
-                _ => {}
-            }
+        for (folder, rest) in branches(&code[at + "crate::".len()..]) {
+            let parts = rest.strip_prefix("::").map_or_else(|| vec![("", "")], branches);
+            found.extend(parts.into_iter().map(|(part, _)| (folder.to_owned(), part.to_owned())));
         }
     }
-    found.remove("");
     found
 }
 
+/// The name that a path begins with, or each name of a list in braces, with what follows it.
+fn branches(text: &str) -> Vec<(&str, &str)> {
+    fn name(text: &str) -> (&str, &str) {
+        let text = text.trim_start();
+        text.split_at(text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len()))
+    }
+    let Some(list) = text.strip_prefix('{') else { return vec![name(text)] };
+    let (mut found, mut depth) = (vec![name(list)], 0);
+    for (at, c) in list.char_indices() {
+        match c {
+            '{' => depth += 1,
+            '}' if depth == 0 => break,
+            '}' => depth -= 1,
+            ',' if depth == 0 => found.push(name(&list[at + 1..])),
+            _ => {}
+        }
+    }
+    found.retain(|(name, _)| !name.is_empty());
+    found
+}
+
+/// `None` if the folder's parts have no order.
+fn place(folder: &str, part: &str) -> Option<usize> {
+    let (_, parts) = PARTS.iter().find(|(name, _)| *name == folder)?;
+    Some(parts.split(' ').position(|name| name == part).unwrap_or_else(|| panic!("PARTS lacks `{folder}::{part}`")))
+}
+
 #[test]
-fn modules_import_only_from_the_layers_above_them() {
+fn folders_import_only_from_those_above_them() {
     let layers = layers();
     let source = Path::new(ROOT).join("src");
     let (mut wrong, mut seen) = (Vec::new(), BTreeSet::new());
     for path in files(&source).iter().filter(|path| path.extension().is_some_and(|end| end == "rs")) {
         let inside = path.strip_prefix(&source).unwrap();
-        let module = inside.iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs").to_owned();
-        let is_test =
-            inside.iter().any(|part| matches!(part.to_str(), Some("tests" | "tests.rs" | "testing.rs" | "goldens.rs")));
-        if is_test || matches!(module.as_str(), "lib" | "main" | "bin") {
-            continue;
-        }
-        let own = *layers.get(&module).unwrap_or_else(|| panic!("docs/architecture.md has no layer for `{module}`"));
-        seen.insert(module.clone());
-        for import in imports(&product_code(&fs::read_to_string(path).unwrap())) {
-            let is_above = layers.get(&import).is_some_and(|layer| *layer < own);
-            if import != module && !is_above {
-                wrong.push(format!("{} imports `{import}`", inside.display()));
+        let names: Vec<&str> = inside.iter().map(|name| name.to_str().unwrap().trim_end_matches(".rs")).collect();
+        let is_test = names.iter().any(|name| matches!(*name, "tests" | "testing" | "goldens"));
+        let (folder, part) = match names[..] {
+            [folder, part, ..] if !is_test && folder != "bin" => (folder, part),
+            _ => continue,
+        };
+        let own = *layers.get(folder).unwrap_or_else(|| panic!("docs/architecture.md has no row for `{folder}`"));
+        seen.insert(folder.to_owned());
+        for (to_folder, to_part) in imports(&product_code(&fs::read_to_string(path).unwrap())) {
+            let is_allowed = match to_folder == folder {
+                true => part == "mod" || place(folder, &to_part) <= place(folder, part),
+                false => layers.get(&to_folder).is_some_and(|layer| *layer < own),
+            };
+            if !is_allowed {
+                wrong.push(format!("{} imports `{to_folder}::{to_part}`", inside.display()));
             }
         }
     }
-    assert!(wrong.is_empty(), "against the order of docs/architecture.md:\n{}", wrong.join("\n"));
-    assert_eq!(seen, layers.into_keys().collect(), "the table names exactly the modules that exist");
+    assert!(wrong.is_empty(), "against the order:\n{}", wrong.join("\n"));
+    assert_eq!(seen, layers.into_keys().collect(), "the table names exactly the folders that exist");
+}
+
+#[test]
+fn no_folder_has_more_than_about_twenty_files() {
+    let mut counts = BTreeMap::<PathBuf, usize>::new();
+    for file in files(&Path::new(ROOT).join("src")) {
+        *counts.entry(file.parent().unwrap().to_owned()).or_default() += 1;
+    }
+    counts.retain(|_, count| *count > FILES_MAX);
+    assert_eq!(counts, BTreeMap::new());
 }
 
 #[test]
 fn imports_are_found_in_every_form() {
     let code = "use crate::{\n    a::{b, c::d},\n    e,\n};\nuse crate::f::g;\n#[cfg(test)]\nmod tests {\n    use crate::h;\n}\nfn x() { crate::i::j() }";
-    assert_eq!(imports(&product_code(code)).into_iter().collect::<Vec<_>>(), ["a", "e", "f", "i"]);
+    let found: Vec<_> =
+        imports(&product_code(code)).into_iter().map(|(folder, part)| format!("{folder}:{part}")).collect();
+    assert_eq!(found, ["a:b", "a:c", "e:", "f:g", "i:j"]);
 }

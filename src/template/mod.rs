@@ -4,9 +4,7 @@
 //! the position in the template. Everything a template can do is bounded (nesting, steps, sizes), so that a configured
 //! string can neither hang nor exhaust the process. This module knows nothing of receivers or of sending.
 //!
-//! The parts: `lex` and `parse` make the tree of `ast`; `exec` and `expression` walk it over the values of `value`,
-//! with `members` (fields and methods), `builtins` (Go's functions), `functions` (Alertmanager's) and `format` (Go's
-//! `fmt`). `html` lets `gotmpl` decide how each printed value is escaped for its place; `set` keeps the named templates.
+//! `engine` is the language, `functions` has Alertmanager's additions, and `set` keeps the named templates.
 
 mod casing;
 mod chat;

@@ -105,7 +105,7 @@ impl Driver {
             std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.exists())
         };
         let (Some(driver), Some(chromium)) = (found("chromedriver"), found("chromium")) else {
-            eprintln!("skipped: chromium and chromedriver are not installed (Debian: chromium, chromium-driver)");
+            crate::support::skip("chromium and chromedriver are not installed (Debian: chromium, chromium-driver)");
             return None;
         };
         let (child, port) = wait_for("the driver finds a free port", LIMIT, || start_driver(&driver));
@@ -465,7 +465,7 @@ fn load_checker() -> Option<String> {
     let text =
         installed.ok().filter(std::process::ExitStatus::success).and_then(|_| std::fs::read_to_string(file).ok());
     if text.is_none() {
-        eprintln!("skipped: the accessibility check; set CARILLON_AXE to axe-core's axe.min.js, or have npm");
+        crate::support::skip("the accessibility check; set CARILLON_AXE to axe-core's axe.min.js, or have npm");
     }
     text
 }

@@ -156,7 +156,7 @@ fn proposed(shell: &str, script: &str) -> Option<Vec<String>> {
     command.args(["30", shell, no_config, "-c", script]).env("PATH", path).stdin(Stdio::null());
     let output = command.output().ok().filter(|output| output.status.code() != Some(127));
     let Some(output) = output else {
-        eprintln!("skipped: there is no {shell}");
+        crate::support::skip(&format!("there is no {shell}"));
         return None;
     };
     assert!(output.status.success(), "{}", text(&output.stderr));

@@ -65,7 +65,7 @@ fn run(dir: &Path, script: &str) -> String {
 fn is_installed(program: &str) -> bool {
     let found = Command::new(program).arg("--version").output().is_ok();
     if !found {
-        eprintln!("skipped: `{program}` is not installed");
+        crate::support::skip(&format!("`{program}` is not installed"));
     }
     found
 }

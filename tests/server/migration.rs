@@ -138,7 +138,7 @@ fn a_cluster_is_replaced_node_by_node_and_everything_is_notified_once() {
 #[test]
 fn a_cluster_on_ipv6_is_replaced_node_by_node() {
     if std::net::UdpSocket::bind("[::1]:0").is_err() {
-        return eprintln!("skipped: this machine has no IPv6");
+        return crate::support::skip("this machine has no IPv6");
     }
     replace_node_by_node([1, 2, 0], "[::1]", &[]);
 }

@@ -1,5 +1,5 @@
-//! A node of an earlier release and one of this build form one cluster. Runs if `CARILLON_PREVIOUS` names the earlier
-//! binary; `coordination::tests::upgrade` checks the same from recorded traffic.
+//! A node of an earlier release and one of this build form one cluster. `CARILLON_PREVIOUS` names the earlier program, which
+//! takes too long to build in CI. `coordination::tests::upgrade` checks the same from recorded traffic.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -25,9 +25,7 @@ fn silence(node: &Node) -> String {
 
 /// `old` is the index, and so the position, of the node that runs the earlier release.
 fn mixed_cluster(old: usize) {
-    let Ok(previous) = std::env::var("CARILLON_PREVIOUS") else {
-        return eprintln!("skipped: CARILLON_PREVIOUS is not set");
-    };
+    let previous = std::env::var("CARILLON_PREVIOUS").expect("CARILLON_PREVIOUS names the earlier program");
     let hook = Hook::start();
     let config = json!({
         "route": {"receiver": "team", "group_wait": "1s", "group_interval": "1s"},
@@ -65,11 +63,13 @@ fn mixed_cluster(old: usize) {
 }
 
 #[test]
+#[ignore = "needs an earlier release in CARILLON_PREVIOUS"]
 fn the_earlier_release_notifies_and_this_build_does_not_repeat_it() {
     mixed_cluster(0);
 }
 
 #[test]
+#[ignore = "needs an earlier release in CARILLON_PREVIOUS"]
 fn this_build_notifies_and_the_earlier_release_does_not_repeat_it() {
     mixed_cluster(1);
 }

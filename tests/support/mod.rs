@@ -10,7 +10,7 @@ pub mod http;
 pub mod smtp;
 
 use std::{
-    io::{BufRead, BufReader},
+    io::{BufRead, BufReader, Write as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::{Arc, Mutex},
@@ -169,13 +169,20 @@ pub fn dir_with(config: &str) -> tempfile::TempDir {
     dir
 }
 
-/// A program (`alertmanager`, `amtool`, `prometheus`) in `CARILLON_PEER_DIR`. If it is missing, prints that the test is
-/// skipped.
+/// A program (`alertmanager`, `amtool`, `prometheus`) in `CARILLON_PEER_DIR`. If it is missing, the test is [skipped](skip).
 pub fn peer(program: &str) -> Option<PathBuf> {
     let found =
         std::env::var_os("CARILLON_PEER_DIR").map(|dir| PathBuf::from(dir).join(program)).filter(|path| path.exists());
     if found.is_none() {
-        eprintln!("skipped: set CARILLON_PEER_DIR to a folder that holds `{program}`");
+        skip(&format!("set CARILLON_PEER_DIR to a folder that holds `{program}`"));
     }
     found
+}
+
+/// Says that the test, or a part of it, cannot run here. With `CARILLON_NO_SKIPS`, as in CI, that is a failure.
+pub fn skip(why: &str) {
+    assert!(std::env::var_os("CARILLON_NO_SKIPS").is_none(), "skipped: {why}");
+    // Not with `eprintln!`, which is hidden when a test passes.
+    let line = format!("test {} ... SKIPPED: {why}\n", thread::current().name().unwrap_or_default());
+    std::io::stderr().write_all(line.as_bytes()).unwrap();
 }

@@ -126,6 +126,18 @@ impl Outcome {
             Outcome::Stopped => "stopped",
         }
     }
+
+    /// In the glossary's words; [`Outcome::as_str`] has those of the first release.
+    #[must_use]
+    pub fn plain(self) -> &'static str {
+        match self {
+            Outcome::Notified => "notified",
+            Outcome::LoggedOnly => "logged_only",
+            Outcome::Muted => "muted",
+            Outcome::Deferred => "deferred",
+            other => other.as_str(),
+        }
+    }
 }
 
 /// The text is no outcome.
@@ -137,7 +149,7 @@ impl FromStr for Outcome {
     type Err = UnknownOutcome;
 
     fn from_str(text: &str) -> Result<Self, UnknownOutcome> {
-        let found = Outcome::ALL.into_iter().find(|outcome| outcome.as_str() == text);
+        let found = Outcome::ALL.into_iter().find(|outcome| [outcome.as_str(), outcome.plain()].contains(&text));
         found.ok_or_else(|| UnknownOutcome(text.to_owned()))
     }
 }
@@ -206,6 +218,17 @@ impl Why {
             Why::BackOff => "back-off",
             Why::ProgramEnds => "program ends",
             Why::PeersUnreachable => "peers out of sight",
+        }
+    }
+
+    /// As [`Outcome::plain`].
+    #[must_use]
+    pub fn plain(self) -> &'static str {
+        match self {
+            Why::NoLongerDue => "no longer due",
+            Why::NotifiedElsewhere => "notified by another node",
+            Why::PeersUnreachable => "peers unreachable",
+            other => other.as_str(),
         }
     }
 }

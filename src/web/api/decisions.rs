@@ -167,6 +167,8 @@ fn push_decision(out: &mut Vec<u8>, decision: &Decision) {
     object.number("count", decision.count);
     object.text("outcome", decision.outcome.as_str());
     object.text("reason", decision.why.as_str());
+    object.text("result", decision.outcome.plain());
+    object.text("why", decision.why.plain());
     object.text("receiver", &decision.receiver);
     if let Some(slot) = &decision.integration {
         let mut inner = Object::begin(object.key("integration"));

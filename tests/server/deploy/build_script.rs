@@ -46,7 +46,7 @@ fn every_release_build_is_identified_and_debug_builds_watch_no_files() {
         write("src/lib.rs", "a");
         assert_eq!(build(), format!("{}.{first}", &commit[..12]));
     } else {
-        eprintln!("skipped in part: git is not installed");
+        crate::support::skip("git is not installed");
     }
 
     write(".cargo_vcs_info.json", r#"{"git": {"sha1": "fedcba9876543210"}, "path_in_vcs": ""}"#);

@@ -65,7 +65,7 @@ fn tool(name: &str) -> Option<Command> {
     let found =
         Command::new(name).arg("--help").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
     if found.is_err() {
-        eprintln!("skipped: `{name}` is not installed");
+        crate::support::skip(&format!("`{name}` is not installed"));
         return None;
     }
     Some(Command::new(name))
