@@ -7,7 +7,7 @@
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | `CARILLON_SEEDS` | how many seeds; default: a few |
+//! | `CARILLON_SEEDS` | how many seeds; default: one for each class, of 5 minutes in a debug build |
 //! | `CARILLON_SEED` | the first one; alone it replays one run and prints its course |
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
@@ -50,9 +50,8 @@ use without::Without;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Default seeds: the classes with most faults in a debug build, each class once in a release build.
-const SEEDS: std::ops::Range<u64> =
-    if cfg!(debug_assertions) { CLASSES.len() as u64 - 4..CLASSES.len() as u64 } else { 0..CLASSES.len() as u64 };
+/// Default seeds: each class once.
+const SEEDS: std::ops::Range<u64> = 0..CLASSES.len() as u64;
 const MINUTES: u64 = 10;
 const MINUTES_MIN: u64 = 5;
 const ONE: &str = "CARILLON_SIMULATE_ONE";
@@ -164,12 +163,19 @@ fn no_fault_makes_three_nodes_break_a_promise() {
     if std::env::var("CARILLON_CLASS").is_ok_and(|class| class == "twin") {
         return twin::run(first..first + count, number("CARILLON_SHRINK").map_or(1, |count| count as usize));
     }
-    let minutes = number("CARILLON_MINUTES").unwrap_or(MINUTES);
+    // A debug build is too slow for so many long runs. A seed that is asked for always has the same length.
+    let is_brief = cfg!(debug_assertions) && number("CARILLON_SEED").or(number("CARILLON_SEEDS")).is_none();
+    let minutes = number("CARILLON_MINUTES").unwrap_or(if is_brief { MINUTES_MIN } else { MINUTES });
     let together = std::env::var("CARILLON_NODES").map_or(Some(Together::Cluster), |name| Together::named(&name));
     let (table, failed) = simulate_all(first..first + count, together.expect("a kind of nodes"), minutes);
     let shown = if count == 1 { 1 } else { 3 };
     for child in failed.iter().take(shown) {
-        println!("{}\nCARILLON_SEED={} ({})\n", child.output, child.seed, class_of(child.seed).name);
+        println!(
+            "{}\nCARILLON_MINUTES={minutes} CARILLON_SEED={} ({})\n",
+            child.output,
+            child.seed,
+            class_of(child.seed).name
+        );
     }
     println!("{}", table.text());
     let broken: Vec<u64> = failed

@@ -9,9 +9,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from harness import Response, request
-
 import yaml
+from harness import Response, request
 
 from .namespace import DEPLOY, Namespace, Object, output, resource, until
 

@@ -3,9 +3,8 @@ import itertools
 import json
 import urllib.parse
 
-from harness import request
-
 import yaml
+from harness import request
 
 from .installs import Install
 from .judge import LOOKBACK

@@ -12,9 +12,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from harness import Metrics, alert, free_port, request
-
 import yaml
+from harness import Metrics, alert, free_port, request
 
 from .installs import SECRET_FLAG, Install
 from .judge import GROUP_WAIT

@@ -8,8 +8,9 @@ import time
 from pathlib import Path
 
 import harness
-from history import come_and_go, one_group
 from lib import Hook, Server, check, done
+
+from history import come_and_go, one_group
 
 
 def record_sizes(data):

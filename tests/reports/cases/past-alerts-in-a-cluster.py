@@ -5,10 +5,10 @@ The nodes must still understand each other: three new alerts are one message eac
 
 import time
 
-from history import come_and_go, one_group
 from lib import Hook, alert, check, done
 
 from cluster import joined
+from history import come_and_go, one_group
 
 hook = Hook()
 nodes = joined([one_group(hook)] * 2, "--cluster.peer-timeout=2s")
