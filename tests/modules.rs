@@ -18,7 +18,7 @@ const PARTS: [(&str, &str); 6] = [
     ("net", "settings trace tls http_client otlp web_file"),
     ("state", "alert_store outbox nflog silence replication"),
     ("pipeline", "inhibit notify dispatch intake coordination on_call"),
-    ("web", "api ui server"),
+    ("web", "access api ui server"),
 ];
 
 /// Folder and its place in the table.

@@ -244,6 +244,7 @@ fn web_options(
         config_file: given.config_file.clone(),
         route_prefix,
         cors_origin: given.cors_origin.clone(),
+        access: given.access.clone(),
         get_concurrency: given.get_concurrency,
         timeout: Some(given.timeout).filter(|timeout| !timeout.is_zero()),
         open_files_max,

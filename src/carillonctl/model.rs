@@ -74,6 +74,9 @@ pub struct Silence {
     pub updated_at: When,
     #[serde(default)]
     pub created_by: String,
+    /// Who made the last change, and what it was. Only from Carillon, and only for a user with a name.
+    pub updated_by: Option<String>,
+    pub update: Option<String>,
     #[serde(default)]
     pub comment: String,
 }

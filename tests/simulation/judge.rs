@@ -128,7 +128,7 @@ impl Judge<'_> {
             self.alertmanager_message(id, &standings, is_needed);
         } else {
             // Whether each thing that is wrong with it could be known.
-            let mut known = vec![self.falsehood(id), self.silence(id), self.staleness(id, &standings)];
+            let mut known = vec![self.falsehood(id), self.silence(id, is_news), self.staleness(id, &standings)];
             if !is_needed {
                 known.push(self.needlessness(id, &standings));
             }
@@ -311,10 +311,25 @@ impl Judge<'_> {
     }
 
     /// Firing under an acknowledged silence. Returns as [`Judge::falsehood`].
-    fn silence(&mut self, id: usize) -> Option<bool> {
+    ///
+    /// An alert under `ACK!` is never the reason for a reminder, and reaches no further receiver. It is listed to one that
+    /// believes it firing, and notified to one that was sent its end meanwhile.
+    fn silence(&mut self, id: usize, is_news: bool) -> Option<bool> {
         let message = &self.requests[id];
         let firing = message.statuses.iter().filter(|status| status.firing);
-        let silences: Vec<bool> = firing.flat_map(|status| self.knowledge.of_silences(id, status.alert)).collect();
+        let has_reason = is_news
+            || firing.clone().any(|status| !self.knowledge.of_silences(id, status.alert, false).contains(&true));
+        let of = |status: &Status| {
+            let belief = self.beliefs.get(&(message.integration, status.alert)).filter(|_| has_reason);
+            let acks =
+                self.facts.silences.iter().filter(|s| s.is_ack && s.alert == status.alert && message.sent < s.until);
+            let since = acks.map(|ack| ack.acknowledged).min();
+            let is_excused = belief.is_some_and(|belief| {
+                belief.status.firing || self.requests[belief.by].taken.map(|at| at + MARGIN) >= since
+            });
+            self.knowledge.of_silences(id, status.alert, is_excused)
+        };
+        let silences: Vec<bool> = firing.flat_map(of).collect();
         let is_known = silences.contains(&true);
         if is_known {
             self.verdict.silenced += 1;

@@ -196,14 +196,15 @@ impl Knowledge<'_> {
         })
     }
 
-    /// Silences of this alert when a request began: whether its sender could know of each.
-    pub fn of_silences(&self, id: usize, alert: usize) -> Vec<bool> {
+    /// Silences of this alert when a request began: whether its sender could know of each. Acknowledgements count
+    /// unless they are `excused`.
+    pub fn of_silences(&self, id: usize, alert: usize, excused: bool) -> Vec<bool> {
         let decider = &self.requests[id];
         let at = decider.sent;
         let has_begun = |s: &Silenced| s.acknowledged <= at && s.requests_before <= id;
         // A silence ends by the node's clock, which the simulation lets run a little ahead.
         let clock = decider.decided.clamp(wall(at), wall(at + AHEAD_MAX));
-        let stand = |s: &&Silenced| s.alert == alert && has_begun(s) && clock < wall(s.until);
+        let stand = |s: &&Silenced| s.alert == alert && has_begun(s) && clock < wall(s.until) && !(s.is_ack && excused);
         let silences = self.facts.silences.iter().filter(stand);
         silences.map(|silence| self.reaches(decider, silence.process, silence.acknowledged)).collect()
     }

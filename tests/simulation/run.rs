@@ -463,11 +463,11 @@ impl Run {
         let Some(life) = &node.life else { return };
         let (truth, receiver, now) = (self.truth.clone(), self.receiver.clone(), self.now);
         let until = (now + lasts).min(if comment == "ACK!" { Ms::MAX } else { self.scenario().calm_from });
-        let process = (node.index, node.lives);
+        let (process, is_ack) = ((node.index, node.lives), comment == "ACK!");
         let created = move |id: String| {
             let acknowledged = receiver.state().now.max(now);
             let requests_before = receiver.state().requests.len();
-            let silence = Silenced { id, alert, process, acknowledged, requests_before, until, planned: until };
+            let silence = Silenced { id, alert, process, acknowledged, requests_before, until, is_ack, planned: until };
             truth.facts().silences.push(silence);
         };
         if let Some(alertmanager) = node.alertmanager() {
@@ -485,7 +485,7 @@ impl Run {
                 annotations: BTreeMap::new(),
             };
             life.spawn(async move {
-                if let Ok(id) = program.api.silences.set(draft).await {
+                if let Ok(id) = program.api.silences.set(draft, &Default::default()).await {
                     created(id.to_string());
                 }
             });
@@ -506,7 +506,7 @@ impl Run {
         drop(facts);
         life.spawn(async move {
             // It may not be known there.
-            if program.api.silences.expire(&id).await.is_ok() {
+            if program.api.silences.expire(&id, &Default::default()).await.is_ok() {
                 truth.facts().on_call.expiries.push((id, now, true));
             }
         });

@@ -55,6 +55,8 @@ pub struct Silenced {
     pub requests_before: usize,
     /// Its end, or the moment at which somebody began to end it.
     pub until: Ms,
+    /// Its comment begins with `ACK!`.
+    pub is_ack: bool,
     /// The end that it was created with.
     pub planned: Ms,
 }

@@ -54,6 +54,22 @@ const FLAG_NOTES: [(&str, &str); 18] = [
     ("config.file", "read as in Alertmanager; see below"),
 ];
 
+/// Flags that Alertmanager refuses.
+const OWN_FLAGS: [&str; 12] = [
+    "config.auto-reload",
+    "config.auto-reload-interval",
+    "alerts.max-memory",
+    "decisions.max-size",
+    "decisions.max-age",
+    "web.max-request-size",
+    "web.enable-receiver-test",
+    "web.trusted-proxy",
+    "web.user-header",
+    "web.groups-header",
+    "web.may-silence",
+    "cluster.secret-file",
+];
+
 const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alertmanager accepts are refused, such as those with RSA \
                          keys below 1,024 bits or SHA-1 in the handshake (docs/differences.md). Send a test notification after the switch";
 
@@ -101,8 +117,7 @@ pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> 
         return Err(CtlError::AlreadyPrinted);
     }
     let has_own_keys = report.findings.iter().any(|(_, finding)| finding.about == WAY_BACK);
-    let back =
-        if has_own_keys { "To go back, first remove the keys named above." } else { "The way back is the same." };
+    let back = if has_own_keys { "To go back, first remove what is named above." } else { "The way back is the same." };
     writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. {back}")?;
     Ok(())
 }
@@ -173,6 +188,9 @@ impl Report {
 
     fn flag(&mut self, flag: &ShownFlag) {
         let about = format!("--{}={}", flag.name, flag.value);
+        if OWN_FLAGS.contains(&flag.name) {
+            return self.add(Severity::Note, WAY_BACK, format!("Alertmanager does not know --{}", flag.name));
+        }
         if flag.value.is_empty() {
             return self.add(Severity::Good, about, SAME);
         }
@@ -416,5 +434,12 @@ mod tests {
     fn an_unknown_flag_is_an_error() {
         let (text, good) = migrate(&["--nothing".to_owned()]);
         assert!(!good && text.contains("BAD   refused: unknown long flag '--nothing'"), "{text}");
+    }
+
+    #[test]
+    fn the_way_back_names_every_flag_that_the_manual_marks_as_our_own() {
+        let rows = include_str!("../../../docs/flags.md").lines().filter_map(|row| row.strip_prefix("| `--"));
+        let marked: Vec<&str> = rows.filter_map(|row| Some(row.split_once("` **+**")?.0)).collect();
+        assert_eq!(marked, OWN_FLAGS);
     }
 }

@@ -65,10 +65,12 @@ fn print(mut silences: Vec<Item<Silence>>, context: &Context, out: &mut dyn Writ
     let layout = &context.globals.date_format;
     let mut table = Table::default();
     let simple = context.globals.output == Output::Simple;
+    let has_users = silences.iter().any(|silence| silence.value.updated_by.is_some());
     if simple {
         table.row(["ID", "Matchers", "Ends At", "Created By", "Comment"]);
     } else {
-        table.row(["ID", "Matchers", "Starts At", "Ends At", "Updated At", "Created By", "Comment"]);
+        let names = ["ID", "Matchers", "Starts At", "Ends At", "Updated At", "Created By", "Comment"];
+        table.row(names.into_iter().chain(has_users.then_some("Last Change")));
     }
     for silence in silences.iter().map(|silence| &silence.value) {
         let Silence { id, created_by, comment, .. } = silence;
@@ -79,7 +81,10 @@ fn print(mut silences: Vec<Item<Silence>>, context: &Context, out: &mut dyn Writ
         } else {
             let matchers = format!("{{{}}}", matchers.join(","));
             let (starts, updated) = (silence.starts_at.format(layout), silence.updated_at.format(layout));
-            table.row([&**id, &matchers, &starts, &ends, &updated, created_by, comment]);
+            let change = silence.update.as_ref().zip(silence.updated_by.as_ref());
+            let change = change.map(|(act, user)| format!("{act} by {user}")).unwrap_or_default();
+            let cells = [&**id, &matchers, &starts, &ends, &updated, created_by, comment];
+            table.row(cells.into_iter().chain(has_users.then_some(&*change)));
         }
     }
     Ok(write!(out, "{}", table.text())?)

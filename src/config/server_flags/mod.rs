@@ -5,10 +5,12 @@
 //! flags is in `flags`. `clap` splits the arguments, and this module gives its errors the texts that operators and
 //! scripts know from Alertmanager.
 
+mod access;
 mod flags;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
+pub use access::{AccessOptions, SilenceRule, TrustedProxy};
 use clap::{Arg, ArgAction, ArgMatches, error::ErrorKind};
 use flags::{FLAGS, Flag, Kind};
 
@@ -79,6 +81,7 @@ pub struct WebOptions {
     pub route_prefix: Option<String>,
     /// Origins whose pages may use the API.
     pub cors_origin: Option<Anchored>,
+    pub access: AccessOptions,
     /// 0: the number of CPUs, at least 8.
     pub get_concurrency: usize,
     /// 0: no limit. `None`: it follows from the memory for alerts.
@@ -429,6 +432,7 @@ impl Options {
                 external_url: values.optional("web.external-url"),
                 route_prefix: values.optional("web.route-prefix"),
                 cors_origin: values.regex("web.cors.origin")?,
+                access: AccessOptions::from_matches(values)?,
                 get_concurrency: values.limit("web.get-concurrency")?,
                 body_bytes_max: values.optional_bytes("web.max-request-size")?,
                 timeout: values.duration("web.timeout")?,

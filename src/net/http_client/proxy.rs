@@ -8,6 +8,7 @@ use std::{fmt, net::IpAddr, sync::Arc};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use http::HeaderValue;
+use ipnet::IpNet;
 
 use super::{
     error::{ErrorKind, Failure, HttpConfigError},
@@ -158,7 +159,7 @@ struct NoProxy {
 
 #[derive(Debug, PartialEq, Eq)]
 enum Rule {
-    Cidr(IpAddr, u8),
+    Cidr(IpNet),
     Ip(IpAddr, Option<String>),
     /// Suffix with its leading dot; `exact`: the name without the dot matches too.
     Domain {
@@ -199,8 +200,8 @@ fn is_loopback(ip: IpAddr) -> bool {
 
 impl Rule {
     fn parse(item: &str) -> Option<Rule> {
-        if let Some(cidr) = parse_cidr(item) {
-            return Some(cidr);
+        if let Ok(net) = item.parse() {
+            return Some(Rule::Cidr(net));
         }
         let (host, port) = split_port(item);
         if host.is_empty() {
@@ -219,7 +220,7 @@ impl Rule {
     fn matches(&self, host: &str, port: &str, ip: Option<IpAddr>) -> bool {
         let port_fits = |wanted: &Option<String>| wanted.as_deref().is_none_or(|wanted| wanted == port);
         match self {
-            Rule::Cidr(net, bits) => ip.is_some_and(|ip| in_cidr(ip.to_canonical(), *net, *bits)),
+            Rule::Cidr(net) => ip.is_some_and(|ip| net.contains(&ip.to_canonical())),
             Rule::Ip(wanted, wanted_port) => {
                 ip.is_some_and(|ip| ip.to_canonical() == *wanted) && port_fits(wanted_port)
             }
@@ -228,24 +229,6 @@ impl Rule {
                 fits && port_fits(port)
             }
         }
-    }
-}
-
-fn parse_cidr(item: &str) -> Option<Rule> {
-    let (ip, bits) = item.split_once('/')?;
-    let (ip, bits): (IpAddr, u8) = (ip.parse().ok()?, bits.parse().ok()?);
-    (bits <= if ip.is_ipv4() { 32 } else { 128 }).then_some(Rule::Cidr(ip, bits))
-}
-
-fn in_cidr(ip: IpAddr, net: IpAddr, bits: u8) -> bool {
-    let prefix_equal = |a: u128, b: u128, width: u8| {
-        let shift = u32::from(width - bits.min(width));
-        shift >= 128 || a >> shift == b >> shift
-    };
-    match (ip, net) {
-        (IpAddr::V4(ip), IpAddr::V4(net)) => prefix_equal(u32::from(ip).into(), u32::from(net).into(), 32),
-        (IpAddr::V6(ip), IpAddr::V6(net)) => prefix_equal(ip.into(), net.into(), 128),
-        _ => false,
     }
 }
 

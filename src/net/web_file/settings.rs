@@ -25,6 +25,8 @@ pub(crate) struct Settings {
     pub users: BTreeMap<String, String>,
     /// The `users` that may only read.
     pub read_only: BTreeSet<String>,
+    /// The `users` that may only post alerts.
+    pub send_only: BTreeSet<String>,
     /// Whether `/-/healthy` and `/-/ready` need a login too.
     pub probes_need_login: bool,
     /// The time after which one more request is allowed, and how many are allowed at once.
@@ -84,6 +86,8 @@ struct FileSection {
     /// Not in Alertmanager.
     read_only_users: Option<BTreeSet<String>>,
     /// Not in Alertmanager.
+    send_only_users: Option<BTreeSet<String>>,
+    /// Not in Alertmanager.
     probes_need_login: Option<bool>,
     rate_limit: Option<RateSection>,
 }
@@ -135,8 +139,14 @@ impl Settings {
         let http = section.http_server_config.unwrap_or_default();
         let users = check_users(section.basic_auth_users.unwrap_or_default())?;
         let read_only = section.read_only_users.unwrap_or_default();
-        if let Some(name) = read_only.iter().find(|name| !users.contains_key(*name)) {
-            return Err(WebFileError::setting(format!("read_only_users: {name:?} is not among basic_auth_users")));
+        let send_only = section.send_only_users.unwrap_or_default();
+        for (key, names) in [("read_only_users", &read_only), ("send_only_users", &send_only)] {
+            if let Some(name) = names.iter().find(|name| !users.contains_key(*name)) {
+                return Err(WebFileError::setting(format!("{key}: {name:?} is not among basic_auth_users")));
+            }
+        }
+        if let Some(name) = send_only.intersection(&read_only).next() {
+            return Err(WebFileError::setting(format!("send_only_users: {name:?} is among read_only_users too")));
         }
         Ok(Settings {
             tls: section.tls_server_config.map(|tls| tls.check(path)).transpose()?.flatten(),
@@ -144,6 +154,7 @@ impl Settings {
             headers: check_headers(http.headers.unwrap_or_default())?,
             users,
             read_only,
+            send_only,
             probes_need_login: section.probes_need_login.unwrap_or(false),
             rate: section.rate_limit.map(RateSection::check).transpose()?.flatten(),
         })

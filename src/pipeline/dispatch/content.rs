@@ -38,7 +38,7 @@ pub(super) struct Evaluation {
     pub grace_until: Option<Time>,
 }
 
-/// The unmuted alerts of a group at one moment, in the order of notifications.
+/// The alerts of a group that are not hidden, at one moment, in the order of notifications.
 #[derive(Clone)]
 pub(super) struct Batch {
     group: Arc<Group>,
@@ -119,7 +119,12 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, doubts: Doub
     let fingerprints: Vec<Fingerprint> = state.members.iter().map(|member| member.entry.fingerprint()).collect();
     for (member, fingerprint) in state.members.iter_mut().zip(fingerprints) {
         let mute = stages.mute(fingerprint, member.entry.labels());
-        let fact = Fact { muted: mute.is_some(), ..fact_of(member, &member.entry.lock(), doubts, now) };
+        let fact = fact_of(member, &member.entry.lock(), doubts, now);
+        let fact = match mute.as_ref().map(Mute::acknowledged_at) {
+            Some(None) => Fact { muted: true, ..fact },
+            since => fact.acknowledged(since.flatten()),
+        };
+        let mute = mute.filter(|_| fact.muted);
         let waits_for = match &mute {
             Some(Mute::Inhibited { source, .. }) => {
                 route.inhibitor.source(*source).and_then(|source| source.grace_until())
@@ -137,16 +142,12 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, doubts: Doub
 }
 
 impl Batch {
-    /// The current alerts, without those that the last [`evaluate`] found muted.
-    pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, now: Time, flush: Flush, own: Doubts) -> Self {
-        Self::collect(
-            group,
-            state,
-            now,
-            flush,
-            Holds { own, for_peers: Duration::ZERO, clock_lead: Duration::ZERO },
-            |member| member.muted,
-        )
+    /// The current alerts, muted as [`evaluate`] has just found.
+    pub fn as_evaluated(group: &Arc<Group>, state: &GroupState, found: &Evaluation, flush: Flush, own: Doubts) -> Self {
+        let holds = Holds { own, for_peers: Duration::ZERO, clock_lead: Duration::ZERO };
+        let members = state.members.iter().zip(&found.facts).filter(|(_, fact)| !fact.is_hidden());
+        let members = members.map(|(member, fact)| (member, fact.acknowledged_at)).collect();
+        Self::collect(group, state, found.now, flush, holds, members)
     }
 
     /// The current alerts, with the mute stages run again; time intervals mute only if they did at `due_at` too. `None` if
@@ -161,26 +162,29 @@ impl Batch {
         let interval = route.intervals.muting(due_at).and(route.intervals.muting(now)).map(|(stage, _)| stage);
         let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
         let tick = flush_times::last_until(state.anchor, now, route.route.group_interval);
-        Some(Self::collect(group, &state, now, state.flush(tick), holds, |member| {
-            stages.mute(member.entry.fingerprint(), member.entry.labels()).is_some()
-        }))
+        let unhidden = |member: &Member| match stages.mute(member.entry.fingerprint(), member.entry.labels()) {
+            Some(mute) => mute.acknowledged_at().map(Some),
+            None => Some(None),
+        };
+        let members = state.members.iter().filter_map(|member| Some((member, unhidden(member)?))).collect();
+        Some(Self::collect(group, &state, now, state.flush(tick), holds, members))
     }
 
+    /// `members` has each with the start of its acknowledgement.
     fn collect(
         group: &Arc<Group>,
         state: &GroupState,
         now: Time,
         flush: Flush,
         holds: Holds,
-        muted: impl Fn(&Member) -> bool,
+        members: Vec<(&Member, Option<Time>)>,
     ) -> Self {
-        let members: Vec<_> = state.members.iter().filter(|member| !muted(member)).collect();
-        let fingerprints = members.iter().map(|member| member.entry.fingerprint()).collect();
+        let fingerprints = members.iter().map(|(member, _)| member.entry.fingerprint()).collect();
         let mut alerts = Vec::with_capacity(members.len());
         let mut facts = Vec::with_capacity(members.len());
-        for member in members {
+        for (member, acknowledged_at) in members {
             let alert = member.entry.alert();
-            let mut fact = fact_of(member, &alert, holds.own, now);
+            let mut fact = fact_of(member, &alert, holds.own, now).acknowledged(acknowledged_at);
             fact.held |= alert.has_expired(now) && !alert.resolved_at(now - delta(holds.for_peers));
             // An end that a peer's clock has not reached, and that is nearer to that clock than to this one.
             let (lead, age) = (holds.clock_lead, || alert.ends_at.and_then(|end| (now - end).to_std().ok()));

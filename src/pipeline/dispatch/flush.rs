@@ -142,10 +142,10 @@ impl Flusher {
         }
     }
 
-    /// Empty if all alerts are muted.
+    /// Empty if all alerts are hidden.
     fn candidates(&self, group: &Group, state: &GroupState, found: &Evaluation) -> Vec<Candidate> {
         let facts = &found.facts;
-        if facts.iter().all(|fact| fact.muted) {
+        if facts.iter().all(Fact::is_hidden) {
             return Vec::new();
         }
         let members = LazyCell::new(|| facts.iter().map(|fact| fact.hash).collect::<HashSet<_>>());
@@ -203,10 +203,8 @@ impl Flusher {
             }
         }
         if !attempts.is_empty() {
-            let batches = iter::repeat_n(
-                Batch::as_evaluated(group, state, found.now, flush, self.alerts.doubts()),
-                attempts.len(),
-            );
+            let batches =
+                iter::repeat_n(Batch::as_evaluated(group, state, found, flush, self.alerts.doubts()), attempts.len());
             for ((attempt, entry), batch) in attempts.iter_mut().zip(entries).zip(batches) {
                 let integration = &attempt.target.integration;
                 attempt.prepared = Some(batch.content(integration, entry, &self.silences, &self.external_url));
@@ -233,7 +231,8 @@ impl Flusher {
             let is_due =
                 |fact: &Fact| logs.iter().any(|(terms, entry)| due::keeps(entry.as_deref(), fact, *terms, any_firing));
             state.members.retain(|member| {
-                let fact = Fact { muted: member.muted, ..content::fact_of(member, &member.entry.lock(), doubts, now) };
+                let muted = member.muted || member.was_acknowledged;
+                let fact = Fact { muted, ..content::fact_of(member, &member.entry.lock(), doubts, now) };
                 if !fact.resolved || keep_after.is_some_and(|after| fact.ends_at > Some(after)) {
                     return true;
                 }

@@ -31,6 +31,7 @@ pub(super) struct Member {
     pub state: AlertState,
     /// Muted at the last flush, by any stage.
     pub muted: bool,
+    pub was_acknowledged: bool,
     /// Resolved at the last flush, or when it joined.
     pub seen_resolved: bool,
     /// At the last flush it was restored from disk and not yet posted again.
@@ -47,6 +48,7 @@ impl Member {
             hash,
             state: AlertState::Unprocessed,
             muted: false,
+            was_acknowledged: false,
             seen_resolved,
             was_unconfirmed: false,
             routed,
@@ -55,7 +57,7 @@ impl Member {
 
     /// Stores what a flush found.
     pub fn note(&mut self, fact: &Fact, suppression: Option<Suppression>) {
-        self.muted = fact.muted;
+        (self.muted, self.was_acknowledged) = (fact.muted, fact.acknowledged_at.is_some());
         self.state = match suppression {
             Some(Suppression::Inhibition | Suppression::Silence) => AlertState::Suppressed,
             // Time intervals mute the group, not the alert.

@@ -36,6 +36,8 @@ pub struct Fact {
     pub held: bool,
     /// Inhibited, silenced, or its route is muted by a time interval now.
     pub muted: bool,
+    /// Since when acknowledgements match it, if nothing else would mute it. It is muted then only while it fires.
+    pub acknowledged_at: Option<Time>,
     /// It was read from disk at the start, and no sender has said since that it still fires.
     pub unconfirmed: bool,
     /// The same after its grace period, while no sender has posted anything. This node may be a copy that nobody posts to.
@@ -48,6 +50,23 @@ pub struct Fact {
 }
 
 impl Fact {
+    /// For an alert that nothing else mutes.
+    #[must_use]
+    pub fn acknowledged(self, since: Option<Time>) -> Fact {
+        Fact { muted: since.is_some() && !self.resolved, acknowledged_at: since, ..self }
+    }
+
+    /// Whether notifications leave it out, whatever the receiver knows.
+    #[must_use]
+    pub fn is_hidden(&self) -> bool {
+        self.muted && self.acknowledged_at.is_none()
+    }
+
+    /// Whether a firing that was due and not delivered is still sent.
+    fn is_still_wanted(&self) -> bool {
+        !self.muted && self.acknowledged_at.is_none()
+    }
+
     /// The end to log, which is never before the start of a firing that it ended.
     #[must_use]
     pub fn end_for_log(&self) -> Option<Time> {
@@ -67,6 +86,7 @@ impl Fact {
             resolved: alert.resolved_at(now),
             held: false,
             muted: false,
+            acknowledged_at: None,
             unconfirmed: false,
             unheard: false,
             was_due: false,
@@ -99,7 +119,7 @@ pub enum Standing {
     Due,
     /// It is over, but its firing was due and not delivered. It is due as firing; its end follows.
     Missed,
-    /// Its end is in doubt. It is due for nothing, and is included as the receiver knows it: firing.
+    /// Its end is in doubt, or it is acknowledged. It is due for nothing, and is included as the receiver knows it: firing.
     Held,
     /// It is included if a notification is sent for another reason.
     Current,
@@ -112,6 +132,17 @@ pub enum Standing {
 pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
     let nothing = History::default();
     let history = history.unwrap_or(&nothing);
+    let standing = unacknowledged(fact, history);
+    let Some(since) = fact.acknowledged_at.filter(|_| !fact.resolved) else { return standing };
+    // An acknowledgement brings in no further receiver, and leaves none believing that the alert is over.
+    match (standing, history.last_status()) {
+        (Standing::Due, LastStatus::Resolved(end)) if end.done > since => Standing::Due,
+        (Standing::LeftOut, _) | (_, LastStatus::None | LastStatus::Resolved(_)) => Standing::LeftOut,
+        (_, LastStatus::Fired(_) | LastStatus::Unsure) => Standing::Held,
+    }
+}
+
+fn unacknowledged(fact: &Fact, history: &History) -> Standing {
     if is_stale(fact, history) {
         return Standing::LeftOut;
     }
@@ -124,8 +155,14 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
             Standing::LeftOut
         }
         (LastStatus::Unsure | LastStatus::Fired(_), true) if fact.held => Standing::Held,
-        // It fired again after the notified firing had ended.
-        (LastStatus::Fired(_), true) if history.undelivered_since().is_some() && !fact.muted => Standing::Missed,
+        // It fired again after the notified firing had ended. The note alone may be from a node that missed the notification.
+        (LastStatus::Fired(status), true)
+            if history.undelivered_since().is_some()
+                && fact.is_still_wanted()
+                && (fact.period > status.period || fact.accepted_at > status.done) =>
+        {
+            Standing::Missed
+        }
         (LastStatus::Unsure, _) | (LastStatus::Fired(_), true) => Standing::Due,
         (LastStatus::None | LastStatus::Resolved(_), false) if fact.unconfirmed => Standing::LeftOut,
         (LastStatus::None, false) => Standing::Due,
@@ -146,7 +183,7 @@ pub fn standing(fact: &Fact, history: Option<&History>) -> Standing {
 /// For a resolved alert that the receiver does not know as firing.
 fn if_missed(fact: &Fact, history: &History, otherwise: Standing) -> Standing {
     let missed = fact.was_due || history.undelivered_since().is_some();
-    if missed && !fact.muted { Standing::Missed } else { otherwise }
+    if missed && fact.is_still_wanted() { Standing::Missed } else { otherwise }
 }
 
 /// For a firing alert that was notified as firing: due only if a flush has seen an end in between.
@@ -225,7 +262,7 @@ fn standing_among(entry: Option<&LogEntry>, fact: &Fact, history: Option<&Histor
     }
 }
 
-/// Why the integration must be notified now; `None` if nothing is due. Muted alerts are skipped.
+/// Why the integration must be notified now; `None` if nothing is due. Hidden alerts are skipped.
 ///
 /// `lifted(index, since)` returns whether a silence that muted this alert since then has ended, which makes a repeat
 /// due. It is `None` if no silence has ended recently.
@@ -252,11 +289,15 @@ pub fn due(
         return facts.iter().any(was_passed_over).then_some(Reason::NewAlertsAdded);
     }
     let mut sum = Sum::default();
-    for fact in facts.iter().filter(|fact| !fact.muted) {
+    for fact in facts.iter().filter(|fact| !fact.is_hidden()) {
         // One look-up per alert: this is the hot path of idle groups.
         let history = entry.and_then(|entry| entry.history(fact.hash));
         let fact = &after_known_end(history, fact);
-        sum.add(fact, standing_among(entry, fact, history));
+        match standing_among(entry, fact, history) {
+            // The end before this acknowledged firing was only logged.
+            Standing::Due if fact.muted && !fact.resolved && !terms.send_resolved => {}
+            standing => sum.add(fact, standing),
+        }
     }
     if sum.firing_due {
         // An entry that has only notes is of a group that was never notified.

@@ -1,5 +1,5 @@
 //! The stages that mute alerts, in their order: inhibition, active time, mute time, silence. They depend only on labels
-//! and time, so they treat resolved alerts like firing ones.
+//! and time, so they treat resolved alerts like firing ones. An acknowledgement mutes an alert only while it fires.
 
 use std::{collections::BTreeMap, hash::Hasher as _, sync::Arc};
 
@@ -45,8 +45,8 @@ pub enum Mute {
     },
     /// Its route is muted, by this stage.
     Interval(Suppression),
-    /// By id.
-    Silenced(Vec<SilenceId>),
+    /// By id. With their start, if all are acknowledgements.
+    Silenced(Vec<SilenceId>, Option<Time>),
 }
 
 impl Mute {
@@ -55,8 +55,14 @@ impl Mute {
         match self {
             Mute::Inhibited { .. } => Suppression::Inhibition,
             Mute::Interval(stage) => *stage,
-            Mute::Silenced(_) => Suppression::Silence,
+            Mute::Silenced(..) => Suppression::Silence,
         }
+    }
+
+    /// See [`super::due::Fact::acknowledged_at`].
+    #[must_use]
+    pub fn acknowledged_at(&self) -> Option<Time> {
+        if let Mute::Silenced(_, since) = self { *since } else { None }
     }
 
     /// A hash of the cause.
@@ -64,7 +70,7 @@ impl Mute {
         match self {
             Mute::Inhibited { source, rule } => source.0.wrapping_add(*rule as u64),
             Mute::Interval(stage) => *stage as u64,
-            Mute::Silenced(ids) => {
+            Mute::Silenced(ids, _) => {
                 let mut hash = xxhash_rust::xxh64::Xxh64::new(0);
                 ids.iter().for_each(|id| hash.write(id.as_str().as_bytes()));
                 hash.finish()
@@ -127,8 +133,8 @@ impl Stages<'_> {
         if let Some(stage) = self.interval {
             return Some(Mute::Interval(stage));
         }
-        let silences = self.silences.silenced_by(fingerprint, labels, self.now);
-        (!silences.is_empty()).then_some(Mute::Silenced(silences))
+        let (silences, acknowledged_at) = self.silences.silencing(fingerprint, labels, self.now);
+        (!silences.is_empty()).then_some(Mute::Silenced(silences, acknowledged_at))
     }
 }
 

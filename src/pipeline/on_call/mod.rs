@@ -14,13 +14,10 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
-use self::{
-    expected::{Action, Heartbeat},
-    routes::Expectations,
-};
+use self::expected::{Action, Heartbeat};
 pub use self::{
     expected::{ExpectedAlert, ExpectedState, expected_alerts},
-    routes::{MISSING_ALERT, RouteFault},
+    routes::{Expectations, MISSING_ALERT, RouteFault},
 };
 use crate::{
     alert::{Change, Entry, FingerprintMap, Labels},

@@ -44,7 +44,7 @@ impl RouteFault {
 
 /// The expected alert names, each with the matchers of the routes that list it.
 #[derive(Debug, Default)]
-pub(super) struct Expectations(BTreeMap<String, Vec<Matchers>>);
+pub struct Expectations(BTreeMap<String, Vec<Matchers>>);
 
 impl Expectations {
     pub fn of(root: &Route) -> Self {

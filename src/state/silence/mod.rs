@@ -4,7 +4,8 @@
 //! form. This file is the shared handle: it reads the clock, stores each change before acknowledging it, sends it to
 //! the peers, updates metrics and collects garbage. It depends on labels and matchers, not on groups or HTTP.
 //!
-//! `renewal` and `schedule` have the rules for acknowledgements and recurring silences.
+//! `renewal` and `schedule` have the rules for acknowledgements and recurring silences, and `rights` those for
+//! who may change what.
 
 mod ended;
 mod index;
@@ -12,6 +13,7 @@ mod label_names;
 mod ledger;
 mod model;
 mod renewal;
+mod rights;
 mod schedule;
 mod wire;
 
@@ -29,11 +31,12 @@ pub use ended::END_KEPT_FOR;
 pub use label_names::{LABEL_NAMES, limits_label_names, matches};
 pub use ledger::Counts;
 use ledger::{Ledger, Work};
+pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update};
 use model::{Checked, Refusal};
-pub use model::{Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State};
 use parking_lot::{Mutex, MutexGuard};
 use renewal::Recurrence;
 pub use renewal::{ACK_MAX, ACK_PREFIX};
+pub use rights::{Forbidden, Rights, User};
 pub use schedule::{Days, Schedule, ScheduleError, Window};
 use wire::MeshSilence;
 
@@ -69,7 +72,7 @@ pub struct SilencesConfig {
     pub count_max: usize,
     /// `--silences.max-silence-size-bytes`, as stored; 0: no limit.
     pub size_bytes_max: usize,
-    /// `--log.silences`: an INFO line for each change.
+    /// `--log.silences`: an INFO line for each change, also for those of users without a name.
     pub log_changes: bool,
     /// Which label names are valid.
     pub mode: ParseMode,
@@ -95,9 +98,12 @@ pub enum SetError {
     EndInPast,
     #[error("invalid silence: {0}")]
     Invalid(InvalidSilence),
-    /// Status 404; all others but the last are 400.
+    /// Status 404; those without a status are 400.
     #[error("silence not found")]
     NotFound,
+    /// Status 403.
+    #[error(transparent)]
+    Forbidden(#[from] Forbidden),
     #[error("exceeded maximum number of silences: {count} (limit: {limit})")]
     TooMany { count: usize, limit: usize },
     #[error("silence exceeded maximum size: {size} bytes (limit: {limit} bytes)")]
@@ -121,6 +127,8 @@ pub struct NotDurable {
 pub enum ExpireError {
     #[error("silence not found")]
     NotFound,
+    #[error(transparent)]
+    Forbidden(#[from] Forbidden),
     #[error(transparent)]
     NotDurable(#[from] NotDurable),
 }
@@ -279,7 +287,7 @@ impl Silences {
     ///
     /// # Errors
     /// When the draft is refused (nothing has changed then), or when the write fails (see [`NotDurable`]).
-    pub async fn set(&self, mut draft: Draft) -> Result<SilenceId, SetError> {
+    pub async fn set(&self, mut draft: Draft, user: &User) -> Result<SilenceId, SetError> {
         let now = self.clock.now();
         let old = draft.id.as_deref().and_then(|id| self.find(id));
         let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
@@ -289,14 +297,20 @@ impl Silences {
             Refusal::EndInPast => SetError::EndInPast,
             Refusal::Invalid(problem) => SetError::Invalid(problem),
         })?;
-        let (id, durable) = self.apply(checked, is_scheduled, now)?;
+        let (id, durable) = self.apply(checked, user, is_scheduled, now)?;
         match durable.within(DISK_MAX).await {
             Ok(()) => Ok(id),
             Err(source) => Err(NotDurable { id, source }.into()),
         }
     }
 
-    fn apply(&self, mut checked: Checked, is_scheduled: bool, now: Time) -> Result<(SilenceId, Durable), SetError> {
+    fn apply(
+        &self,
+        mut checked: Checked,
+        user: &User,
+        is_scheduled: bool,
+        now: Time,
+    ) -> Result<(SilenceId, Durable), SetError> {
         let (mut ledger, now) = self.ledger_at(now);
         if is_scheduled {
             // Only the rest of a window that has begun.
@@ -306,14 +320,22 @@ impl Silences {
             Some(id) => Some(Arc::clone(ledger.get(id).ok_or(SetError::NotFound)?)),
             None => None,
         };
+        let old = old.filter(|old| old.state(now) != State::Expired);
+        old.iter().try_for_each(|old| user.may_change(old))?;
+        user.may_write(&checked.matchers)?;
+        let name = user.name.as_deref();
+        if let Some(name) = name.filter(|_| user.is_author) {
+            checked.created_by = old.as_ref().map_or_else(|| name.into(), |old| old.created_by.clone());
+        }
         let mut changed = Vec::with_capacity(2);
         match old {
-            Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, now)?),
+            Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, name, now)?),
             old => {
                 let made = self.made(checked, &ledger, now)?;
-                if let Some(old) = old.filter(|old| old.state(now) != State::Expired) {
-                    changed.push(old.expired(now, self.config.retention));
-                }
+                let made = made.signed(name, if old.is_some() { Act::Edited } else { Act::Created });
+                changed.extend(old.map(|old| self.ended(&old, name, now)));
+                self.log(&made, "created", name);
+                self.notify(SilenceChange::Created, &made);
                 changed.push(made);
             }
         }
@@ -328,16 +350,22 @@ impl Silences {
         Ok((id, durable))
     }
 
-    fn edited(&self, old: &Silence, edit: Checked, now: Time) -> Result<Silence, SetError> {
+    fn edited(&self, old: &Silence, edit: Checked, name: Option<&str>, now: Time) -> Result<Silence, SetError> {
+        let is_extended = edit.ends_at > old.ends_at
+            && edit.starts_at.timestamp() == old.starts_at.timestamp()
+            && (&edit.comment, &edit.annotations) == (&old.comment, &old.annotations);
         let edited = old.touched(now, self.config.retention, |silence| {
             silence.starts_at = edit.starts_at;
             silence.ends_at = edit.ends_at;
             silence.created_by = edit.created_by;
             silence.comment = edit.comment;
             silence.annotations = edit.annotations;
+            // The limit of size is that of Alertmanager, which stores no name.
+            silence.update = None;
         });
         self.check_size(&edited)?;
-        self.log(&edited, "updated");
+        let edited = edited.signed(name, if is_extended { Act::Extended } else { Act::Edited });
+        self.log(&edited, "updated", name);
         self.notify(SilenceChange::Updated, &edited);
         Ok(edited)
     }
@@ -357,12 +385,17 @@ impl Silences {
             created_by: checked.created_by,
             comment: checked.comment,
             annotations: checked.annotations,
+            update: None,
             foreign: None,
         };
         self.check_size(&made)?;
-        self.log(&made, "created");
-        self.notify(SilenceChange::Created, &made);
         Ok(made)
+    }
+
+    fn ended(&self, old: &Silence, name: Option<&str>, now: Time) -> Silence {
+        let ended = old.expired(now, self.config.retention).signed(name, Act::Ended);
+        self.log(&ended, "expired", name);
+        ended
     }
 
     fn check_size(&self, silence: &Silence) -> Result<(), SetError> {
@@ -380,9 +413,10 @@ impl Silences {
         }
     }
 
-    fn log(&self, silence: &Silence, what: &str) {
-        if self.config.log_changes {
+    fn log(&self, silence: &Silence, what: &str, user: Option<&str>) {
+        if self.config.log_changes || user.is_some() {
             tracing::info!(
+                user,
                 id = %silence.id,
                 matchers = ?silence.matcher_sets,
                 starts_at = %silence.starts_at,
@@ -422,16 +456,16 @@ impl Silences {
     /// Ends a silence now; one that is over already stays as it is. Returns when that is on disk.
     ///
     /// # Errors
-    /// When there is no such silence, or the write fails.
-    pub async fn expire(&self, id: &str) -> Result<(), ExpireError> {
+    /// When there is no such silence, it is not the user's to end, or the write fails.
+    pub async fn expire(&self, id: &str, user: &User) -> Result<(), ExpireError> {
         let (id, durable) = {
             let (mut ledger, now) = self.ledger_at(self.clock.now());
             let old = Arc::clone(ledger.get(id).ok_or(ExpireError::NotFound)?);
+            user.may_change(&old)?;
             if old.state(now) == State::Expired {
                 return Ok(());
             }
-            let ended = old.expired(now, self.config.retention);
-            self.log(&ended, "expired");
+            let ended = self.ended(&old, user.name.as_deref(), now);
             let (id, changed) = (ended.id.clone(), vec![ended]);
             self.pass_on(&changed);
             (id, self.commit(&mut ledger, changed, now))
@@ -477,7 +511,7 @@ impl Silences {
                 "a recurring silence is not continued, because its last window ended more than --data.retention ago"
             );
         }
-        let next = next.filter(|next| is_news(next, ledger, now)).inspect(|next| self.log(next, "created"));
+        let next = next.filter(|next| is_news(next, ledger, now)).inspect(|next| self.log(next, "created", None));
         Some(next.into_iter().chain([current]).collect())
     }
 
@@ -527,6 +561,12 @@ impl Silences {
     /// The ids of the active silences that match an alert. Matches are cached while used, until [`Silences::forget`].
     #[must_use]
     pub fn silenced_by(&self, alert: Fingerprint, labels: &Labels, now: Time) -> Vec<SilenceId> {
+        self.silencing(alert, labels, now).0
+    }
+
+    /// [`Silences::silenced_by`], and the start of the first of them if all are acknowledgements.
+    #[must_use]
+    pub fn silencing(&self, alert: Fingerprint, labels: &Labels, now: Time) -> (Vec<SilenceId>, Option<Time>) {
         let mut work = Work::default();
         let (mut ledger, now) = self.ledger_at(now);
         let found = ledger.silenced_by(alert, labels, now, &mut work);
@@ -537,7 +577,8 @@ impl Silences {
         }
         let mut ids: Vec<SilenceId> = found.iter().map(|silence| silence.id.clone()).collect();
         ids.sort_unstable();
-        ids
+        let start = |silence: &Arc<Silence>| silence.acknowledgement().map(|_| silence.starts_at);
+        (ids, found.iter().map(start).min().flatten())
     }
 
     /// The silences that match these labels and are pending, active, or ended within [`END_KEPT_FOR`].
@@ -666,11 +707,13 @@ fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
     }
 }
 
-/// Last write wins. Ties are broken by content, so that all nodes agree.
+/// Last write wins. Ties are broken by content, so that all nodes agree. A copy that another program has passed on may
+/// have lost its user.
 fn is_newer(theirs: &Silence, mine: &Silence) -> bool {
     theirs
         .updated_at
         .cmp(&mine.updated_at)
+        .then(theirs.update.is_some().cmp(&mine.update.is_some()))
         .then_with(|| {
             if theirs == mine { std::cmp::Ordering::Equal } else { wire::encode(theirs).cmp(&wire::encode(mine)) }
         })

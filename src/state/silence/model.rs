@@ -85,6 +85,42 @@ pub(super) struct Foreign {
     pub receiver_sets: Vec<Vec<MatcherText>>,
 }
 
+/// What a user did to a silence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Act {
+    Created,
+    /// Only its end was moved, to a later time.
+    Extended,
+    Edited,
+    Ended,
+}
+
+impl Act {
+    pub(super) const ALL: [Act; 4] = [Act::Created, Act::Extended, Act::Edited, Act::Ended];
+
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Act::Created => "created",
+            Act::Extended => "extended",
+            Act::Edited => "edited",
+            Act::Ended => "ended",
+        }
+    }
+}
+
+/// A change by a user with a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Update {
+    pub by: Box<str>,
+    pub act: Act,
+    /// The `updated_at` of the record that it made.
+    pub(super) at: Time,
+}
+
+/// Renewals move `updated_at` by a nanosecond each. Anything beyond this is another change.
+const RENEWALS_SPAN: TimeDelta = TimeDelta::microseconds(100);
+
 /// A silence matches an alert if all matchers of any of these sets do.
 pub type MatcherSets = Arc<[Box<[Matcher]>]>;
 
@@ -107,6 +143,8 @@ pub struct Silence {
     pub created_by: Box<str>,
     pub comment: Box<str>,
     pub annotations: BTreeMap<String, String>,
+    /// See [`Silence::last_update`].
+    pub(super) update: Option<Box<Update>>,
     pub(super) foreign: Option<Box<Foreign>>,
 }
 
@@ -130,12 +168,25 @@ impl Silence {
             created_by: "me".into(),
             comment: "c".into(),
             annotations: BTreeMap::new(),
+            update: None,
             foreign: None,
         }
     }
 }
 
 impl Silence {
+    /// Who made the last change, if they had a name. Another program may carry a name along into a later change.
+    #[must_use]
+    pub fn last_update(&self) -> Option<&Update> {
+        self.update.as_deref().filter(|update| (self.updated_at - update.at).abs() < RENEWALS_SPAN)
+    }
+
+    /// With the user who has just made this record.
+    pub(super) fn signed(self, name: Option<&str>, act: Act) -> Silence {
+        let update = name.map(|name| Box::new(Update { by: name.into(), act, at: self.updated_at }));
+        Silence { update, ..self }
+    }
+
     /// The state that the API shows.
     #[must_use]
     pub fn state(&self, now: Time) -> State {

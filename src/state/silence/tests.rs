@@ -17,6 +17,8 @@ fn at(seconds: i64) -> Time {
     Time::UNIX_EPOCH + TimeDelta::seconds(seconds)
 }
 
+static ANYBODY: User = User { name: None, is_author: false, rights: Rights::All };
+
 fn labels(pairs: &[(&str, &str)]) -> Labels {
     pairs.iter().copied().collect()
 }
@@ -36,6 +38,7 @@ fn silence(id: &str, text: &str, starts_at: i64, ends_at: i64, updated_at: i64) 
         created_by: "me".into(),
         comment: "why".into(),
         annotations: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
+        update: None,
         foreign: None,
     }
 }
@@ -83,7 +86,7 @@ fn open(disk: &MemoryDisk) -> Arc<Silences> {
 }
 
 async fn refused(draft: Draft) -> String {
-    open(&MemoryDisk::new()).set(draft).await.unwrap_err().to_string()
+    open(&MemoryDisk::new()).set(draft, &ANYBODY).await.unwrap_err().to_string()
 }
 
 #[tokio::test(start_paused = true)]
@@ -124,7 +127,7 @@ async fn invalid_silences_get_alertmanagers_errors() {
 #[tokio::test(start_paused = true)]
 async fn a_negation_of_the_empty_string_is_accepted() {
     let silences = open(&MemoryDisk::new());
-    silences.set(draft(&[("a", MatchOp::NotEqual, "")], None, Some(at(2000)))).await.unwrap();
+    silences.set(draft(&[("a", MatchOp::NotEqual, "")], None, Some(at(2000))), &ANYBODY).await.unwrap();
     assert_eq!(silences.counts(at(1000)), Counts { active: 1, pending: 0, expired: 0 });
 }
 
@@ -132,41 +135,41 @@ async fn a_negation_of_the_empty_string_is_accepted() {
 async fn limits_refuse_and_change_nothing() {
     let silences =
         open_with(&MemoryDisk::new(), SilencesConfig { count_max: 2, size_bytes_max: 300, ..config() }).unwrap();
-    let first = silences.set(plain(100)).await.unwrap();
+    let first = silences.set(plain(100), &ANYBODY).await.unwrap();
     let large = Draft { comment: "x".repeat(1000), ..plain(100) };
-    let error = silences.set(large).await.unwrap_err().to_string();
+    let error = silences.set(large, &ANYBODY).await.unwrap_err().to_string();
     assert!(
         error.starts_with("silence exceeded maximum size: 1") && error.ends_with(" bytes (limit: 300 bytes)"),
         "{error}"
     );
-    silences.set(plain(200)).await.unwrap();
+    silences.set(plain(200), &ANYBODY).await.unwrap();
     let text = "exceeded maximum number of silences: 2 (limit: 2)";
-    assert_eq!(silences.set(plain(300)).await.unwrap_err().to_string(), text);
+    assert_eq!(silences.set(plain(300), &ANYBODY).await.unwrap_err().to_string(), text);
     // A replacement counts, and the old one lives on; an edit in place does not count.
     let id = Some(first.to_string());
     let moved = Draft { id: id.clone(), starts_at: Some(at(1050)), ..plain(300) };
-    assert_eq!(silences.set(moved).await.unwrap_err().to_string(), text);
+    assert_eq!(silences.set(moved, &ANYBODY).await.unwrap_err().to_string(), text);
     assert_eq!(silences.get(first.as_str()).unwrap().1, State::Active);
-    assert_eq!(silences.set(Draft { id, ..plain(300) }).await.unwrap(), first);
+    assert_eq!(silences.set(Draft { id, ..plain(300) }, &ANYBODY).await.unwrap(), first);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_active_silence_keeps_its_id_while_matchers_and_start_stay() {
     let silences = open(&MemoryDisk::new());
     let two = [("a", MatchOp::Equal, "b"), ("c", MatchOp::Regex, "d.*")];
-    let id = silences.set(draft(&two, None, Some(at(2000)))).await.unwrap();
+    let id = silences.set(draft(&two, None, Some(at(2000))), &ANYBODY).await.unwrap();
     let edit = |draft: Draft| Draft { id: Some(id.to_string()), ..draft };
     let start = Some(at(1000) + TimeDelta::milliseconds(900));
-    let edited = silences.set(edit(draft(&two, start, Some(at(1500))))).await.unwrap();
+    let edited = silences.set(edit(draft(&two, start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert_eq!(edited, id);
     assert_eq!(silences.get(id.as_str()).unwrap().0.ends_at, at(1500));
     // The same matchers in another order count as a change.
-    let turned = silences.set(edit(draft(&[two[1], two[0]], start, Some(at(1500))))).await.unwrap();
+    let turned = silences.set(edit(draft(&[two[1], two[0]], start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert_ne!(turned, id);
     let (old, state) = silences.get(id.as_str()).unwrap();
     assert_eq!((state, old.ends_at, old.expires_at), (State::Expired, at(1000), at(1000) + TimeDelta::hours(1)));
     // An expired one is left alone.
-    let again = silences.set(edit(draft(&two, start, Some(at(1500))))).await.unwrap();
+    let again = silences.set(edit(draft(&two, start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert!(again != id && again != turned);
     assert_eq!(silences.get(id.as_str()).unwrap().0, old);
 }
@@ -174,10 +177,10 @@ async fn an_active_silence_keeps_its_id_while_matchers_and_start_stay() {
 #[tokio::test(start_paused = true)]
 async fn a_pending_silence_keeps_its_id_while_it_stays_in_the_future() {
     let silences = open(&MemoryDisk::new());
-    let id = silences.set(Draft { starts_at: Some(at(1500)), ..plain(1000) }).await.unwrap();
+    let id = silences.set(Draft { starts_at: Some(at(1500)), ..plain(1000) }, &ANYBODY).await.unwrap();
     let edit = |start| Draft { id: Some(id.to_string()), starts_at: Some(at(start)), ..plain(1000) };
-    assert_eq!(silences.set(edit(1600)).await.unwrap(), id);
-    let new = silences.set(edit(900)).await.unwrap();
+    assert_eq!(silences.set(edit(1600), &ANYBODY).await.unwrap(), id);
+    let new = silences.set(edit(900), &ANYBODY).await.unwrap();
     assert_ne!(new, id);
     assert_eq!(silences.get(new.as_str()).unwrap().0.starts_at, at(1000));
     let old = silences.get(id.as_str()).unwrap().0;
@@ -187,14 +190,14 @@ async fn a_pending_silence_keeps_its_id_while_it_stays_in_the_future() {
 #[tokio::test(start_paused = true)]
 async fn expiring_ends_now_and_again_changes_nothing() {
     let silences = open(&MemoryDisk::new());
-    let id = silences.set(plain(500)).await.unwrap();
+    let id = silences.set(plain(500), &ANYBODY).await.unwrap();
     tokio::time::sleep(Duration::from_secs(10)).await;
-    silences.expire(id.as_str()).await.unwrap();
+    silences.expire(id.as_str(), &ANYBODY).await.unwrap();
     let (ended, state) = silences.get(id.as_str()).unwrap();
     assert_eq!((ended.ends_at, ended.updated_at, state), (at(1010), at(1010), State::Expired));
-    silences.expire(id.as_str()).await.unwrap();
+    silences.expire(id.as_str(), &ANYBODY).await.unwrap();
     assert_eq!(silences.get(id.as_str()).unwrap().0, ended);
-    assert!(matches!(silences.expire("nobody").await, Err(ExpireError::NotFound)));
+    assert!(matches!(silences.expire("nobody", &ANYBODY).await, Err(ExpireError::NotFound)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -222,7 +225,7 @@ async fn a_list_shows_active_pending_and_expired_ones_in_order() {
 #[tokio::test(start_paused = true)]
 async fn a_reordered_query_is_answered_for_the_latest_time() {
     let silences = open(&MemoryDisk::new());
-    silences.set(plain(500)).await.unwrap();
+    silences.set(plain(500), &ANYBODY).await.unwrap();
     let alert = labels(&[("a", "b")]);
     assert_eq!(silences.silenced_by(Fingerprint(1), &alert, at(1000)).len(), 1);
     for earlier in [at(1000) - TimeDelta::milliseconds(1), at(990)] {
@@ -235,9 +238,9 @@ async fn a_reordered_query_is_answered_for_the_latest_time() {
 async fn an_acknowledged_silence_survives_a_loss_of_power() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
-    let id = silences.set(plain(500)).await.unwrap();
-    let ended = silences.set(plain(600)).await.unwrap();
-    silences.expire(ended.as_str()).await.unwrap();
+    let id = silences.set(plain(500), &ANYBODY).await.unwrap();
+    let ended = silences.set(plain(600), &ANYBODY).await.unwrap();
+    silences.expire(ended.as_str(), &ANYBODY).await.unwrap();
     let before = silences.query(&Query::default());
     disk.lose_power(|| false);
     drop(silences);
@@ -252,7 +255,9 @@ async fn a_silence_that_cannot_be_written_takes_effect_and_returns_an_error() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
     disk.fail(Some(io::ErrorKind::StorageFull), 0);
-    let Err(SetError::NotDurable(error)) = silences.set(plain(500)).await else { panic!("should have failed") };
+    let Err(SetError::NotDurable(error)) = silences.set(plain(500), &ANYBODY).await else {
+        panic!("should have failed")
+    };
     assert!(error.to_string().contains("is in effect, but could not be written to disk yet"), "{error}");
     let alert = labels(&[("a", "b")]);
     assert_eq!(silences.silenced_by(alert.fingerprint(), &alert, at(1001)), [error.id]);
@@ -286,8 +291,8 @@ async fn the_newer_record_wins_between_store_and_snapshot() {
 async fn maintenance_removes_old_silences_and_writes_a_readable_snapshot() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
-    let gone = silences.set(plain(10)).await.unwrap();
-    let kept = silences.set(plain(100_000)).await.unwrap();
+    let gone = silences.set(plain(10), &ANYBODY).await.unwrap();
+    let kept = silences.set(plain(100_000), &ANYBODY).await.unwrap();
     silences.maintain(at(1000 + 3600)).unwrap();
     assert!(silences.get(gone.as_str()).is_some());
     silences.maintain(at(1010 + 3600)).unwrap();
@@ -383,7 +388,8 @@ fn an_end_counts_if_it_came_after_the_notification_and_within_the_hour() {
 async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
     let disk = MemoryDisk::new();
     let silences = open(&disk);
-    let made = |name, starts_at| silences.set(draft(&[(name, MatchOp::Equal, "x")], starts_at, Some(at(1200))));
+    let made =
+        |name, starts_at| silences.set(draft(&[(name, MatchOp::Equal, "x")], starts_at, Some(at(1200))), &ANYBODY);
     let expired = made("expired", None).await.unwrap();
     let replaced = made("replaced", None).await.unwrap();
     let ran_out = made("ran_out", None).await.unwrap();
@@ -394,10 +400,10 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
     assert_eq!(lifted(&silences, "expired", 1000), None);
 
     tokio::time::sleep(Duration::from_secs(100)).await;
-    silences.expire(expired.as_str()).await.unwrap();
-    silences.expire(never_began.as_str()).await.unwrap();
+    silences.expire(expired.as_str(), &ANYBODY).await.unwrap();
+    silences.expire(never_began.as_str(), &ANYBODY).await.unwrap();
     let edit = draft(&[("replaced", MatchOp::Equal, "y")], None, Some(at(9000)));
-    silences.set(Draft { id: Some(replaced.to_string()), ..edit }).await.unwrap();
+    silences.set(Draft { id: Some(replaced.to_string()), ..edit }, &ANYBODY).await.unwrap();
     let check = |silences: &Silences| {
         for (name, id) in [("expired", &expired), ("replaced", &replaced), ("ran_out", &ran_out)] {
             assert_eq!(lifted(silences, name, 1201).as_ref(), Some(id), "{name}");
@@ -585,8 +591,8 @@ async fn nodes_that_sweep_at_different_times_write_the_same_acknowledgement_for_
 #[tokio::test(start_paused = true)]
 async fn renewing_reads_no_alerts_unless_an_acknowledgement_ends_soon() {
     let silences = open(&MemoryDisk::new());
-    silences.set(plain(60)).await.unwrap();
-    silences.set(Draft::acknowledgement(plain(0).matchers, "me".to_owned(), " ", at(1000))).await.unwrap();
+    silences.set(plain(60), &ANYBODY).await.unwrap();
+    silences.set(Draft::acknowledgement(plain(0).matchers, "me".to_owned(), " ", at(1000)), &ANYBODY).await.unwrap();
     let before = silences.all();
     silences.renew(at(1010), || panic!("the alerts were read"));
     assert_eq!(silences.all(), before);
@@ -596,8 +602,20 @@ async fn renewing_reads_no_alerts_unless_an_acknowledgement_ends_soon() {
 #[tokio::test(start_paused = true)]
 async fn the_limit_on_silences_does_not_end_a_series() {
     let silences = open_with(&MemoryDisk::new(), SilencesConfig { count_max: 1, ..config() }).unwrap();
-    silences.set(Draft { comment: "EVERY! day 01:00-02:00 UTC".to_owned(), ..plain(60) }).await.unwrap();
+    silences.set(Draft { comment: "EVERY! day 01:00-02:00 UTC".to_owned(), ..plain(60) }, &ANYBODY).await.unwrap();
     silences.renew(at(3600), Vec::new);
     // The id is fixed, because nodes of different releases have to agree on it.
     assert_eq!(silences.find("ebfabacf-f8e5-43e4-8381-aeb69a47a2e1").unwrap().starts_at, at(25 * 3600));
+}
+
+#[test]
+fn a_name_counts_only_for_the_change_that_it_was_stored_with() {
+    let signed = silence("id", "a=b", 1000, 2000, 1000).signed(Some("a"), Act::Extended);
+    let read = wire::decode(&wire::encode(&signed)).unwrap();
+    assert_eq!(read.last_update().map(|update| (&*update.by, update.act)), Some(("a", Act::Extended)));
+    let renewed = read.touched(read.updated_at, RETENTION, |_| ());
+    assert_eq!(renewed.last_update(), read.last_update());
+    assert_eq!(read.expired(at(1001), RETENTION).last_update(), None);
+    let passed_on = Silence { update: None, ..read.clone() };
+    assert!(is_newer(&read, &passed_on) && !is_newer(&passed_on, &read));
 }

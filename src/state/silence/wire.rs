@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use prost_types::Timestamp;
 
-use super::model::{Foreign, MatcherText, Silence, SilenceId};
+use super::model::{Act, Foreign, MatcherText, Silence, SilenceId, Update};
 use crate::{
     alert::matcher::{MatchOp, Matcher, MatcherError},
     base::storage::{
@@ -50,6 +50,19 @@ struct SilenceMessage {
     matcher_sets: Vec<SetMessage>,
     #[prost(message, repeated, tag = "12")]
     receiver_matcher_sets: Vec<SetMessage>,
+    /// Carillon's own. The number is high, because Alertmanager still adds fields.
+    #[prost(message, optional, tag = "1001")]
+    update: Option<UpdateMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct UpdateMessage {
+    #[prost(string, tag = "1")]
+    by: String,
+    #[prost(message, optional, tag = "2")]
+    at: Option<Timestamp>,
+    #[prost(string, tag = "3")]
+    act: String,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -115,6 +128,11 @@ pub fn message(silence: &Silence) -> MeshSilence {
             matcher_sets,
             receiver_matcher_sets: foreign
                 .map_or_else(Vec::new, |foreign| foreign.receiver_sets.iter().map(|set| set_of_texts(set)).collect()),
+            update: silence.update.as_deref().map(|update| UpdateMessage {
+                by: update.by.to_string(),
+                at: Some(from_time(update.at)),
+                act: update.act.as_str().to_owned(),
+            }),
         }),
         expires_at: Some(from_time(silence.expires_at)),
     }
@@ -160,6 +178,10 @@ pub fn read(message: MeshSilence) -> Result<Silence, SnapshotError> {
         created_by: created_by.into(),
         comment: comment.into(),
         annotations: silence.annotations,
+        update: silence.update.map(|update| {
+            let act = Act::ALL.into_iter().find(|act| act.as_str() == update.act).unwrap_or(Act::Edited);
+            Box::new(Update { by: update.by.into(), act, at: to_time(update.at.as_ref()) })
+        }),
         foreign,
     })
 }

@@ -41,8 +41,7 @@ pub use answer::{Answer, Body};
 pub use body::BODY_TIME;
 pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
 pub use receiver_test::{
-    Authenticated, ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport,
-    TestRequest,
+    ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest, run_test,
 };
 pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus};
 
@@ -64,6 +63,7 @@ use crate::{
     net::trace::{self, Tracer},
     pipeline::{dispatch::Dispatcher, intake::Intake},
     state::{alert_store::Alerts, silence::Silences},
+    web::access::{Need, Visitor},
 };
 
 /// The modules that handlers use.
@@ -188,6 +188,26 @@ impl<'p> Endpoint<'p> {
     }
 }
 
+/// What a request asks for; `None` if there is no such path.
+#[must_use]
+pub fn need(method: &Method, path: &str) -> Option<Need> {
+    Some(match Endpoint::of(path)? {
+        _ if method.is_safe() => Need::Read,
+        Endpoint::Alerts => Need::PostAlerts,
+        Endpoint::Silences | Endpoint::Silence(_) => Need::Silence,
+        Endpoint::ReceiverTest(_) => Need::Operate,
+        Endpoint::Status | Endpoint::Receivers | Endpoint::Groups | Endpoint::Decisions | Endpoint::Reachability => {
+            return None;
+        }
+    })
+}
+
+/// The response to a request that its user may not make.
+#[must_use]
+pub fn forbidden(text: &str) -> Answer {
+    answer::refused(http::StatusCode::FORBIDDEN, text)
+}
+
 /// The label `handler` of the request metrics. Unknown paths share one, so that clients cannot create series.
 #[must_use]
 pub fn handler_label(path: &str) -> &'static str {
@@ -271,6 +291,8 @@ impl Api {
         let query = parts.uri.query().unwrap_or_default();
         let query = || Query::parse(query);
         let Handles { clock, mode, config, alerts, silences, decisions, .. } = &self.handles;
+        let nobody = Visitor::default();
+        let user = &parts.extensions.get::<Visitor>().unwrap_or(&nobody).user;
         let answer = match (endpoint, &parts.method) {
             (Endpoint::Status, _) => Ok(status::get(&self.handles, &self.status_text)),
             (Endpoint::Receivers, _) => receivers::get(Arc::clone(&config.load().config), *mode, &query()),
@@ -281,14 +303,17 @@ impl Api {
                 Ok(self.ingest.post(&body, resolve_timeout)?)
             }
             (Endpoint::Alerts, _) => alerts::get(&self.handles, &query()).await,
-            (Endpoint::Silences, &Method::POST) => Ok(silences::post(silences, &self.budget.read(body).await?).await?),
+            (Endpoint::Silences, &Method::POST) => {
+                Ok(silences::post(silences, user, &self.budget.read(body).await?).await?)
+            }
             (Endpoint::Silences, _) => silences::get_all(silences, *mode, &query()),
             (Endpoint::Decisions, _) => decisions::get(decisions, alerts, *mode, clock.now(), &query()).await,
             (Endpoint::Reachability, _) => Ok(reachability::get(&self.reachability_reports().await)),
             (Endpoint::ReceiverTest(name), _) => {
-                Ok(receiver_test::post(self.receiver_tests.get(), name, parts, &self.budget.read(body).await?).await?)
+                Ok(receiver_test::post(self.receiver_tests.get(), name, parts, user, &self.budget.read(body).await?)
+                    .await?)
             }
-            (Endpoint::Silence(id), &Method::DELETE) => Ok(silences::delete(silences, &silence_id(id)?).await),
+            (Endpoint::Silence(id), &Method::DELETE) => Ok(silences::delete(silences, user, &silence_id(id)?).await),
             (Endpoint::Silence(id), _) => Ok(silences::get(silences, &silence_id(id)?)),
         };
         Ok(answer.unwrap_or_else(|bad| bad.answer()))

@@ -1,7 +1,7 @@
 //! `POST /carillon/receivers/{name}/test`: sends a test notification, marked as such, through a receiver of the running
 //! configuration. Alertmanager does not have this.
 //!
-//! A caller can make this server send notifications, so the request needs a login of the web configuration file, unless
+//! A caller can make this server send notifications, so the request needs a user with a name, unless
 //! the server was started with `--web.enable-receiver-test`. Requests from browsers (with an `Origin`) are always
 //! refused, because a page of another site might have caused them.
 
@@ -15,13 +15,10 @@ use super::{
     ReadBody,
     answer::{Answer, Body, Fault, json_body, refused},
 };
+use crate::state::silence::User;
 
-/// An extension of requests with a valid login.
-#[derive(Clone, Copy, Debug)]
-pub struct Authenticated;
-
-const DISABLED: &str = "receiver tests are allowed only to users of basic_auth_users in --web.config.file, or to \
-                        everybody with the flag --web.enable-receiver-test";
+const DISABLED: &str = "receiver tests are allowed only to users of basic_auth_users in --web.config.file, to \
+                        those of a --web.trusted-proxy, or to everybody with the flag --web.enable-receiver-test";
 
 /// The body of the request. All keys are optional.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -92,17 +89,23 @@ pub struct ReceiverTests {
 /// Limit of the time for all attempts together, because a person waits for the response.
 pub const TEST_TIME_MAX: Duration = Duration::from_secs(25);
 
+/// Logs who asks for a test, and runs it.
+pub fn run_test(tester: &TestReceiver, user: &User, receiver: String, request: TestRequest) -> TestFuture {
+    tracing::info!(user = user.name, receiver, dry_run = request.dry_run, "Receiver test requested");
+    tester(receiver, request)
+}
+
 pub(super) async fn post(
     tests: Option<&ReceiverTests>,
     name: &str,
     parts: &Parts,
+    user: &User,
     body: &ReadBody,
 ) -> Result<Answer, Fault> {
-    let is_authenticated = parts.extensions.get::<Authenticated>().is_some();
     if parts.headers.contains_key(ORIGIN) {
         return Ok(refused(StatusCode::FORBIDDEN, "receiver tests are not for browsers"));
     }
-    let tests = tests.filter(|tests| tests.open || is_authenticated);
+    let tests = tests.filter(|tests| tests.open || user.name.is_some());
     let Some(tests) = tests else { return Ok(refused(StatusCode::FORBIDDEN, DISABLED)) };
     let request = if body.bytes.is_empty() { Ok(TestRequest::default()) } else { serde_json::from_slice(&body.bytes) };
     let request = match request {
@@ -110,7 +113,7 @@ pub(super) async fn post(
         Err(error) => return Ok(refused(StatusCode::BAD_REQUEST, &error.to_string())),
     };
     let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
-    Ok(match (tests.run)(name, request).await {
+    Ok(match run_test(&tests.run, user, name, request).await {
         Ok(report) => {
             let text = serde_json::to_vec(&report).map_err(|error| Fault::new(500, error.to_string()))?;
             json_body(StatusCode::OK, Body::whole(text))
@@ -137,7 +140,8 @@ mod tests {
             .body(Full::new(Bytes::from_static(body.as_bytes())))
             .unwrap();
         if login {
-            request.extensions_mut().insert(Authenticated);
+            let user = User { name: Some("login".to_owned()), ..User::default() };
+            request.extensions_mut().insert(crate::web::access::Visitor { user, ..Default::default() });
         }
         testing::text(api.handle(path, path, request).await).await
     }

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     alert::matcher::{Matcher, ParseMode},
     go::text::is_go_zero,
-    state::silence::{self, Draft, ExpireError, MatcherText, NotDurable, SetError, Silence, Silences, State},
+    state::silence::{self, Draft, ExpireError, MatcherText, NotDurable, SetError, Silence, Silences, State, User},
 };
 
 pub(super) fn get_all(silences: &Silences, mode: ParseMode, query: &Query<'_>) -> Result<Answer, BadParameter> {
@@ -46,9 +46,9 @@ pub(super) fn get(silences: &Silences, id: &str) -> Answer {
 }
 
 /// Responds when the silence is on disk.
-pub(super) async fn post(silences: &Silences, body: &ReadBody) -> Result<Answer, Fault> {
+pub(super) async fn post(silences: &Silences, user: &User, body: &ReadBody) -> Result<Answer, Fault> {
     let draft = draft(silence_body::read(&body_text(body))?);
-    Ok(match silences.set(draft).await {
+    Ok(match silences.set(draft, user).await {
         Ok(id) => {
             let mut out = b"{\"silenceID\":".to_vec();
             push_string(&mut out, id.as_str());
@@ -56,16 +56,18 @@ pub(super) async fn post(silences: &Silences, body: &ReadBody) -> Result<Answer,
             json_body(StatusCode::OK, Body::whole(out))
         }
         Err(SetError::NotFound) => refused(StatusCode::NOT_FOUND, &SetError::NotFound.to_string()),
+        Err(SetError::Forbidden(error)) => super::forbidden(&error.to_string()),
         Err(SetError::NotDurable(error)) => not_durable("Failed to create silence", &error),
         Err(error) => refused(StatusCode::BAD_REQUEST, &error.to_string()),
     })
 }
 
 /// Responds when the end of the silence is on disk.
-pub(super) async fn delete(silences: &Silences, id: &str) -> Answer {
-    match silences.expire(id).await {
+pub(super) async fn delete(silences: &Silences, user: &User, id: &str) -> Answer {
+    match silences.expire(id, user).await {
         Ok(()) => answer::ok(),
         Err(ExpireError::NotFound) => empty(StatusCode::NOT_FOUND),
+        Err(ExpireError::Forbidden(error)) => super::forbidden(&error.to_string()),
         Err(ExpireError::NotDurable(error)) => not_durable("Failed to expire silence", &error),
     }
 }
@@ -107,6 +109,12 @@ fn push_silence(out: &mut Vec<u8>, silence: &Silence, state: State) -> bool {
     out.extend_from_slice(state.as_str().as_bytes());
     out.extend_from_slice(b"\"},\"updatedAt\":");
     push_time(out, silence.updated_at);
+    if let Some(update) = silence.last_update() {
+        out.extend_from_slice(b",\"updatedBy\":");
+        push_html_safe(out, &update.by);
+        out.extend_from_slice(b",\"update\":");
+        push_string(out, update.act.as_str());
+    }
     if !silence.annotations.is_empty() {
         out.extend_from_slice(b",\"annotations\":");
         push_object(out, silence.annotations.iter().map(|(name, value)| (&**name, &**value)), push_html_safe);

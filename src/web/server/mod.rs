@@ -19,6 +19,8 @@ mod serve;
 mod service;
 
 #[cfg(test)]
+mod access_tests;
+#[cfg(test)]
 pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
@@ -37,6 +39,7 @@ use self::{
     service::{OpenFile, Service},
 };
 use crate::{
+    config::server_flags::AccessOptions,
     go::re2::Anchored,
     net::web_file::{Acceptor, WebFileError},
     web::{api::Api, ui::Ui},
@@ -54,6 +57,7 @@ pub struct WebOptions {
     pub route_prefix: String,
     /// Origins whose pages may use the API. `None`: no other origin.
     pub cors_origin: Option<Anchored>,
+    pub access: AccessOptions,
     /// Limit of concurrent GET requests. 0: the number of CPUs, at least 8.
     pub get_concurrency: usize,
     /// Limit of the time for one request. `None` or zero: unlimited.

@@ -10,7 +10,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 
 use crate::{
     go,
-    web::{api, ui::Endpoint},
+    web::{access::Need, api, ui::Endpoint},
 };
 
 /// A page outside the API and the web interface.
@@ -25,7 +25,7 @@ pub(super) enum Page {
 }
 
 /// Path, label `handler` of the request metrics, page, methods. A `*` at the end stands for one segment.
-const PAGES: [(&str, &str, Page, &[Method]); 10] = [
+pub(super) const PAGES: [(&str, &str, Page, &[Method]); 10] = [
     ("/favicon.ico", "/favicon.ico", Page::Favicon, &[Method::GET]),
     ("/metrics", "/metrics", Page::Metrics, &[Method::GET]),
     ("/-/healthy", "/-/healthy", Page::Healthy, &[Method::GET, Method::HEAD]),
@@ -122,6 +122,18 @@ impl Routes {
             return Target::Near(escaped(&near));
         }
         self.find(&decoded).map_or(Target::NotFound, |(.., methods)| Target::Methods(names(methods)))
+    }
+
+    /// What the request asks for. A post that only gets an error or a redirect is taken for one of alerts, so that
+    /// its sender learns what is wrong.
+    pub fn need(&self, method: &Method, path: &str) -> Need {
+        let need = match self.target(method, path) {
+            Target::Api(path) => api::need(method, path),
+            Target::Ui(endpoint) => Some(endpoint.need(method)),
+            Target::Page(Page::Reload, _) => Some(Need::Operate),
+            _ => None,
+        };
+        need.unwrap_or(if method.is_safe() { Need::Read } else { Need::PostAlerts })
     }
 
     /// The label for metrics, if the path has a handler.

@@ -135,7 +135,7 @@ impl Server {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let service = self.hyper_service();
+        let service = self.hyper_service(from);
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(HEAD_TIME)
@@ -161,7 +161,7 @@ impl Server {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let (request_seen, mut requests) = watch::channel(());
-        let service = self.hyper_service();
+        let service = self.hyper_service(from);
         let service = service_fn(move |request| {
             request_seen.send_replace(());
             service.call(request)
@@ -186,6 +186,7 @@ impl Server {
 
     fn hyper_service(
         &self,
+        from: SocketAddr,
     ) -> impl hyper::service::Service<
         Request<Incoming>,
         Response = crate::web::api::Answer,
@@ -194,10 +195,11 @@ impl Server {
     > + Send
     + 'static {
         let service = Arc::clone(&self.service);
-        service_fn(move |request| {
+        service_fn(move |mut request| {
             if let Some(answer) = service.at_once(&request) {
                 return Either::Left(ready(Ok(answer)));
             }
+            service.note_sender(&mut request, from.ip());
             let service = Arc::clone(&service);
             // Boxed, because the future is large and moved several times before it runs.
             Either::Right(Box::pin(async move { Ok(service.answer(request).await) }))

@@ -1,7 +1,7 @@
 //! Handles one request: checks rate, login, concurrency and time, and passes it to the API, the web interface or one of
 //! the server's own pages. It knows nothing of sockets.
 
-use std::{collections::HashMap, path::PathBuf, pin::pin, sync::Arc, time::Duration};
+use std::{collections::HashMap, net::IpAddr, path::PathBuf, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
@@ -25,11 +25,13 @@ use crate::{
         clock::{Clock, delta},
         metrics::Metrics,
     },
+    config::server_flags::AccessOptions,
     go::{re2::Anchored, text::format_go_duration},
     net::web_file::{Settings, WebFile, WebFileError},
     web::{
+        access::{Role, Visitor},
         api::{self, Answer, Api, Body},
-        ui::{Ui, Visitor},
+        ui::{OverTls, Ui},
     },
 };
 
@@ -46,6 +48,7 @@ pub(super) struct Service {
     gets: GetLimit,
     timeout: Option<Duration>,
     guard: Option<Guard>,
+    access: AccessOptions,
     reload: mpsc::Sender<ReloadRequest>,
     /// By route, and whether it was a POST.
     v1_logged_at: Mutex<HashMap<(&'static str, bool), Instant>>,
@@ -56,7 +59,12 @@ struct Guard {
     file: Arc<WebFile>,
     passwords: Passwords,
     rate: Option<RateLimit>,
+    has_tls: bool,
 }
+
+/// An extension of requests: the other end of the connection.
+#[derive(Clone, Copy)]
+struct Sender(IpAddr);
 
 impl Service {
     pub fn new(
@@ -71,6 +79,7 @@ impl Service {
             file,
             passwords: Passwords::default(),
             rate: settings.rate.map(|(interval, burst)| RateLimit::new(interval, burst, clock.monotonic())),
+            has_tls: settings.tls.is_some(),
         });
         Service {
             routes: Routes::new(&options.route_prefix),
@@ -78,6 +87,7 @@ impl Service {
             gets: GetLimit::new(options.get_concurrency, &metrics),
             timeout: options.timeout.filter(|timeout| !timeout.is_zero()),
             guard,
+            access: options.access.clone(),
             api,
             ui,
             clock,
@@ -99,6 +109,13 @@ impl Service {
         match self.permit(method, Some(page)) {
             Ok(_permit) => self.page(page, label, method, headers, started),
             Err(text) => Some(pages::error(StatusCode::SERVICE_UNAVAILABLE, &text)),
+        }
+    }
+
+    /// Tells [`Service::answer`] where the request comes from, if that matters.
+    pub fn note_sender<B>(&self, request: &mut Request<B>, from: IpAddr) {
+        if self.access.proxy.is_some() {
+            request.extensions_mut().insert(Sender(from));
         }
     }
 
@@ -142,13 +159,14 @@ impl Service {
         answer
     }
 
-    /// Applies the web configuration file, if there is one.
+    /// Applies the web configuration file and the rights of users, if there are any.
     async fn admitted<B>(&self, request: Request<B>) -> Answer
     where
         B: HttpBody<Data = Bytes>,
     {
         match &self.guard {
             Some(guard) => Box::pin(self.guarded(guard, request)).await,
+            None if self.access.proxy.is_some() => Box::pin(self.authorized(request, (None, Role::Full))).await,
             None => self.limited(request).await,
         }
     }
@@ -170,23 +188,41 @@ impl Service {
         let needs_login = !settings.users.is_empty() && !is_open;
         let admitted = !needs_login || guard.passwords.admit(&settings.users, request.headers()).await;
         let login = auth::name(request.headers()).filter(|_| needs_login);
-        let visitor =
-            Visitor { read_only: login.as_ref().is_some_and(|name| settings.read_only.contains(name)), login };
-        let mut answer = if !admitted {
-            unauthorized()
-        } else if visitor.read_only && !request.method().is_safe() {
-            pages::error(StatusCode::FORBIDDEN, "This login may read only.")
-        } else {
-            if visitor.login.is_some() {
-                request.extensions_mut().insert(api::Authenticated);
-            }
-            request.extensions_mut().insert(visitor);
-            self.limited(request).await
+        let role = match &login {
+            Some(name) if settings.read_only.contains(name) => Role::ReadOnly,
+            Some(name) if settings.send_only.contains(name) => Role::SendOnly,
+            _ => Role::Full,
         };
+        if guard.has_tls {
+            request.extensions_mut().insert(OverTls);
+        }
+        let mut answer = if admitted { self.authorized(request, (login, role)).await } else { unauthorized() };
         for (name, value) in &settings.headers {
             answer.headers_mut().entry(name).or_insert_with(|| value.clone());
         }
         answer
+    }
+
+    /// Finds out who sent the request, and refuses it unless they may make it.
+    async fn authorized<B>(&self, mut request: Request<B>, login: (Option<String>, Role)) -> Answer
+    where
+        B: HttpBody<Data = Bytes>,
+    {
+        let from = request.extensions().get::<Sender>().map(|sender| sender.0);
+        let visitor = match Visitor::of(&self.access, login, from, request.headers()) {
+            Ok(visitor) => visitor,
+            Err(text) => return pages::error(StatusCode::BAD_REQUEST, &text),
+        };
+        let (method, path) = (request.method(), request.uri().path());
+        if let Err(text) = visitor.may(self.routes.need(method, path)) {
+            return match self.routes.target(method, path) {
+                // Clients of the API decode its errors as JSON.
+                Target::Api(_) if visitor.role == Role::Full => api::forbidden(&text),
+                _ => pages::error(StatusCode::FORBIDDEN, &text),
+            };
+        }
+        request.extensions_mut().insert(visitor);
+        self.limited(request).await
     }
 
     /// Applies the limits of concurrency and time.
@@ -241,6 +277,8 @@ impl Service {
             Target::Page(page, label) => match self.page(page, label, &method, request.headers(), started) {
                 Some(answer) => answer,
                 None => {
+                    let user = request.extensions().get::<Visitor>().and_then(Visitor::name);
+                    user.inspect(|user| tracing::info!(user, "Reload requested"));
                     let answer = Box::pin(self.reload()).await;
                     self.observed_with_size(label, &method, started, answer)
                 }

@@ -37,4 +37,9 @@ impl TestServer {
     pub async fn answer(&self, request: Request<Full<Bytes>>) -> Answer {
         self.service.answer(request).await
     }
+
+    pub async fn answer_from(&self, from: &str, mut request: Request<Full<Bytes>>) -> Answer {
+        self.service.note_sender(&mut request, from.parse().unwrap());
+        self.answer(request).await
+    }
 }

@@ -30,8 +30,9 @@ impl Secret {
 
     /// The value of `Set-Cookie`.
     #[must_use]
-    pub fn cookie(&self) -> String {
-        format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax", hex::encode(self.0))
+    pub fn cookie(&self, over_tls: bool) -> String {
+        let secure = if over_tls { "; Secure" } else { "" };
+        format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax{secure}", hex::encode(self.0))
     }
 
     /// A newly masked token for one page.
@@ -120,7 +121,7 @@ mod tests {
     #[test]
     fn a_secret_is_read_back_from_its_cookie() {
         let secret = Secret::new(&Random::seeded(2));
-        let cookie = secret.cookie();
+        let cookie = secret.cookie(false);
         let value = HeaderValue::from_str(cookie.split(';').next().unwrap()).unwrap();
         assert_eq!(Secret::of(&HeaderMap::from_iter([(header::COOKIE, value)])), Some(secret));
         assert_eq!(Secret::of(&headers(&[("cookie", "carillon_csrf=zz")])), None);

@@ -1,6 +1,6 @@
 //! The web pages, rendered on the server from compiled-in templates.
 //!
-//! [`Ui`] is the router. It parses a request, checks permissions and calls a handler with a `context::Context` and the
+//! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the
 //! parts that the handler needs. Each page is one file: `alerts`, `silences`, `editor`, `expire`, `why`, `why_search`,
 //! `cluster`, `routes`, `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is
 //! silenced, inhibited or muted; the pages call a flush a *check*.
@@ -48,6 +48,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use hyper::body::Body as HttpBody;
 
+pub use self::paths::Endpoint;
 use self::{
     alerts::{live, stream::Listeners, suggest},
     back::Back,
@@ -55,24 +56,31 @@ use self::{
     csrf::{Secret, is_same_origin, request_hosts},
     form_body::FormReader,
     request::{PageRequest, Pairs, cookie_text},
-    response::{SCRIPT, STYLE, asset, not_allowed, plain, see_other},
+    response::{SCRIPT, STYLE, asset, not_allowed, see_other},
     silences::{acknowledge, expire, reschedule, saving, undo},
     snapshot::SnapshotCache,
     status::send_test,
     times::LocalTime,
     why::why_search,
 };
-pub use self::{paths::Endpoint, request::Visitor};
 use crate::{
     base::random::Random,
     config::server_flags::ShownFlag,
-    web::api::{Answer, Api, Handles},
+    state::silence::User,
+    web::{
+        access::{Need, Visitor},
+        api::{Answer, Api, Handles},
+    },
 };
 
 /// Cookies: the browser's time zone, the zone that the user chose instead, and the author of the last silence.
 const ZONE_COOKIE: &str = "carillon_tz";
 const CHOSEN_ZONE_COOKIE: &str = "carillon_zone";
 const AUTHOR_COOKIE: &str = "carillon_author";
+
+/// An extension of requests that came over TLS.
+#[derive(Clone, Copy)]
+pub struct OverTls;
 
 /// What the pages are made from.
 pub struct UiParts {
@@ -147,7 +155,7 @@ impl Ui {
             query,
             form,
             time: LocalTime::new(self.api.clock.now(), zone.as_deref()),
-            visitor,
+            user: User { is_author: true, ..visitor.user.clone() },
             author: cookie_text(&parts.headers, AUTHOR_COOKIE),
             root: if endpoint == Endpoint::Preview { root_of_editor(&parts) } else { endpoint.root() },
             token: secret.token(&self.random),
@@ -158,21 +166,19 @@ impl Ui {
             is_start_page: parts.uri.path().ends_with('/'),
         };
         let mut answer = if parts.method != Method::POST {
-            self.route(endpoint, &request, None).await
-        } else if request.may_write() {
+            self.route(endpoint, &request, &visitor, None).await
+        } else {
             let token = request.form.text("token").unwrap_or_default();
             let trusted =
                 is_same_origin(&parts.headers, &self.origin) && known.is_some_and(|secret| secret.accepts(token));
-            let answer = self.route(endpoint, &request, Some(trusted)).await;
+            let answer = self.route(endpoint, &request, &visitor, Some(trusted)).await;
             if trusted {
                 self.cache.clear();
             }
             answer
-        } else {
-            plain(StatusCode::FORBIDDEN, "This login may read only.")
         };
         if known.is_none()
-            && let Ok(value) = HeaderValue::from_str(&secret.cookie())
+            && let Ok(value) = HeaderValue::from_str(&secret.cookie(parts.extensions.get::<OverTls>().is_some()))
         {
             answer.headers_mut().append(header::SET_COOKIE, value);
         }
@@ -186,7 +192,13 @@ impl Ui {
 
     /// Calls the handler of `endpoint` with the parts that it needs. `trusted` is `Some` for a POST, and says whether
     /// the form passed the CSRF check.
-    async fn route(&self, endpoint: Endpoint<'_>, request: &PageRequest, trusted: Option<bool>) -> Answer {
+    async fn route(
+        &self,
+        endpoint: Endpoint<'_>,
+        request: &PageRequest,
+        visitor: &Visitor,
+        trusted: Option<bool>,
+    ) -> Answer {
         let Handles { alerts, silences, dispatcher, decisions, metrics, build, .. } = &**self.api;
         let snapshot = match endpoint {
             Endpoint::Suggest => self.cache.stale_snapshot().await.0,
@@ -195,7 +207,7 @@ impl Ui {
         let loaded = self.api.config.load_full();
         let cx = &Context::new(&self.api, &loaded.config, request, &snapshot);
         let ids = || request.form.all("id").chain(request.query.all("id")).collect::<Vec<_>>();
-        let tester = self.api.receiver_tester(request.visitor.login.is_some()).filter(|_| request.may_write());
+        let tester = self.api.receiver_tester(visitor.name().is_some()).filter(|_| visitor.may(Need::Operate).is_ok());
         match (endpoint, trusted) {
             (Endpoint::Alerts, None) => {
                 alerts::page(cx, dispatcher, self.api.last_received_at(), self.external_url.as_deref())
@@ -222,6 +234,7 @@ impl Ui {
             }
             (_, Some(false)) => saving::refused(cx, (StatusCode::FORBIDDEN, saving::stale_form())),
             (Endpoint::RestoreSilences, Some(true)) => undo::restore(cx, silences, dispatcher).await,
+            (Endpoint::Acknowledge, None) => acknowledge::page(cx),
             (Endpoint::Acknowledge, Some(true)) => acknowledge::submit(cx, silences).await,
             (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,
             (Endpoint::SkipSilence(id), Some(true)) => reschedule::skip(cx, silences, &decoded(id)).await,

@@ -2,6 +2,8 @@
 
 use http::Method;
 
+use crate::web::access::Need;
+
 /// A path below the prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Endpoint<'p> {
@@ -127,15 +129,24 @@ impl<'p> Endpoint<'p> {
     #[must_use]
     pub fn methods(self) -> &'static [Method] {
         match self {
-            Endpoint::NewSilence | Endpoint::EditSilence(_) | Endpoint::ExpireSilence(_) | Endpoint::ExpireSilences => {
-                &[Method::GET, Method::HEAD, Method::POST]
+            Endpoint::NewSilence
+            | Endpoint::EditSilence(_)
+            | Endpoint::ExpireSilence(_)
+            | Endpoint::ExpireSilences
+            | Endpoint::Acknowledge => &[Method::GET, Method::HEAD, Method::POST],
+            Endpoint::RestoreSilences | Endpoint::ExtendSilence(_) | Endpoint::SkipSilence(_) | Endpoint::SendTest => {
+                &[Method::POST]
             }
-            Endpoint::RestoreSilences
-            | Endpoint::Acknowledge
-            | Endpoint::ExtendSilence(_)
-            | Endpoint::SkipSilence(_)
-            | Endpoint::SendTest => &[Method::POST],
             _ => &[Method::GET, Method::HEAD],
+        }
+    }
+
+    #[must_use]
+    pub fn need(self, method: &Method) -> Need {
+        match self {
+            _ if method.is_safe() => Need::Read,
+            Endpoint::SendTest => Need::Operate,
+            _ => Need::Silence,
         }
     }
 

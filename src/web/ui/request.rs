@@ -6,6 +6,7 @@ use http::{HeaderMap, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{back::Back, times::LocalTime};
+use crate::state::silence::User;
 
 /// Escapes everything except common characters that are harmless in a query.
 const KEPT: &AsciiSet =
@@ -98,15 +99,6 @@ pub fn cookie_text(headers: &HeaderMap, name: &str) -> Option<String> {
     (!value.is_empty()).then(|| value.into_owned())
 }
 
-/// The user, as authenticated by `web`.
-#[derive(Clone, Debug, Default)]
-pub struct Visitor {
-    /// The name of the login, if there is one.
-    pub login: Option<String>,
-    /// The user may not make changes.
-    pub read_only: bool,
-}
-
 /// A parsed request.
 pub struct PageRequest {
     /// The URL of the start page as the browser addressed it, without a trailing slash.
@@ -115,7 +107,8 @@ pub struct PageRequest {
     /// The body of a form.
     pub form: Pairs,
     pub time: LocalTime,
-    pub visitor: Visitor,
+    /// Its name, if any, is the author of new silences.
+    pub user: User,
     /// The author of this browser's last silence.
     pub author: Option<String>,
     /// The page to return to after a change.
@@ -151,7 +144,7 @@ impl PageRequest {
 
     #[must_use]
     pub fn may_write(&self) -> bool {
-        !self.visitor.read_only
+        !self.user.rights.are_none()
     }
 }
 

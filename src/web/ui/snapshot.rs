@@ -247,7 +247,8 @@ impl Snapshot {
         }
         snapshot.find_silences(&sources.silences);
         snapshot.failing = failing::find(&sources.dispatcher, &mut snapshot.groups, &snapshot.alerts);
-        snapshot.firing = snapshot.alerts.iter().filter(|alert| alert.state() == AlertState::Active).count();
+        snapshot.firing =
+            snapshot.alerts.iter().filter(|alert| alert.is_acknowledged || alert.state() == AlertState::Active).count();
         snapshot
     }
 
@@ -291,7 +292,7 @@ impl Snapshot {
         self.groups.iter().find(|group| group.id == id)
     }
 
-    /// The number of alerts that are not suppressed.
+    /// The number of alerts that are active or acknowledged.
     pub fn firing(&self) -> usize {
         self.firing
     }

@@ -7,7 +7,7 @@ use super::site::{DAY, HOUR, MINUTE, Site, second};
 on_one_node_and_three!(
     it_lasts_while_the_alert_fires,
     it_runs_out_after_the_alert_resolves,
-    a_flapping_alert_notifies_nobody,
+    a_receiver_that_was_sent_the_end_is_sent_the_next_firing,
     it_ends_after_24_hours,
     an_end_beyond_24_hours_is_not_moved,
     it_outlasts_an_inhibition,
@@ -42,19 +42,25 @@ fn it_runs_out_after_the_alert_resolves(nodes: usize) {
     site.resolve("Disk/a");
     site.until(24 * MINUTE);
     assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), 21 * MINUTE);
-    site.assert_sent(&[(30, "Disk/a"), (21 * MINUTE + 30, "Disk/a resolved")]);
+    site.assert_sent(&[(30, "Disk/a"), (13 * MINUTE + 30, "Disk/a resolved")]);
 }
 
-fn a_flapping_alert_notifies_nobody(nodes: usize) {
+fn a_receiver_that_was_sent_the_end_is_sent_the_next_firing(nodes: usize) {
     let (mut site, _) = acknowledged(nodes, 6 * MINUTE);
-    for _ in 0..4 {
+    for _ in 0..2 {
         site.resolve("Disk/a");
         site.until(site.now() + 3 * MINUTE);
         site.fire("Disk/a");
         site.until(site.now() + 3 * MINUTE);
     }
     site.silences(["active"]);
-    site.assert_sent(&[(30, "Disk/a")]);
+    site.assert_sent(&[
+        (30, "Disk/a"),
+        (90, "Disk/a resolved"),
+        (270, "Disk/a"),
+        (450, "Disk/a resolved"),
+        (630, "Disk/a"),
+    ]);
 }
 
 fn it_ends_after_24_hours(nodes: usize) {

@@ -25,7 +25,7 @@ fn an_acknowledged_alert_is_not_escalated(nodes: usize) {
     site.until(17 * MINUTE);
     site.resolve("Disk/a");
     site.until(31 * MINUTE);
-    site.assert_sent(&[(30, "Disk/a"), (25 * MINUTE + 30, "Disk/a resolved")]);
+    site.assert_sent(&[(30, "Disk/a"), (20 * MINUTE + 30, "Disk/a resolved")]);
     site.assert_sent_to(SECOND_RECEIVER, 0, &[]);
 }
 

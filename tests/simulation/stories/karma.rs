@@ -98,6 +98,6 @@ fn kthxbye_with_its_defaults_can_keep_running(nodes: usize) {
     }
     let [ack] = site.silences(["expired"]);
     assert_eq!(ack["id"], id);
-    let resolved = (second(&ack["endsAt"]), "Disk/a resolved, Disk/b resolved");
-    site.assert_sent_to("on-call", MINUTE, &[(30, BOTH), resolved]);
+    let resolved = (18 * MINUTE + 30, "Disk/a resolved, Disk/b resolved");
+    site.assert_sent(&[(30, BOTH), resolved]);
 }

@@ -18,7 +18,10 @@ use carillon::{
         notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
         on_call::{self, ExpectedState},
     },
-    web::ui::{Endpoint, Ui, UiParts, Visitor},
+    web::{
+        access::Visitor,
+        ui::{Endpoint, Ui, UiParts},
+    },
 };
 use chrono::TimeDelta;
 use http_body_util::{BodyExt as _, Full};

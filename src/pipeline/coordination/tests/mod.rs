@@ -223,7 +223,7 @@ impl World {
             comment: String::new(),
             annotations: BTreeMap::default(),
         };
-        self.node(index).silences.set(draft).await.unwrap();
+        self.node(index).silences.set(draft, &Default::default()).await.unwrap();
     }
 
     /// Posts to these nodes that the alert fires, for a minute unless it is posted again.

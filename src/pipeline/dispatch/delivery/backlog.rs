@@ -81,6 +81,7 @@ mod tests {
             resolved,
             held: false,
             muted: false,
+            acknowledged_at: None,
             unconfirmed: false,
             unheard: false,
             was_due: false,

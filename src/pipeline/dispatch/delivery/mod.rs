@@ -104,7 +104,7 @@ impl Deliveries {
             delivery.group = target.group;
             delivery.backlog.add_facts(found.now, count, &found.facts);
             delivery.cut_off_for_new_alerts(&found.facts, target.route.route.group_interval, now);
-            delivery.is_over = found.facts.iter().all(|fact| fact.resolved || fact.muted);
+            delivery.is_over = found.facts.iter().all(|fact| fact.resolved || fact.is_hidden());
             if !delivery.is_over && table.lanes.stop_sharing(&target.integration.lane, &target.key) {
                 table.by_key.get_mut(&target.key)?.floor = self.floor_from(now, &target.integration);
                 self.retry_now(&mut table, vec![target.key.clone()]);

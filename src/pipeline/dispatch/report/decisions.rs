@@ -352,7 +352,7 @@ fn describe_mute(mute: &Mute, intervals: &[Arc<str>], route: &RouteInfo) -> Mute
         },
         Mute::Interval(Suppression::ActiveTimeInterval) => Muted::OutsideActiveIntervals(intervals.to_vec()),
         Mute::Interval(_) => Muted::MuteIntervals(intervals.to_vec()),
-        Mute::Silenced(ids) => Muted::Silences(ids.iter().map(|id| id.as_str().into()).collect()),
+        Mute::Silenced(ids, _) => Muted::Silences(ids.iter().map(|id| id.as_str().into()).collect()),
     }
 }
 

@@ -68,7 +68,7 @@ impl EventWriter {
                         source,
                     });
                 }
-                Some(Mute::Silenced(ids)) => {
+                Some(Mute::Silenced(ids, _)) => {
                     for silence in ids.iter().filter_map(|id| self.silences.find(id.as_str())) {
                         self.events.record(|| Event::SilenceMutedAlert {
                             silence,

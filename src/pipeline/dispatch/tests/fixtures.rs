@@ -21,11 +21,11 @@ pub async fn silence(silences: &Silences, matcher: &str, until: Time) {
         comment: String::new(),
         annotations: BTreeMap::new(),
     };
-    silences.set(draft).await.unwrap();
+    silences.set(draft, &Default::default()).await.unwrap();
 }
 
 pub async fn expire_all(silences: &Silences) {
     for (silence, _) in silences.query(&Query::default()) {
-        silences.expire(&silence.id.to_string()).await.unwrap();
+        silences.expire(&silence.id.to_string(), &Default::default()).await.unwrap();
     }
 }

@@ -20,6 +20,7 @@ fn fact(hash: u64, ended: Option<i64>) -> Fact {
         resolved: ended.is_some(),
         held: false,
         muted: false,
+        acknowledged_at: None,
         unconfirmed: false,
         unheard: false,
         was_due: false,

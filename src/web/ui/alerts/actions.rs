@@ -9,11 +9,11 @@ use super::{
     rows::RowWriter,
 };
 use crate::{
-    alert::matcher::MatchOp,
     state::silence::Silence,
     web::ui::{
-        html::{Html, matcher_text, number},
+        html::{Html, number},
         request::{Address, escaped},
+        silences::acknowledge::AT_ONCE_MAX,
     },
 };
 
@@ -35,50 +35,37 @@ struct Actions {
     actions: Vec<Action>,
 }
 
-/// `None` for read-only users.
+/// `None` if the user may silence nothing of it.
 pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
-    let to = |path: &str| writer.request.to(path).with("from", &member.id().to_string());
-    render(writer, &[member], Some(to("silences/acknowledge")), to("silences/new"))
+    render(writer, &[member], None, writer.request.to("silences/new").with("from", &member.id().to_string()))
 }
 
-/// `None` for read-only users.
+/// `None` if the user may silence nothing of it.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>) -> Option<Html> {
     if let [only] = *group.members {
         return of_alert(writer, only);
     }
-    let (request, query) = (writer.request, writer.query);
-    let mut matchers: Vec<String> =
-        group.labels.iter().map(|(name, value)| matcher_text(MatchOp::Equal, name, value)).collect();
-    let from_filter: Vec<String> =
-        query.filter.matchers().map(ToString::to_string).filter(|text| !matchers.contains(text)).collect();
-    matchers.extend(from_filter);
-    // Acknowledging has no preview, so it must not reach alerts outside the group.
-    let acknowledge = group
-        .is_exact
-        .then(|| matchers.iter().fold(request.to("silences/acknowledge"), |to, text| to.with("filter", text)));
-    let silence = query.fragment(request, "silences/new").with("from", &format!("g-{}", group.id));
-    render(writer, &group.members, acknowledge, silence)
+    let to = |path| writer.query.fragment(writer.request, path).with("from", &format!("g-{}", group.id));
+    render(writer, &group.members, Some(to("silences/acknowledge")), to("silences/new"))
 }
 
-fn render(
-    writer: &RowWriter<'_>,
-    members: &[Member<'_>],
-    acknowledge: Option<Address>,
-    silence: Address,
-) -> Option<Html> {
-    if !writer.request.may_write() {
-        return None;
-    }
+/// `question` is the page that lists the alerts, for when they are too many for one click.
+fn render(writer: &RowWriter<'_>, members: &[Member<'_>], question: Option<Address>, silence: Address) -> Option<Html> {
+    let is_own = |member: &&Member<'_>| writer.request.user.rights.cover(member.alert.labels());
+    members.iter().find(is_own)?;
     let actions = if members.iter().all(|member| !member.alert.silenced_by.is_empty()) {
         for_silenced(writer, members)
     } else {
-        let acknowledge = acknowledge.filter(|_| members.iter().any(Member::is_active));
+        let active = members.iter().filter(|member| member.is_active()).filter(is_own);
+        let ids: Vec<_> = active.take(AT_ONCE_MAX + 1).map(Member::id).collect();
+        let question = question.filter(|_| ids.len() > AT_ONCE_MAX);
+        let is_post = question.is_none();
+        let named =
+            || ids.iter().fold(writer.request.to("silences/acknowledge"), |to, id| to.with("from", &id.to_string()));
         let acknowledge =
-            acknowledge.map(|to| Action { text: "Acknowledge", url: to.done(), is_post: true, covers: None });
-        acknowledge
-            .into_iter()
-            .chain([Action { text: "Silence", url: silence.done(), is_post: false, covers: None }])
-            .collect()
+            Action { text: "Acknowledge", url: question.unwrap_or_else(named).done(), is_post, covers: None };
+        let silence = Action { text: "Silence", url: silence.done(), is_post: false, covers: None };
+        (!ids.is_empty()).then_some(acknowledge).into_iter().chain([silence]).collect()
     };
     Some(Html(Actions { actions }.to_string()))
 }
@@ -93,7 +80,8 @@ fn for_silenced(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Vec<Action> {
             silences.entry(silence.id.as_str()).or_insert((silence, 0)).1 += 1;
         }
     }
-    if silences.is_empty() || silences.len() > SILENCES_MAX {
+    let is_foreign = silences.values().any(|(silence, _)| request.user.may_change(silence).is_err());
+    if silences.is_empty() || silences.len() > SILENCES_MAX || is_foreign {
         return Vec::new();
     }
     let expire = silences.keys().fold(request.to("silences/expire"), |to, id| to.with("id", id)).done();

@@ -86,9 +86,7 @@ pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
         0 => String::new(),
         n => format!(" ({} critical)", number(n)),
     };
-    let end = |alert: &ShownAlert| {
-        writer.snapshot.silences_of(alert).map(|silence| silence.ends_at).max().filter(|_| !alert.is_acknowledged)
-    };
+    let end = |alert: &ShownAlert| writer.snapshot.silences_of(alert).map(|silence| silence.ends_at).max();
     let mut ends = writer.snapshot.alerts.iter().map(end);
     let state = match ends.next().flatten().filter(|first| ends.all(|other| other == Some(*first))) {
         Some(end) => format!("silenced until {}. Nothing else", request.time.short(end)),

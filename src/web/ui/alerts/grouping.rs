@@ -2,7 +2,7 @@
 //!
 //! Routes with `continue` put an alert into several routing groups. Only [`View::Routes`] lists it in each of them.
 
-use std::{cmp::Reverse, collections::HashSet};
+use std::cmp::Reverse;
 
 use super::{
     filter::Filter,
@@ -15,7 +15,7 @@ use crate::{
 
 /// Groups of a page, and rows of the table.
 const PAGE: usize = 50;
-/// Groups in each of the two sections at the bottom of the first page.
+/// Groups in the section at the bottom of the first page.
 const FOLDED_MAX: usize = 20;
 /// Rows of one group that are sent at once.
 pub const ROWS_MAX: usize = 50;
@@ -40,11 +40,16 @@ impl Member<'_> {
         self.state() == AlertState::Active
     }
 
+    /// An alert that somebody works on still fires.
+    pub fn is_firing(&self) -> bool {
+        self.state() <= AlertState::Acknowledged
+    }
+
     pub fn is_wanted(&self, filter: &Filter) -> bool {
         filter.wants(self.alert, self.group.is_muted())
     }
 
-    /// Such an alert stays in sight on the page that confirms the acknowledgement.
+    /// Such an alert is shown first in its group on the page that confirms the acknowledgement.
     pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
         self.alert.is_acknowledged
             && self.alert.silenced_by.iter().any(|id| query.created.as_deref() == Some(id.as_str()))
@@ -79,9 +84,6 @@ pub struct ListGroup<'s> {
     pub id: Fingerprint,
     pub labels: Labels,
     pub members: Vec<Member<'s>>,
-    /// Its labels include `alertname` and, with the filter's matchers, match only its members. Set for the groups of a
-    /// [`GroupPage`].
-    pub is_exact: bool,
 }
 
 impl ListGroup<'_> {
@@ -96,22 +98,10 @@ impl ListGroup<'_> {
         }
     }
 
-    /// The least suppressed state of its members.
-    fn state(&self) -> AlertState {
-        self.members.iter().map(Member::state).min().unwrap_or(AlertState::Active)
-    }
-
     fn sort_key(&self, sort: Sort) -> SortKey {
         let (_, rank, Reverse(newest)) =
             self.members.iter().map(Member::order).min().unwrap_or((AlertState::Active, 0, Reverse(0)));
         SortKey::new(sort, rank, newest, self.labels.get("alertname").unwrap_or_default(), self.id)
-    }
-
-    /// Sorts the oldest acknowledgement first, because it is the most likely to be forgotten.
-    fn acknowledged_key(&self, snapshot: &Snapshot) -> SortKey {
-        let silences = self.members.iter().filter_map(|member| snapshot.acknowledgement(member.alert));
-        let oldest = silences.map(|silence| silence.starts_at.timestamp_millis()).min().unwrap_or_default();
-        SortKey::new(Sort::Since, 0, -oldest, "", self.id)
     }
 }
 
@@ -132,7 +122,7 @@ pub fn groups<'s>(query: &ListQuery, snapshot: &'s Snapshot, matching: &[Member<
         };
         let group = groups.entry(id).or_insert_with(|| {
             let labels = if is_custom { own.restricted(is_chosen) } else { routed.clone() };
-            ListGroup { id, labels, members: Vec::new(), is_exact: false }
+            ListGroup { id, labels, members: Vec::new() }
         });
         group.members.push(*member);
     }
@@ -146,12 +136,7 @@ fn routing_group<'s>(filter: &Filter, snapshot: &'s Snapshot, group: &'s Group) 
     let alerts = group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).filter(|alert| filter.matches(alert));
     let members: Vec<_> =
         alerts.map(|alert| Member { alert, group }).filter(|member| member.is_wanted(filter)).collect();
-    (!members.is_empty()).then(|| ListGroup {
-        id: group.id,
-        labels: group.info.labels.clone(),
-        members,
-        is_exact: false,
-    })
+    (!members.is_empty()).then(|| ListGroup { id: group.id, labels: group.info.labels.clone(), members })
 }
 
 /// The part of a sorted list that is on the requested page.
@@ -174,73 +159,37 @@ impl<T> Section<T> {
 
 /// The groups of the requested page, with their members in order.
 pub struct GroupPage<'s> {
-    /// Groups with active alerts; with a filter for states, all groups.
+    /// Groups with active or acknowledged alerts; with a filter for states, all groups.
     pub main: Section<ListGroup<'s>>,
-    /// These two are on the first page only.
-    pub acknowledged: Section<ListGroup<'s>>,
+    /// On the first page only.
     pub suppressed: Section<ListGroup<'s>>,
 }
 
 impl<'s> GroupPage<'s> {
-    pub fn of(query: &ListQuery, snapshot: &Snapshot, groups: Vec<ListGroup<'s>>) -> Self {
-        let (mut main, mut acknowledged, mut suppressed) = (Vec::new(), Vec::new(), Vec::new());
-        for group in groups {
-            match if query.filter.states.is_empty() { group.state() } else { AlertState::Active } {
-                AlertState::Active => main.push((group.sort_key(query.sort), group)),
-                AlertState::Acknowledged if group.members.iter().any(|member| member.is_just_acknowledged(query)) => {
-                    main.push((group.sort_key(query.sort), group));
-                }
-                AlertState::Acknowledged => acknowledged.push((group.acknowledged_key(snapshot), group)),
-                _ => suppressed.push((group.sort_key(query.sort), group)),
-            }
-        }
+    pub fn of(query: &ListQuery, groups: Vec<ListGroup<'s>>) -> Self {
+        let keyed = groups.into_iter().map(|group| (group.sort_key(query.sort), group));
+        let (main, suppressed) = keyed
+            .partition(|(_, group)| !query.filter.states.is_empty() || group.members.iter().any(Member::is_firing));
         let folded = if query.after.is_some() { 0 } else { FOLDED_MAX };
         let mut page = GroupPage {
             main: Section::of(main, query.after.as_ref(), PAGE),
-            acknowledged: Section::of(acknowledged, None, folded),
             suppressed: Section::of(suppressed, None, folded),
         };
-        for section in [&mut page.main, &mut page.acknowledged, &mut page.suppressed] {
+        for section in [&mut page.main, &mut page.suppressed] {
             section.items.iter_mut().for_each(ListGroup::sort);
         }
-        mark_exact(&mut page.main.items, &query.filter, snapshot);
         page
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &ListGroup<'s>> {
-        self.main.items.iter().chain(&self.acknowledged.items).chain(&self.suppressed.items)
-    }
-}
-
-/// Sets [`ListGroup::is_exact`], with one pass over the alerts for each set of label names.
-fn mark_exact(groups: &mut [ListGroup<'_>], filter: &Filter, snapshot: &Snapshot) {
-    let named = || groups.iter().map(|group| &group.labels).filter(|labels| labels.get("alertname").is_some());
-    let mut matched: FingerprintMap<usize> = named().map(|labels| (labels.fingerprint(), 0)).collect();
-    let name_sets: HashSet<Vec<&str>> = named().map(|labels| labels.names().collect()).collect();
-    for names in &name_sets {
-        let id_of =
-            |labels: &Labels| fingerprint_of(names.iter().map(|name| (*name, labels.get(name).unwrap_or_default())));
-        // An alert's routing group usually has all these labels, which saves reading its own.
-        let has_all = |labels: &&Labels| names.iter().all(|name| labels.get(name).is_some());
-        let routed: Vec<_> =
-            snapshot.groups.iter().map(|group| Some(&group.info.labels).filter(has_all).map(id_of)).collect();
-        for alert in &snapshot.alerts {
-            let id = routed.get(alert.group).copied().flatten().unwrap_or_else(|| id_of(alert.labels()));
-            if let Some(count) = matched.get_mut(&id) {
-                *count += usize::from(filter.matchers().all(|matcher| matcher.matches(alert.labels())));
-            }
-        }
-    }
-    drop(name_sets);
-    for group in groups {
-        group.is_exact = matched.get(&group.labels.fingerprint()) == Some(&group.members.len());
+        self.main.items.iter().chain(&self.suppressed.items)
     }
 }
 
 /// The rows of the requested page of the table. Suppressed alerts rank below all severities.
 pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
     let keyed = |member: &Member<'s>| {
-        let is_last = !member.is_active() && !member.is_just_acknowledged(query) && query.filter.states.is_empty();
+        let is_last = !member.is_firing() && query.filter.states.is_empty();
         let rank = member.alert.severity.rank() + if is_last { 10 } else { 0 };
         (SortKey::new(query.sort, rank, member.since(), member.alert.name(), member.id()), *member)
     };

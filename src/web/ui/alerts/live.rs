@@ -112,7 +112,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> Vec<LiveGroup> {
     let all = grouping::groups(writer.query, writer.snapshot, matching);
     let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
-    let page = GroupPage::of(writer.query, writer.snapshot, all);
+    let page = GroupPage::of(writer.query, all);
     off_page.retain(|group| page.iter().all(|listed| listed.id != group.id));
     off_page.iter_mut().for_each(ListGroup::sort);
     let listed = page.iter().map(|listed| group(writer, shown, listed, true));

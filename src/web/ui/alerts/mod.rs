@@ -22,7 +22,7 @@ use askama::Template;
 use http::StatusCode;
 
 use self::{
-    grouping::{GroupPage, ListGroup, Member, Section},
+    grouping::{GroupPage, Member},
     list_query::{ListQuery, Sort, SortKey, View},
     overview::Overview,
     receivers::Receivers,
@@ -86,17 +86,14 @@ struct Bar {
 #[derive(Default)]
 struct List {
     groups: Vec<GroupView>,
-    folded: Vec<Folded>,
+    suppressed: Option<Suppressed>,
     table: Option<Table>,
     foot: String,
     next: Option<SortKey>,
 }
 
-/// A section of groups without active alerts.
-struct Folded {
-    id: &'static str,
-    title: &'static str,
-    subtitle: &'static str,
+/// The section of groups without active or acknowledged alerts.
+struct Suppressed {
     groups: Vec<GroupView>,
     /// URL and text of the link to the groups that were left out.
     more: Option<(String, String)>,
@@ -196,7 +193,7 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
 
 fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     let (query, snapshot) = (writer.query, writer.snapshot);
-    let page = GroupPage::of(query, snapshot, grouping::groups(query, snapshot, matching));
+    let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
     let mut list = List::default();
     let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
@@ -213,22 +210,14 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
         list.groups.push(writer.group(group, is_short || fits || is_confirmed || query.open.contains(&group.id)));
     }
 
-    let folded = |section: &Section<ListGroup<'_>>, id, title, subtitle, states: &[AlertState]| Folded {
-        id,
-        title,
-        subtitle,
+    let section = &page.suppressed;
+    list.suppressed = (!section.items.is_empty()).then(|| Suppressed {
         groups: section.items.iter().map(|group| writer.group(group, query.open.contains(&group.id))).collect(),
         more: section.next.is_some().then(|| {
             let more = count(section.total - section.items.len(), "more group", "more groups");
-            (query.in_states(writer.request, states), more)
+            (query.in_states(writer.request, &[AlertState::Silenced, AlertState::Inhibited, AlertState::Muted]), more)
         }),
-    };
-    let (acknowledged, others) = AlertState::SUPPRESSED.split_at(1);
-    list.folded = vec![
-        folded(&page.acknowledged, "acknowledged", "Acknowledged", "somebody is on it; oldest first", acknowledged),
-        folded(&page.suppressed, "suppressed", "Suppressed", "firing, but nobody is notified", others),
-    ];
-    list.folded.retain(|section| !section.groups.is_empty());
+    });
 
     let order = match query.sort {
         Sort::Severity => "most severe first, then newest",

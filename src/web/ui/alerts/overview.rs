@@ -34,6 +34,8 @@ pub struct Overview {
     pub failing: Html,
     pub title: String,
     pub severities: Vec<CountLink>,
+    /// Among those that fire.
+    pub acknowledged: Option<CountLink>,
     pub suppressed: Vec<CountLink>,
     pub facets: Vec<Facet>,
     /// The newest active ones.
@@ -104,9 +106,12 @@ impl Counts {
 impl Overview {
     /// `matching`: the alerts that match the filter, in any state.
     pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>], with_facets: bool) -> Self {
-        let (request, counts) = (cx.request, Counts::of(matching));
+        let (request, mut counts) = (cx.request, Counts::of(matching));
+        for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
+            counts.by_severity[usize::from(member.alert.severity.rank())] += 1;
+        }
         let is_counted = |member: &Member<'_>| {
-            if query.filter.states.is_empty() { member.is_active() } else { member.is_wanted(&query.filter) }
+            if query.filter.states.is_empty() { member.is_firing() } else { member.is_wanted(&query.filter) }
         };
         let counted: Vec<Member<'_>> = matching.iter().copied().filter(is_counted).collect();
         let title = match *query.filter.states {
@@ -114,12 +119,14 @@ impl Overview {
             [state] => format!("{} {}", number(counted.len()), state.word()),
             _ => count(counted.len(), "alert", "alerts"),
         };
-        let suppressed = counts.states().map(|(state, n)| CountLink {
+        let link = |(state, n): (AlertState, usize)| CountLink {
             href: query.in_states(request, &[state]),
             icon: Html::of(Icon(state.id(), "suppressed")),
             count: number(n),
             text: state.word().to_owned(),
-        });
+        };
+        let (acknowledged, suppressed): (Vec<_>, Vec<_>) =
+            counts.states().partition(|(state, _)| *state == AlertState::Acknowledged);
         let (critical, critical_cutoff) = newest_critical(&counted);
         Overview {
             failing: Html(
@@ -127,7 +134,8 @@ impl Overview {
             ),
             title,
             severities: severity_links(request, query, &counts),
-            suppressed: suppressed.collect(),
+            acknowledged: acknowledged.into_iter().next().map(link),
+            suppressed: suppressed.into_iter().map(link).collect(),
             facets: if with_facets { facets(request, query, &counted) } else { Vec::new() },
             critical,
             critical_cutoff,

@@ -92,7 +92,7 @@ impl Form {
             ends: text("ea"),
             repeat: Repeat::parse(&text("repeat")),
             comment: text("comment"),
-            author: request.visitor.login.clone().unwrap_or_else(|| text("author")),
+            author: request.user.name.clone().unwrap_or_else(|| text("author")),
             annotations: annotations.filter(|(name, value)| !name.is_empty() || !value.is_empty()).collect(),
             sure: pairs.has("sure"),
         }
@@ -109,7 +109,7 @@ impl Form {
             ends: request.time.field(request.time.now + TimeDelta::minutes(120)),
             repeat: Repeat::Never,
             comment: request.query.text("comment").unwrap_or_default().to_owned(),
-            author: request.visitor.login.clone().or_else(|| request.author.clone()).unwrap_or_default(),
+            author: request.user.name.clone().or_else(|| request.author.clone()).unwrap_or_default(),
             annotations: Vec::new(),
             sure: false,
         };
@@ -277,7 +277,7 @@ impl Form {
         let mut form = Form {
             repeat: if silence.schedule().is_some() { Repeat::Unchanged } else { Repeat::Never },
             comment: free_text(silence).to_owned(),
-            author: request.visitor.login.clone().unwrap_or_else(|| silence.created_by.to_string()),
+            author: request.user.name.clone().unwrap_or_else(|| silence.created_by.to_string()),
             annotations: silence.annotations.iter().map(|(name, value)| (name.clone(), value.clone())).collect(),
             ..Form::new(request, Lines::of_matchers(silence.matchers().unwrap_or_default()))
         };
@@ -291,7 +291,7 @@ impl Form {
             (_, None) => form.set_end(time, silence.ends_at),
         }
         if state == State::Expired
-            && request.visitor.login.is_none()
+            && request.user.name.is_none()
             && let Some(author) = &request.author
         {
             form.author.clone_from(author);

@@ -29,7 +29,7 @@ use super::{
         done::{self, Change},
         saving::{self, refusal, stale_form},
     },
-    snapshot::{ShownAlert, Snapshot},
+    snapshot::ShownAlert,
 };
 use crate::{
     alert::Fingerprint,
@@ -81,12 +81,17 @@ pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: 
         return cx.not_found("There is no silence of this id that can be edited.");
     };
     if !request.may_write() {
-        return cx.not_found("You may read. To silence, sign in with a login that may.");
+        let text = "You may read. To silence, sign in with a login that may.";
+        return saving::refused(cx, (StatusCode::FORBIDDEN, Html(text.to_owned())));
     }
     // Without a script the preview is the same page with the form in its URL.
     let form = match &subject {
         _ if request.query.has("n") || request.query.has("each") => Form::read(&request.query, request),
-        Subject::New => Form::from_query(cx),
+        Subject::New => {
+            let mut form = Form::from_query(cx);
+            selection::limit_to_rights(cx, &mut form.lines);
+            form
+        }
         Subject::Edit(silence, state) => Form::of(request, silence, *state),
         Subject::Again(silence) => Form::of(request, silence, State::Expired),
     };
@@ -107,6 +112,9 @@ fn form_page(
     errors.extend(form.lines.errors());
     let (title, button) = subject.words();
     form.fill_in_end(time, subject);
+    if let Some(old) = subject.silence().filter(|_| request.user.name.is_some()) {
+        form.author = old.created_by.to_string();
+    }
     let starts_fixed =
         subject.silence().filter(|old| old.starts_at <= time.now).map(|old| Html::of(time.clock(old.starts_at)));
     let page = EditorPage {
@@ -115,7 +123,7 @@ fn form_page(
         lengths: form.lengths(time),
         repeats: form.repeat.choices(subject.schedule()),
         starts_fixed,
-        login: request.visitor.login.clone(),
+        login: request.user.name.clone(),
         action: request.to(&subject.path()).done(),
         back: request.back_field(),
         preview_at: {
@@ -168,9 +176,9 @@ pub async fn save(
     let selected = form.each.len();
     let author = draft.created_by.clone();
     let saved = if form.each.is_empty() {
-        saving::set(silences, draft).await
+        saving::set(silences, draft, &request.user).await
     } else {
-        save_each(cx.snapshot, silences, &draft, &mut form.each).await
+        save_each(cx, silences, &draft, &mut form.each).await
     };
     match saved {
         Ok(ids) => {
@@ -194,15 +202,18 @@ pub async fn save(
 
 /// Creates a copy of `draft` for each alert. After an error, `alerts` has those that were not saved.
 async fn save_each(
-    snapshot: &Snapshot,
+    cx: &Context<'_>,
     silences: &Silences,
     draft: &Draft,
     alerts: &mut Vec<Fingerprint>,
 ) -> Result<Vec<SilenceId>, SetError> {
+    let selected: Vec<&ShownAlert> = alerts.iter().filter_map(|id| cx.snapshot.find(*id)).collect();
+    selection::check_rights(&cx.request.user, &selected)?;
     let mut created = Vec::new();
     while let Some(id) = alerts.last() {
-        let lines = snapshot.find(*id).and_then(|alert| selection::exact_lines(snapshot, &[alert])).unwrap_or_default();
-        created.extend(saving::set(silences, Draft { id: None, matchers: lines.matchers(), ..draft.clone() }).await?);
+        let lines = cx.snapshot.find(*id).and_then(|alert| selection::allowed_exact_lines(cx, &[alert]));
+        let draft = Draft { id: None, matchers: lines.unwrap_or_default().matchers(), ..draft.clone() };
+        created.extend(saving::set(silences, draft, &cx.request.user).await?);
         alerts.pop();
     }
     Ok(created)

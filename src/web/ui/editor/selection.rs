@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::lines::{Line, Lines, alternatives};
 use crate::{
-    alert::Fingerprint,
-    state::silence::{self, LABEL_NAMES},
+    alert::{Fingerprint, matcher::Matcher},
+    state::silence::{self, Forbidden, LABEL_NAMES, User},
     web::ui::{
-        alerts::filter::Filter,
         context::Context,
         html::{count, cut, listing, shown_text},
         snapshot::{ShownAlert, Snapshot},
@@ -66,18 +65,57 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     Some(Lines(present.chain(absent).chain([only_names]).collect()))
 }
 
-/// The matchers of `filter`, narrowed to the names, severities and common labels of its alerts, `selected`. They also
-/// match a pod that replaces one of several. `None` without alerts.
-pub fn shared_lines(selected: &[&ShownAlert], filter: &Filter) -> Option<Lines> {
-    const ALWAYS: [&str; 2] = ["alertname", "severity"];
-    let names = selected.first()?.labels().names().chain(ALWAYS);
-    let mut values: BTreeMap<&str, BTreeSet<&str>> =
-        names.map(|name| (name, selected.iter().map(|alert| value(alert, name)).collect())).collect();
-    values.retain(|name, values| values.len() == 1 || ALWAYS.contains(name));
-    // The other matchers follow from the values.
-    let needed: Vec<_> = filter.matchers().filter(|matcher| !values.contains_key(matcher.name())).cloned().collect();
-    let shared = values.into_iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values)));
-    Some(Lines(shared.chain(Lines::of_matchers(&needed).0).collect()))
+/// [`exact_lines`], with what the user's rights require. `None` also if no one rule of the user covers all alerts.
+pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option<Lines> {
+    let mut lines = exact_lines(cx.snapshot, selected)?;
+    add_lacking(cx, &mut lines, selected.first()?);
+    let matchers = compiled(cx, lines.chosen());
+    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    (cx.request.user.rights.allow(&matchers) && selected.iter().all(matches)).then_some(lines)
+}
+
+/// Lines for `selected` and for later alerts like them: of the same names, severities and owners, with the labels that
+/// all of them share. A single alert is like itself on another replica.
+pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
+    const KEPT: [&str; 7] = ["alertname", "severity", "team", "cluster", "namespace", "env", "environment"];
+    let is_shared = |name: &str, values: &BTreeSet<&str>| {
+        values.len() == 1 && (selected.len() > 1 || !REPLICA_LABELS.contains(&name))
+    };
+    let mut values = values_by_name(selected);
+    values.retain(|name, values| KEPT.contains(name) || is_shared(name, values));
+    values.entry("severity").or_insert_with(|| BTreeSet::from([""]));
+    let mut lines =
+        Lines(values.into_iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values))).collect());
+    limit_to_rights(cx, &mut lines);
+    lines
+}
+
+/// Adds the matchers of the user's rule, if an alert that the lines match lies within it.
+pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
+    let (rights, matchers) = (&cx.request.user.rights, compiled(cx, lines.chosen()));
+    if matchers.is_empty() || rights.allow(&matchers) {
+        return;
+    }
+    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    if let Some(alert) = cx.snapshot.alerts.iter().filter(matches).find(|alert| rights.cover(alert.labels())) {
+        add_lacking(cx, lines, alert);
+    }
+}
+
+fn add_lacking(cx: &Context<'_>, lines: &mut Lines, alert: &ShownAlert) {
+    let lacking = cx.request.user.rights.lacking(&compiled(cx, lines.chosen()), alert.labels());
+    let at = lines.folded_from();
+    lines.0.splice(at..at, Lines::of_matchers(&lacking).0);
+}
+
+/// For a change that makes several silences, and must make all or none.
+pub fn check_rights(user: &User, selected: &[&ShownAlert]) -> Result<(), Forbidden> {
+    let is_own = selected.iter().all(|alert| user.rights.cover(alert.labels()));
+    if is_own { Ok(()) } else { Err(user.refusal("Choose only such alerts.")) }
+}
+
+fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<Matcher> {
+    lines.filter_map(|line| line.compile(cx.mode).ok()).collect()
 }
 
 /// The choices for selected alerts, narrowest first, and the lines of the one that the URL's `scope` names. Without
@@ -89,7 +127,9 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
         Lines(values.iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values.clone()))).collect())
     });
     let only = |keeps: fn(&str) -> bool| {
-        let is_on = |line: &Line| values.contains_key(&*line.name) && keeps(&line.name);
+        let is_on = |line: &Line| {
+            values.contains_key(&*line.name) && (keeps(&line.name) || request.user.rights.depend_on(&line.name))
+        };
         Some(Lines(all.0.iter().map(|line| Line { on: is_on(line), ..line.clone() }).collect()))
     };
     // The values of a label that all alerts have.
@@ -142,7 +182,7 @@ fn mixes_services(selected: &[&ShownAlert]) -> bool {
 
 /// The number of alerts that match all of `lines`.
 pub fn matched<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> usize {
-    let matchers: Vec<_> = lines.filter_map(|line| line.compile(cx.mode).ok()).collect();
+    let matchers = compiled(cx, lines);
     let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
     cx.snapshot.alerts.iter().filter(matches).count()
 }

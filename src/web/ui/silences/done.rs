@@ -156,8 +156,9 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
         }
         _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => {
             let list = cx.request.to("alerts").with("state", "acknowledged").done();
+            let later = later_ones(cx, first, &silenced);
             format!(
-                "<b>{alerts} acknowledged by {author}:</b> silenced until resolved, for up to 24 h. <a href=\"{}\">Show acknowledged</a>",
+                "<b>{alerts} acknowledged by {author}:</b> no reminders until resolved, for up to 24 h. {later} <a href=\"{}\">Show acknowledged</a>",
                 Plain(&list)
             )
         }
@@ -176,6 +177,19 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
     subject(cx, &silenced)
         + &text
         + &schedule.map(|schedule| format!(" Repeats {}.", Shown(&schedule))).unwrap_or_default()
+}
+
+/// Says whether an acknowledgement covers later alerts, and offers that if it does not.
+fn later_ones(cx: &Context<'_>, silence: &Silence, alerts: &[&ShownAlert]) -> String {
+    if silence.matcher_sets.iter().flatten().all(|matcher| matcher.name() != silence::LABEL_NAMES) {
+        return "Later ones like them are covered too.".to_owned();
+    }
+    if !(1..=super::acknowledge::AT_ONCE_MAX).contains(&alerts.len()) {
+        return "Later alerts still notify.".to_owned();
+    }
+    let to = cx.request.to("silences/acknowledge").with("later", "1");
+    let to = alerts.iter().fold(to, |to, alert| to.with("from", &alert.entry.fingerprint().to_string()));
+    format!("Later alerts still notify, unless you add <a href=\"{}\">later ones like them</a>.", Plain(&to.done()))
 }
 
 fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> String {

@@ -120,8 +120,12 @@ pub async fn submit(
         return confirmation(cx, silences, dispatcher, ids, single, Some(saving::stale_form()));
     }
     let chosen = to_expire(silences, ids);
+    if let Err(error) = chosen.iter().try_for_each(|(silence, _)| request.user.may_change(silence)) {
+        return saving::refused(cx, saving::refusal(&error.into()));
+    }
     for (silence, _) in &chosen {
-        match silences.expire(silence.id.as_str()).await {
+        match silences.expire(silence.id.as_str(), &request.user).await {
+            Err(ExpireError::Forbidden(error)) => return saving::refused(cx, saving::refusal(&error.into())),
             Ok(()) | Err(ExpireError::NotFound) => {}
             Err(ExpireError::NotDurable(error)) => {
                 tracing::error!(component = "ui", err = %error, "The end of a silence could not be made durable");

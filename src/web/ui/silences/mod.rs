@@ -28,13 +28,13 @@ use super::{
     request::{Address, PageRequest, escaped},
     response::render,
     snapshot::{ShownAlert, Snapshot},
-    times::{LocalTime, Moment},
+    times::LocalTime,
 };
 use crate::{
     base::clock::Time,
     history::decision_log::Reader,
     pipeline::dispatch::Dispatcher,
-    state::silence::{self, Silence, SilenceId, Silences, State},
+    state::silence::{self, Act, Silence, SilenceId, Silences, State},
     web::api::Answer,
 };
 
@@ -59,7 +59,8 @@ pub struct SilenceView {
     pub forecast: Html,
     pub comment: Html,
     pub author: Html,
-    pub made: Moment,
+    /// When it was last changed, and by whom if that was not its creation.
+    pub made: Html,
     pub time: Html,
     /// Percent of its time that is left.
     pub left: Option<(i64, bool)>,
@@ -140,7 +141,8 @@ impl SilenceView {
         history: &LastSilenced,
     ) -> Self {
         let path = format!("silences/{}", escaped(silence.id.as_str()));
-        let to = |act: &str| Some(request.to(&format!("{path}{act}")).done()).filter(|_| request.may_write());
+        let may_change = request.user.may_change(silence).is_ok();
+        let to = |act: &str| may_change.then(|| request.to(&format!("{path}{act}")).done());
         let is_over = state == State::Expired;
         // The editor cannot show several matcher sets.
         let editable = silence.matchers().is_some();
@@ -166,7 +168,7 @@ impl SilenceView {
             } else {
                 Html(format!("<bdi>{}</bdi>", Shown(&silence.created_by)))
             },
-            made: request.time.short(silence.updated_at),
+            made: Html(last_change(silence).unwrap_or_default() + &request.time.short(silence.updated_at).to_string()),
             time: timing(&request.time, silence, state),
             left: (state == State::Active && !is_acknowledged).then(|| left(&request.time, silence)),
             edit: to("/edit").filter(|_| editable && !is_over),
@@ -178,6 +180,12 @@ impl SilenceView {
             is_alone: false,
         }
     }
+}
+
+/// The words before the time of a change that a user with a name made after the creation.
+fn last_change(silence: &Silence) -> Option<String> {
+    let update = silence.last_update().filter(|update| update.act != Act::Created)?;
+    Some(format!("{} by <bdi>{}</bdi> at ", update.act.as_str(), Shown(&update.by)))
 }
 
 fn ends_soon(request: &PageRequest, silence: &Silence) -> bool {
@@ -436,7 +444,7 @@ fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastS
         ("state", Html(state.as_str().to_owned())),
         ("starts", moment(silence.starts_at)),
         ("ends", moment(silence.ends_at)),
-        ("changed", moment(silence.updated_at)),
+        ("changed", Html(last_change(silence).unwrap_or_default() + &moment(silence.updated_at).0)),
     ];
     facts.extend(history.fact(&request.time, silence, state).map(|words| ("last held back", words)));
     facts.push(("id", Html(format!("<span class=\"m\">{}</span>", Shown(silence.id.as_str())))));

@@ -51,7 +51,7 @@ pub async fn set_times(
         return saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned())));
     };
     let draft = Draft { starts_at: Some(times.starts_at), ends_at: Some(times.ends_at), ..saving::draft_of(&old) };
-    match silences.set(draft).await {
+    match silences.set(draft, &cx.request.user).await {
         Ok(id) if id == old.id => see_other(&done::undoable_address(cx.request, change, &[old]).done()),
         Ok(id) => see_other(&done::address(cx.request, change, &[id]).done()),
         Err(error) => saving::refused(cx, saving::refusal(&error)),

@@ -4,7 +4,7 @@ use askama::Template;
 use http::{HeaderValue, StatusCode, header};
 
 use crate::{
-    state::silence::{self, Draft, Schedule, SetError, Silence, SilenceId, Silences, State},
+    state::silence::{self, Draft, Schedule, SetError, Silence, SilenceId, Silences, State, User},
     web::{
         api::Answer,
         ui::{
@@ -42,9 +42,9 @@ pub fn draft_of(silence: &Silence) -> Draft {
 
 /// Stores the draft and returns its id. A repeated silence that begins at once is followed by the id of its next
 /// window, which Undo has to expire too.
-pub async fn set(silences: &Silences, draft: Draft) -> Result<Vec<SilenceId>, SetError> {
+pub async fn set(silences: &Silences, draft: Draft, user: &User) -> Result<Vec<SilenceId>, SetError> {
     let schedule = Schedule::parse(&draft.comment).ok().flatten().map(|(schedule, _)| schedule);
-    let id = silences.set(draft).await?;
+    let id = silences.set(draft, user).await?;
     let (Some(schedule), Some((saved, State::Active))) = (schedule, silences.get(id.as_str())) else {
         return Ok(vec![id]);
     };
@@ -59,7 +59,7 @@ pub async fn set(silences: &Silences, draft: Draft) -> Result<Vec<SilenceId>, Se
 /// Sets the cookie from which later silences and acknowledgements take their author.
 pub fn remember_author(request: &PageRequest, author: &str, answer: &mut Answer) {
     let cookie = format!("{AUTHOR_COOKIE}={}; Path=/; Max-Age=31536000; HttpOnly; SameSite=Lax", escaped(author));
-    if request.visitor.login.is_none()
+    if request.user.name.is_none()
         && let Ok(value) = HeaderValue::from_str(&cookie)
     {
         answer.headers_mut().append(header::SET_COOKIE, value);
@@ -85,6 +85,9 @@ pub fn refusal(error: &SetError) -> (StatusCode, Html) {
                 Shown(&text)
             )),
         ),
+        SetError::Forbidden(_) => {
+            (StatusCode::FORBIDDEN, Html(format!("<b>Nothing was changed.</b> {}", Shown(&text))))
+        }
         SetError::NotFound => (StatusCode::NOT_FOUND, Html("<b>The silence is gone.</b>".to_owned())),
         _ => (StatusCode::UNPROCESSABLE_ENTITY, Html(format!("<b>Not saved.</b> {}", Shown(&text)))),
     }

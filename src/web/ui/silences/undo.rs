@@ -50,16 +50,18 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
     }
     let wanted: Vec<_> =
         request.form.all("was").take(SILENCES_MAX).filter_map(|text| expired(silences, request, text)).collect();
+    if let Err(error) = wanted.iter().try_for_each(|(old, _)| request.user.may_change(old)) {
+        return saving::refused(cx, saving::refusal(&error.into()));
+    }
     let mut created = Vec::new();
     for (old, times) in &wanted {
         let copy = Draft {
             id: None,
             starts_at: Some(times.starts_at).filter(|start| *start > request.time.now),
             ends_at: Some(times.ends_at),
-            created_by: request.visitor.login.clone().unwrap_or_else(|| old.created_by.to_string()),
             ..saving::draft_of(old)
         };
-        match saving::set(silences, copy).await {
+        match saving::set(silences, copy, &request.user).await {
             Ok(ids) => created.extend(ids),
             Err(error) => return editor::not_restored(cx, dispatcher, old, &error),
         }

@@ -36,7 +36,14 @@ pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
     };
     let receiver = cx.request.form.text("receiver").unwrap_or_default().to_owned();
     let is_resolved = cx.request.query.has("resolved");
-    let report = match tester(receiver, TestRequest { resolved: is_resolved, ..TestRequest::default() }).await {
+    let report = match crate::web::api::run_test(
+        tester,
+        &cx.request.user,
+        receiver,
+        TestRequest { resolved: is_resolved, ..TestRequest::default() },
+    )
+    .await
+    {
         Ok(report) => report,
         Err(error) => {
             let status = match error {

@@ -41,10 +41,10 @@ async fn acknowledging_a_group_covers_only_what_the_list_showed() {
 
     let filtered = press(&browser, &format!("{path}&filter=pod!%3Dc"), &[MIRA]).await;
     assert!(confirmation(&browser, &filtered).await.contains("2 alerts acknowledged"));
-    assert_eq!(browser.silences(State::Active), [r#"alertname="A",severity="warning",pod!="c""#]);
+    assert_eq!(browser.silences(State::Active).len(), 2);
     undo(&browser, &filtered).await;
 
-    press(&browser, &path, &[]).await;
+    press(&browser, &path, &[("later", "1")]).await;
     let again = press(&browser, &path, &[("author", "kofi")]).await;
     assert!(confirmation(&browser, &again).await.contains("mira</bdi> is already on it"));
     assert_eq!(browser.silences(State::Active), ["alertname=\"A\",severity=\"warning\""]);
@@ -103,7 +103,8 @@ async fn buttons_need_the_token_and_tests_need_a_login_or_the_flag() {
             press(&browser, "/status/test", &[("receiver", "default")]).await.status,
             if open { 200 } else { 403 }
         );
-        for path in ["/status/test", "/silences/acknowledge", "/silences/x/extend", "/silences/x/skip"] {
+        assert_eq!(browser.post("/silences/acknowledge", &[]).await.status, 403);
+        for path in ["/status/test", "/silences/x/extend", "/silences/x/skip"] {
             assert_eq!((browser.post(path, &[]).await.status, browser.get(path).await.status), (403, 405), "{path}");
         }
     }
@@ -118,4 +119,57 @@ async fn an_alert_that_was_just_acknowledged_is_the_first_row_of_its_group() {
     press(&browser, "/silences/acknowledge", &[MIRA, ("from", &alert)]).await;
     let page = browser.page(&format!("/alerts?done=created&id={}", browser.api.silences.all()[0].id)).await;
     assert_eq!(attribute(&page, "data-a"), Some(alert));
+}
+
+/// The button or link of the first group that acknowledges.
+fn acknowledging(page: &str) -> String {
+    let tag = page
+        .split("class=\"g-acts\"")
+        .nth(1)
+        .unwrap()
+        .split(">Acknowledge<")
+        .next()
+        .unwrap()
+        .rsplit('<')
+        .next()
+        .unwrap();
+    resolved("/", &attribute(tag, "formaction").or_else(|| attribute(tag, "href")).unwrap())
+}
+
+#[tokio::test]
+async fn an_alert_that_fires_after_the_page_was_loaded_is_not_acknowledged_and_the_others_still_count() {
+    for seen in [3, 11] {
+        let browser = Browser::new();
+        crate::web::ui::testing::post_many(&browser.api, "A", seen).await;
+        let path = acknowledging(&browser.page("/").await);
+        let (action, mut form) = fields(&browser.page(&path).await, "method=\"post\" action");
+        assert!(browser.api.silences.all().is_empty());
+        crate::web::ui::testing::post_many(&browser.api, "A", seen + 1).await;
+        set(&mut form, "author", "mira");
+        if seen > 10 {
+            assert!(press(&browser, &path, &[MIRA]).await.text.contains("Acknowledge 12 alerts?"));
+            browser.post(&resolved(&path, &action), &form).await;
+        } else {
+            press(&browser, &path, &[MIRA]).await;
+        }
+        crate::web::ui::testing::post_many(&browser.api, "A", seen + 2).await;
+        let page = browser.page("/").await;
+        assert!(page.contains(&format!("<h1>{} firing</h1>", seen + 2)), "{page}");
+        assert!(page.contains(&format!("<b>{seen}</b> acknowledged")), "{page}");
+    }
+}
+
+#[tokio::test]
+async fn several_teams_and_heartbeats_are_acknowledged_only_after_a_question() {
+    let browser = Browser::new();
+    let of = |team| [("alertname", "A"), ("team", team)];
+    browser.post_labels(&[&of("a"), &of("b"), &[("alertname", "Watchdog")]]).await;
+    for (name, words) in [("A", "several teams"), ("Watchdog", "is a heartbeat")] {
+        let path = format!("/silences/acknowledge?filter=%7Balertname%3D%22{name}%22%7D");
+        let before = browser.api.silences.all().len();
+        assert!(browser.page(&path).await.contains(words));
+        assert!(press(&browser, &path, &[MIRA]).await.text.contains(words));
+        assert_eq!(browser.api.silences.all().len(), before);
+        assert_eq!(press(&browser, &path, &[MIRA, ("sure", "1")]).await.status, 303);
+    }
 }

@@ -129,20 +129,20 @@ async fn a_silenced_alert_keeps_its_severity_and_offers_to_extend_or_end_the_sil
 }
 
 #[tokio::test(start_paused = true)]
-async fn acknowledged_groups_are_listed_apart_oldest_first() {
+async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
     let browser = with_alerts(&["A", "B severity=critical", "C"]).await;
     for (name, comment) in [("A", "ACK! <disk> ordered"), ("B", "ACK! acknowledged"), ("C", "see ACK!")] {
         silence(&browser, "alertname", name, comment).await;
         tokio::time::advance(std::time::Duration::from_secs(1)).await;
     }
     let page = browser.page("/alerts").await;
-    assert_eq!(texts(&page, "sum", "</div>"), ["0 firingand 2 acknowledged 1 silenced"]);
+    assert_eq!(texts(&page, "sum", "</div>"), ["2 firing 1 critical 1 other of them 2 acknowledgedand 1 silenced"]);
     let reasons = texts(&page, "delivery", "</summary>");
     assert!(
-        reasons[0].starts_with("minh is on it since") && reasons[0].ends_with("· &lt;disk&gt; ordered"),
+        reasons[1].starts_with("minh is on it since") && reasons[1].ends_with("· &lt;disk&gt; ordered"),
         "{reasons:?}"
     );
-    assert!(!reasons[1].contains('·') && reasons[2].starts_with("silenced by"), "{reasons:?}");
+    assert!(!reasons[0].contains('·') && reasons[2].starts_with("silenced by"), "{reasons:?}");
     assert_eq!(texts(&page, "actions", "</span>"), ["Hand back", "Hand back", "Extend 2 hEnd silence"]);
     assert!(browser.page("/alerts?state=acknowledged").await.contains("<h1>2 acknowledged</h1>"));
 }
@@ -154,11 +154,12 @@ async fn acknowledging_a_group_never_reaches_alerts_outside_it() {
         let page = browser.page(&format!("/alerts?{query}")).await;
         attribute(parts(&page, "g-acts", "</div>")[0], "formaction")
     };
-    let all = "./silences/acknowledge?filter=alertname%3D%22A%22";
-    assert_eq!(action("").await.unwrap(), all);
-    assert_eq!(action("filter=team%3Dweb").await.unwrap(), format!("{all}&filter=team%3D%22web%22"));
-    assert_eq!(action("filter=web").await, None, "a word is no matcher");
-    assert_eq!(action("filter=team%3Dweb&view=custom&group=team").await, None, "it would cover any alert name");
+    for (query, alerts) in
+        [("", 3), ("filter=team%3Dweb", 2), ("filter=web", 2), ("filter=team%3Dweb&view=custom&group=team", 2)]
+    {
+        let action = action(query).await.unwrap();
+        assert!(action.matches("from=").count() == alerts && !action.contains("filter"), "{query}: {action}");
+    }
 }
 
 #[tokio::test]

@@ -222,7 +222,7 @@ impl Explanation<'_> {
             actions.push(link("Show the receiver", &format!("status#r-{}", escaped(receiver))));
             actions.extend(may_test.then(|| post("Send a test", "status/test", "receiver", receiver)));
         }
-        if !self.request.may_write() {
+        if !self.request.user.rights.cover(shown.labels()) {
             return actions;
         }
         let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
