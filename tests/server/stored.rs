@@ -2,6 +2,7 @@
 //! it had notified of an alert that fires and of one that was over by then, while its receiver refused a third one, and
 //! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered;
 //! `format-2` also has the zones of its alerts' times; `format-3` is of a cluster's node, with its peer's address.
+//! In `format-4` the silence names who extended it.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -61,6 +62,7 @@ async fn what_earlier_releases_stored_opens_whole() {
         ("missed", 1_797_790_000, 0),
         ("format-2", 1_798_272_300, 330),
         ("format-3", 1_798_290_800, 330),
+        ("format-4", 1_798_297_276, 330),
     ] {
         let opened = open(recorded, at);
         assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
@@ -69,6 +71,8 @@ async fn what_earlier_releases_stored_opens_whole() {
         let silences = opened.silences.query(&carillon::state::silence::Query::default());
         let (silence, _) = silences.first().unwrap_or_else(|| panic!("{recorded}: the silence is lost"));
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
+        let user = silence.last_update().map(|update| (update.act.as_str(), &*update.by));
+        assert_eq!(user, (recorded == "format-4").then_some(("extended", "on-call")), "{recorded}");
         assert_eq!(opened.alerts, ["Firing", "Over", "Refused"], "{recorded}");
         let status = |name| opened.history(name).unwrap_or_default();
         assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
