@@ -113,7 +113,7 @@ mod tests {
 
     use super::*;
 
-    /// A sink that takes each line only when `may_read` allows it, and passes it on.
+    /// A sink that passes each line on, and then stalls until `may_read` allows the next.
     struct Reader {
         may_read: Receiver<()>,
         read: Sender<Vec<u8>>,
@@ -121,8 +121,8 @@ mod tests {
 
     impl Write for Reader {
         fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-            let _ = self.may_read.recv();
             let _ = self.read.send(line.to_vec());
+            let _ = self.may_read.recv();
             Ok(line.len())
         }
 
@@ -136,16 +136,16 @@ mod tests {
         let (allow, may_read) = channel();
         let (read, lines) = channel();
         let writer = LogWriter::to(Reader { may_read, read }).unwrap();
+        (&writer).write_all(b"first\n").unwrap();
+        assert_eq!(lines.recv().unwrap(), b"first\n");
         let total = QUEUE_LINES_MAX + 100;
         for number in 0..total {
             (&writer).write_all(format!("{number}\n").as_bytes()).unwrap();
         }
         writer.flush(Duration::from_millis(10));
-        // The thread may have taken one line from the queue already.
-        let dropped = usize::try_from(writer.dropped()).unwrap();
-        assert!((99..=100).contains(&dropped), "{dropped}");
+        assert_eq!(writer.dropped(), 100);
         drop(allow);
-        for number in 0..total - dropped {
+        for number in 0..QUEUE_LINES_MAX {
             assert_eq!(lines.recv().unwrap(), format!("{number}\n").as_bytes());
         }
     }

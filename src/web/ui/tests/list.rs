@@ -143,7 +143,7 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
         "{reasons:?}"
     );
     assert!(!reasons[0].contains('·') && reasons[2].starts_with("silenced by"), "{reasons:?}");
-    assert_eq!(texts(&page, "actions", "</span>"), ["Hand back", "Hand back", "Extend 2 hEnd silence"]);
+    assert_eq!(texts(&page, "actions", "</span>"), [&["Hand back"; 6][..], &["Extend 2 hEnd silence"]].concat());
     assert!(browser.page("/alerts?state=acknowledged").await.contains("<h1>2 acknowledged</h1>"));
 }
 
