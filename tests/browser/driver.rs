@@ -301,18 +301,20 @@ impl Window<'_> {
         self.try_call("POST", &format!("/element/{}/click", element.0), &json!({}))
     }
 
-    /// Like [`Window::click_on`], for an element that a live update may replace between finding and clicking.
-    pub fn click_on_live(&self, css: &str) {
-        wait_for(css, LIMIT, || match self.try_click(&self.see(css)) {
+    /// A live update may replace the element between finding and clicking it.
+    pub fn click_found(&self, what: &str, find: impl Fn() -> Element) {
+        if !self.device.script {
+            return self.click(&find());
+        }
+        wait_for(what, LIMIT, || match self.try_click(&find()) {
             Ok(_) => Some(()),
             Err(error) if error["error"] == "stale element reference" => None,
-            Err(error) => panic!("click on {css}: {}", error["message"]),
+            Err(error) => panic!("click on {what}: {}", error["message"]),
         });
     }
 
     pub fn click_on(&self, css: &str) {
-        let element = self.see(css);
-        self.click(&element);
+        self.click_found(css, || self.see(css));
     }
 
     pub fn type_into(&self, css: &str, text: &str) {

@@ -176,9 +176,9 @@ impl ListPage<'_> {
     fn keeps_up_on_a_wall_screen(&self, hook: &Hook) {
         let w = self.window;
         w.click_on("#wall");
-        w.click_on_live("#alarm");
+        w.click_on("#alarm");
         wait_for("the test sound", LIMIT, || (self.eval("spied.tones") == 3).then_some(()));
-        w.click_on_live(".a summary");
+        w.click_on(".a summary");
         hook.answer(500);
         fire(self.server, "FewMore", "warning", 1);
         fire(self.server, "FilteredOut", "critical", 1);

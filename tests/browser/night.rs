@@ -80,7 +80,7 @@ receivers:
     }
 
     pub fn click(&self, css: &str, text: &str) {
-        self.window.click(&self.window.see_text(css, text));
+        self.window.click_found(css, || self.window.see_text(css, text));
     }
 
     /// Clicks an action in the row of a pod's alert.
