@@ -1,5 +1,5 @@
-//! Builds the content of a notification: a snapshot of the group's unmuted alerts, and from it the message for one
-//! integration and its record for the notification log.
+//! Builds the content of a notification: a snapshot of the group's unmuted and acknowledged alerts, and from it the
+//! message for one integration and its record for the notification log.
 
 use std::{cell::RefCell, sync::Arc, time::Duration};
 

@@ -1,16 +1,15 @@
 //! The web pages, rendered on the server from compiled-in templates.
 //!
-//! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the
-//! parts that the handler needs. Each page is one file: `alerts`, `silences`, `editor`, `expire`, `why`, `why_search`,
-//! `cluster`, `routes`, `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is
-//! silenced, inhibited or muted; the pages call a flush a *check*.
+//! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the parts that the handler
+//! needs. Each page has a folder: `alerts`, `silences`, `editor`, `why`, `cluster`, `routes`, `status`, `help`. All show
+//! alerts from a `snapshot`. An alert is *suppressed* if it is silenced, inhibited or muted; the pages call a flush a *check*.
 //!
 //! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
 //! the page that it came from (`back`), which confirms it (`done`).
 //!
 //! Every page works without a script. The one in `assets` adds live updates (`stream`, `live`), suggestions (`suggest`)
 //! and shortcuts. Links are relative, so that they work below any prefix and behind proxies. Sockets and authentication
-//! belong to `web`.
+//! belong to `web::server`, which has also checked that the user may use the route.
 //!
 //! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
 //! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
