@@ -217,6 +217,7 @@ pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySour
             let all = coordinator.reachability().await.into_iter();
             all.map(|report| ReachabilityReport {
                 node: report.node,
+                config_hash: report.config_hash,
                 sees: report.sees.map(|sees| sees.into_iter().map(seen).collect()),
             })
             .collect()

@@ -66,6 +66,8 @@ fn decision(rng: &mut Rng) -> Decision {
                 fingerprint: labels.fingerprint(),
                 labels: Some(labels),
                 status: if rng.one_in(2) { Status::Firing } else { Status::Resolved },
+                starts_at: rng.one_in(2).then_some(at),
+                ends_at: rng.one_in(2).then_some(at),
                 notified: rng.one_in(2),
                 muted: muted.map(Arc::new),
             }

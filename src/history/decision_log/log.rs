@@ -3,11 +3,12 @@
 //! Nothing is synced, so that a loss of power may lose the last seconds. Failures of the disk are logged once, and lose
 //! only decisions.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use super::{
     files::{Bounds, DIRECTORY, File, Files},
     frame,
+    repeats::Repeat,
     wire::Records,
 };
 use crate::base::{clock::Time, metrics::Metrics, storage::Disk};
@@ -17,11 +18,23 @@ pub struct Log {
     metrics: Arc<Metrics>,
     bytes_max: u64,
     files: Files,
+    /// By name, for finished files that were read: what a search for older decisions needs of them.
+    summaries: HashMap<String, Summary>,
     /// The last write failed.
     failing: bool,
     /// Damage is logged only once.
     said_damage: bool,
 }
+
+struct Summary {
+    /// The lowest number of a decision.
+    first: u64,
+    /// Counts of decisions in older files.
+    repeats: Vec<Repeat>,
+}
+
+/// A file with more of them is read each time.
+const SUMMARY_REPEATS_MAX: usize = 4096;
 
 impl Log {
     /// Finds the existing files. Other files in the directory are not touched.
@@ -32,7 +45,8 @@ impl Log {
         });
         let files = Files::of(listing, bounds);
         let bytes_max = bounds.bytes;
-        let log = Log { disk, metrics, bytes_max, files, failing: false, said_damage: false };
+        let log =
+            Log { disk, metrics, bytes_max, files, summaries: HashMap::new(), failing: false, said_damage: false };
         log.show_size();
         log
     }
@@ -71,6 +85,24 @@ impl Log {
                 damaged_bytes = found.damaged,
                 "skipping a damaged part of the decision log"
             );
+        }
+        Some(records)
+    }
+
+    /// As [`Log::read`], but may leave out the decisions from number `below` on. Each page of a long search would otherwise
+    /// decode all newer files again.
+    pub fn read_below(&mut self, file: &File, below: u64) -> Option<Records> {
+        if let Some(summary) = self.summaries.get(&file.name()).filter(|summary| summary.first >= below) {
+            let mut records = Records::default();
+            records.repeats.clone_from(&summary.repeats);
+            return Some(records);
+        }
+        let records = self.read(file)?;
+        let first = records.decisions.iter().map(|(_, message)| message.id).min().unwrap_or(u64::MAX);
+        let repeats: Vec<Repeat> = records.repeats.iter().filter(|repeat| repeat.id < first).copied().collect();
+        let is_finished = self.files.newest_first().skip(1).any(|other| other.name() == file.name());
+        if is_finished && repeats.len() <= SUMMARY_REPEATS_MAX {
+            self.summaries.insert(file.name(), Summary { first, repeats });
         }
         Some(records)
     }
@@ -117,6 +149,7 @@ impl Log {
 
     fn make_room(&mut self, bytes: u64, now: Time) {
         for file in self.files.expire(bytes, now) {
+            self.summaries.remove(&file.name());
             if let Err(error) = self.disk.remove(&file.name()) {
                 tracing::warn!(component = "decisions", file = self.disk.path_of(&file.name()), err = %error,
                     "cannot remove an old file of the decision log");

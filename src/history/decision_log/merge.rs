@@ -34,6 +34,11 @@ struct CursorMessage {
 pub struct NoCursor;
 
 impl Cursor {
+    /// For each node the number below which it continues. Other nodes continue nowhere.
+    pub(super) fn below(below: BTreeMap<Arc<str>, u64>) -> Self {
+        Cursor { below, until: Time::UNIX_EPOCH }
+    }
+
     /// Where a node continues: its decisions have smaller numbers than the first value, or are not later than the
     /// second.
     #[must_use]

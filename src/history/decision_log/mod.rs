@@ -19,6 +19,7 @@ mod model;
 mod peer_query;
 mod query;
 mod reader;
+mod recent;
 mod repeats;
 mod silence_activity;
 mod wire;
@@ -29,7 +30,7 @@ mod tests;
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
@@ -41,6 +42,7 @@ use self::{
     files::Bounds,
     log::Log,
     query::Search,
+    recent::RecentFirings,
     repeats::{RUN_MAX, Repeat, Runs},
     silence_activity::{ActivityIndex, Silenced},
     wire::Dictionary,
@@ -54,13 +56,17 @@ pub use self::{
     },
     query::{LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
     reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
+    recent::{FIRINGS_MAX, RECENT},
     repeats::{Run, Signature},
     silence_activity::{Activity, NodeActivity, SilenceActivity},
 };
-use crate::base::{
-    clock::{Clock, Time, delta},
-    metrics::Metrics,
-    storage::{Disk, WriterMode},
+use crate::{
+    alert::Fingerprint,
+    base::{
+        clock::{Clock, Time, delta},
+        metrics::Metrics,
+        storage::{Disk, WriterMode},
+    },
 };
 
 /// How long decisions wait to be written together.
@@ -109,10 +115,15 @@ struct Inner {
     runs: Mutex<Runs>,
     /// Where both are locked, `runs` is locked first.
     activity: Mutex<ActivityIndex>,
+    recent: Mutex<RecentFirings>,
     log: Mutex<Log>,
     wake: Arc<Wake>,
     searches: Semaphore,
+    outlet: OnceLock<Outlet>,
 }
+
+/// See [`Decisions::divert`].
+pub type Outlet = Box<dyn Fn(Box<Decision>) + Send + Sync>;
 
 /// Wakes the writer.
 #[derive(Debug, Default)]
@@ -209,15 +220,17 @@ impl Decisions {
             queue: Mutex::new(Queue { id, newest, ..Queue::default() }),
             runs: Mutex::default(),
             activity: Mutex::new(ActivityIndex::since(clock.now())),
+            recent: Mutex::default(),
             log: Mutex::new(log),
             wake: Arc::default(),
             searches: Semaphore::new(SEARCHES_MAX),
+            outlet: OnceLock::new(),
         });
         match mode {
-            WriterMode::Task => inner.read_silence_activity(),
+            WriterMode::Task => inner.read_indexes(),
             WriterMode::Thread => {
                 tokio::spawn(write_in_batches(Arc::downgrade(&inner), Arc::clone(&inner.wake)));
-                tokio::spawn(Arc::clone(&inner).run_blocking(Inner::read_silence_activity));
+                tokio::spawn(Arc::clone(&inner).run_blocking(Inner::read_indexes));
             }
         }
         Decisions(Some(inner))
@@ -226,6 +239,13 @@ impl Decisions {
     #[must_use]
     pub fn is_on(&self) -> bool {
         self.0.is_some()
+    }
+
+    /// From now on decisions go to `outlet` instead of the files. Only the first call has an effect.
+    pub fn divert(&self, outlet: Outlet) {
+        if let Some(inner) = &self.0 {
+            let _ = inner.outlet.set(outlet);
+        }
     }
 
     /// This node's name; `None` if the log is off.
@@ -271,12 +291,17 @@ impl Decisions {
         Some(activity.known(ids))
     }
 
+    /// The firings of an alert that ended within [`RECENT`], oldest first, as far as this node's flushes saw them.
+    fn recent_firings(&self, alert: Fingerprint) -> Vec<(Time, Time)> {
+        self.0.as_ref().map(|inner| inner.recent.lock().of(alert, inner.clock.now())).unwrap_or_default()
+    }
+
     /// Searches this node's log; `None` if it is off.
-    async fn search(&self, query: Query, below: Option<u64>) -> Option<Findings> {
+    async fn search(&self, query: Query, below: Option<u64>, bytes_max: usize) -> Option<Findings> {
         let inner = self.0.clone()?;
         // The semaphore is never closed.
         let _permit = inner.searches.acquire().await.ok()?;
-        Some(inner.clone().run_blocking(move |inner| inner.find(&query, below)).await)
+        Some(inner.clone().run_blocking(move |inner| inner.find(&query, below, bytes_max)).await)
     }
 }
 
@@ -305,12 +330,22 @@ impl Inner {
         queue.began.get_or_insert(now);
         let id = queue.id;
         decision.id = id;
+        if let Some(outlet) = self.outlet.get() {
+            drop(queue);
+            outlet(decision);
+            // Removes the runs that have ended.
+            self.after_push(0);
+            return Some((id, Vec::new()));
+        }
         let (block, dictionary) = queue.block(&self.node);
         dictionary.write_decision(block, &decision);
         let bytes = queue.blocks.len();
         drop(queue);
         self.metrics.decisions_recorded_total.inc();
         self.after_push(bytes);
+        let ended =
+            decision.alerts.iter().filter_map(|alert| Some((alert.fingerprint, alert.starts_at?, alert.ends_at?)));
+        self.note_ended(ended, now);
         let silenced = silence_activity::silenced_in(&decision);
         if !silenced.is_empty() {
             self.activity.lock().note(&silenced, now);
@@ -318,8 +353,16 @@ impl Inner {
         Some((id, silenced))
     }
 
-    /// Reads from the files, newest first, when silences muted alerts before this start.
-    fn read_silence_activity(&self) {
+    fn note_ended(&self, firings: impl Iterator<Item = (Fingerprint, Time, Time)>, now: Time) {
+        for (alert, start, end) in firings.filter(|(_, _, end)| now - *end < RECENT) {
+            if !self.recent.lock().add(alert, start, end) {
+                self.metrics.limit_reached_total.with_label_values(&["recent_firings"]).inc();
+            }
+        }
+    }
+
+    /// Reads from the files, newest first, when silences muted alerts and firings ended before this start.
+    fn read_indexes(&self) {
         let files = self.log.lock().files();
         let mut repeats = HashMap::new();
         let mut since = None;
@@ -327,6 +370,7 @@ impl Inner {
             // Locked for one file at a time, as in a search.
             let Some(records) = self.log.lock().read(&file) else { continue };
             self.activity.lock().read(&records, &mut repeats);
+            self.note_ended(records.decisions.iter().flat_map(|(_, message)| message.ended()), self.clock.now());
             since = Some(file.began());
         }
         self.activity.lock().reaches_back(since);
@@ -371,6 +415,7 @@ impl Inner {
                 Dictionary::write_repeat(queue.block(&self.node).0, repeat);
             }
             drop(queue);
+            self.recent.lock().forget_old(now);
             self.log.lock().expire(now);
         }
         // Taken first, so that blocks are written in their order.
@@ -429,27 +474,28 @@ impl Inner {
         is_due
     }
 
-    fn find(&self, query: &Query, below: Option<u64>) -> Findings {
+    fn find(&self, query: &Query, below: Option<u64>, bytes_max: usize) -> Findings {
         self.write();
         let mut query = query.clone();
         let shown_from = self.clock.now() - self.age_max;
         query.since = Some(query.since.map_or(shown_from, |since| since.max(shown_from)));
         let since = query.since.unwrap_or(shown_from);
         let open: Vec<Repeat> = self.runs.lock().all().collect();
-        let mut search = Search::new(&query, below.unwrap_or(u64::MAX), ANSWER_BYTES_MAX, open.into_iter());
+        let below = below.unwrap_or(u64::MAX);
+        let mut search = Search::new(&query, below, bytes_max, open.into_iter());
         let (files, oldest) = {
             let log = self.log.lock();
-            (log.files(), log.oldest())
+            (log.files(), log.oldest().map(|oldest| oldest.max(shown_from)))
         };
         // A file ends when the next newer one begins. Its decisions may have been repeated for RUN_MAX after that.
         let mut ended: Option<Time> = None;
         for file in files {
-            if search.is_over() || ended.is_some_and(|ended| ended + RUN_MAX < since) {
+            if search.is_over() || below == 0 || ended.is_some_and(|ended| ended + RUN_MAX < since) {
                 break;
             }
             ended = Some(file.began());
             // Locked for one file at a time, so that a long search does not block the writer.
-            let records = self.log.lock().read(&file);
+            let records = self.log.lock().read_below(&file, below);
             if let Some(mut records) = records {
                 search.search_file(&mut records);
             }

@@ -76,6 +76,12 @@ impl Decision {
         }
     }
 
+    /// Whether this is another node's notification, as this node found it in the notification log.
+    #[must_use]
+    pub fn is_witnessed(&self) -> bool {
+        self.why == Why::NotifiedElsewhere && self.log.is_some()
+    }
+
     /// Number of alerts that are counted but not listed.
     #[must_use]
     pub fn omitted(&self) -> usize {
@@ -234,7 +240,7 @@ impl Why {
 }
 
 /// One integration of the receiver.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Slot {
     /// `webhook`, `email` …
     pub kind: Arc<str>,
@@ -272,7 +278,12 @@ pub struct Alert {
     pub fingerprint: Fingerprint,
     /// `None` if they were too large to be kept, or lost with a damaged part of the file.
     pub labels: Option<Labels>,
+    /// In a notification: as it was sent.
     pub status: Status,
+    /// Of its firing, in whole seconds. `None` in records before format 5.
+    pub starts_at: Option<Time>,
+    /// `None` while it fires.
+    pub ends_at: Option<Time>,
     /// Whether it was in the notification, the failed attempt, or the update of the notification log.
     pub notified: bool,
     /// Alerts with the same reason share it.

@@ -15,7 +15,10 @@ use crate::{
 
 /// Decisions on a page by default.
 pub const LIMIT_DEFAULT: usize = 50;
+/// For a page that people or scripts ask for.
 pub const LIMIT_MAX: usize = 500;
+/// For a page of [`super::Reader::all`]. Its bytes are limited too.
+pub const LIMIT_BULK: usize = 50_000;
 
 /// Which decisions to return; by default all, newest first.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +40,7 @@ pub struct Query {
     pub since: Option<Time>,
     /// The decision is not later than this.
     pub until: Option<Time>,
-    /// Decisions on a page. 0 means [`LIMIT_DEFAULT`]; the maximum is [`LIMIT_MAX`].
+    /// Decisions on a page. 0 means [`LIMIT_DEFAULT`]; the maximum is [`LIMIT_BULK`].
     pub limit: usize,
     pub cursor: Option<super::merge::Cursor>,
 }
@@ -70,7 +73,7 @@ impl Pattern {
 impl Query {
     #[must_use]
     pub fn page_size(&self) -> usize {
-        if self.limit == 0 { LIMIT_DEFAULT } else { self.limit.min(LIMIT_MAX) }
+        if self.limit == 0 { LIMIT_DEFAULT } else { self.limit.min(LIMIT_BULK) }
     }
 
     /// Whether an alert with these labels matches the matchers and the words.

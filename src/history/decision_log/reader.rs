@@ -2,25 +2,31 @@
 //!
 //! How requests reach other nodes is not known here; [`AskPeers`] sends them.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use chrono::TimeDelta;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use super::{
-    Decisions, Findings,
+    ANSWER_BYTES_MAX, Decisions, Findings,
     merge::{self, Cursor, Stream},
-    model::Decision,
+    model::{Decision, Outcome},
     peer_query,
-    query::Query,
+    query::{LIMIT_BULK, Query},
     silence_activity::{self, SilenceActivity},
 };
-use crate::base::clock::Time;
+use crate::{alert::Fingerprint, base::clock::Time};
 
 /// Peers that answer later are ignored.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for when silences last muted alerts, which is only additional information on a page.
 const ACTIVITY_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// For a page of [`Reader::all`] from this node, which needs no message.
+const OWN_PAGE_BYTES: usize = 8 << 20;
 
 /// Sends each known peer the question that is made for its name. A peer that cannot be reached, does not know the
 /// question or does not answer in time is returned without an answer.
@@ -48,6 +54,8 @@ pub struct Reader {
     /// This node's name, also if its log is off.
     node: Arc<str>,
     peers: Option<AskPeers>,
+    /// For [`Reader::all`], whose callers hold a lot in memory.
+    turns: Arc<Semaphore>,
 }
 
 /// A page of decisions, newest first.
@@ -100,7 +108,7 @@ impl Reader {
     /// `peers` is `None` without a cluster.
     #[must_use]
     pub fn new(local: Decisions, node: &str, peers: Option<AskPeers>) -> Self {
-        Reader { local, node: node.into(), peers }
+        Reader { local, node: node.into(), peers, turns: Arc::new(Semaphore::new(1)) }
     }
 
     /// Whether this node keeps a decision log.
@@ -122,43 +130,88 @@ impl Reader {
         let (own, others) = tokio::join!(self.own(query), peers(Subject::Decisions, question, ANSWER_TIMEOUT));
         let mut answers = vec![own];
         answers.extend(others.into_iter().map(|(node, bytes)| {
-            let read = bytes.and_then(|bytes| peer_query::read_answer(&bytes).ok());
-            let state = match &read {
-                None => Answered::No,
-                Some(None) => Answered::Off,
-                Some(Some(_)) => Answered::Yes,
-            };
-            (node, state, read.flatten().unwrap_or_default())
+            let (state, found) = read(bytes);
+            (node, state, found)
         }));
         page(query, answers)
     }
 
-    /// Up to `pages_max` pages of [`Self::everywhere`] as one.
-    pub async fn pages(&self, query: &Query, pages_max: usize) -> Page {
-        let mut decisions = Vec::new();
-        let last = self.for_each(query, pages_max, |decision| decisions.push(decision)).await;
-        Page { decisions, ..last }
+    /// Passes on, in no order, what an account of the past needs: all decisions of this node, and what the others sent or
+    /// failed to send. They add their other decisions where those may be all that is left. `query` has no outcomes.
+    pub async fn all(&self, query: &Query, each: impl FnMut(Decision)) -> Vec<NodeAnswer> {
+        const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
+        let _turn = self.turns.acquire().await;
+        let (query, each) = (Query { limit: LIMIT_BULK, ..query.clone() }, Mutex::new(each));
+        let each = |decision| each.lock()(decision);
+        let attempts = Query { outcomes: ATTEMPTS.into(), ..query.clone() };
+        let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(attempts, &each));
+        let begins = |node: &NodeAnswer| node.oldest.map_or(Time::MAX_UTC, |at| at.max(query.since.unwrap_or(at)));
+        let is_younger = others.iter().any(|peer| begins(&own) - begins(peer) > TimeDelta::minutes(10));
+        let is_missing = others.iter().any(|peer| peer.state != Answered::Yes);
+        let is_wanted =
+            |outcome: &Outcome| if is_younger { !ATTEMPTS.contains(outcome) } else { *outcome == Outcome::Deferred };
+        if is_younger || is_missing {
+            let outcomes = Outcome::ALL.into_iter().filter(is_wanted).collect();
+            let again = self.all_of_peers(Query { outcomes, ..query }, &each).await;
+            let has_failed =
+                |peer: &&mut NodeAnswer| again.iter().any(|it| it.node == peer.node && it.state == Answered::No);
+            others.iter_mut().filter(has_failed).for_each(|peer| peer.state = Answered::No);
+        }
+        std::iter::once(own).chain(others).collect()
     }
 
-    /// Passes on the decisions of up to `pages_max` pages. Returns the last page without its decisions.
-    pub async fn for_each(&self, query: &Query, pages_max: usize, mut each: impl FnMut(Decision)) -> Page {
-        let (mut query, mut page) = (query.clone(), Page::default());
-        for _ in 0..pages_max {
-            page = self.everywhere(&query).await;
-            page.decisions.drain(..).for_each(&mut each);
-            if page.next.is_none() {
-                break;
+    async fn all_own(&self, query: &Query, each: &impl Fn(Decision)) -> NodeAnswer {
+        let (node, mut below) = (Arc::clone(&self.node), None);
+        loop {
+            let Some(found) = self.local.search(query.clone(), below, OWN_PAGE_BYTES).await else {
+                return NodeAnswer { node, state: Answered::Off, oldest: None, newest: None };
+            };
+            below = found.decisions.last().map(|last| last.id).filter(|_| found.more);
+            found.decisions.into_iter().for_each(each);
+            if below.is_none() {
+                return NodeAnswer { node, state: Answered::Yes, oldest: found.oldest, newest: found.newest };
             }
-            query.cursor.clone_from(&page.next);
         }
-        page
+    }
+
+    async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Decision)) -> Vec<NodeAnswer> {
+        let Some(peers) = &self.peers else { return Vec::new() };
+        let (mut nodes, mut unfinished) = (BTreeMap::new(), BTreeMap::<Arc<str>, u64>::new());
+        loop {
+            let (asked, is_first) = (query.clone(), query.cursor.is_none());
+            let question = Arc::new(move |name: &str| Bytes::from(peer_query::write_query(&asked, name)));
+            let before = std::mem::take(&mut unfinished);
+            for node in before.keys() {
+                nodes.entry(Arc::clone(node)).and_modify(|known: &mut NodeAnswer| known.state = Answered::No);
+            }
+            for (node, bytes) in peers(Subject::Decisions, question, ANSWER_TIMEOUT).await {
+                let below = before.get(&node).copied().or(is_first.then_some(u64::MAX));
+                let Some(below) = below else { continue };
+                let (state, Findings { decisions, more, oldest, newest }) = read(bytes);
+                let next = decisions.last().map(|last| last.id).filter(|id| more && *id < below);
+                unfinished.extend(next.map(|id| (Arc::clone(&node), id)));
+                decisions.into_iter().for_each(each);
+                nodes.insert(Arc::clone(&node), NodeAnswer { node, state, oldest, newest });
+            }
+            if unfinished.is_empty() {
+                return nodes.into_values().collect();
+            }
+            let below = nodes.keys().map(|node| (Arc::clone(node), unfinished.get(node).copied().unwrap_or(0)));
+            query.cursor = Some(Cursor::below(below.collect()));
+        }
+    }
+
+    /// See [`Decisions::recent_firings`].
+    #[must_use]
+    pub fn recent_firings(&self, alert: Fingerprint) -> Vec<(Time, Time)> {
+        self.local.recent_firings(alert)
     }
 
     async fn own(&self, query: &Query) -> (Arc<str>, Answered, Findings) {
         let node = Arc::clone(&self.node);
         let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(&node));
         let until = [until, query.until].into_iter().flatten().min();
-        match self.local.search(Query { until, ..query.clone() }, below).await {
+        match self.local.search(Query { until, ..query.clone() }, below, ANSWER_BYTES_MAX).await {
             Some(found) => (node, Answered::Yes, found),
             None => (node, Answered::Off, Findings::default()),
         }
@@ -169,7 +222,7 @@ impl Reader {
         match subject {
             Subject::Decisions => {
                 let (query, below) = peer_query::read_query(&question)?;
-                let found = self.local.search(query, below).await;
+                let found = self.local.search(query, below, ANSWER_BYTES_MAX).await;
                 Some(peer_query::write_answer(found.as_ref()).into())
             }
             Subject::SilenceActivity => {
@@ -191,6 +244,14 @@ impl Reader {
             }
         }
         found
+    }
+}
+
+fn read(answer: Option<Bytes>) -> (Answered, Findings) {
+    match answer.and_then(|bytes| peer_query::read_answer(&bytes).ok()) {
+        None => (Answered::No, Findings::default()),
+        Some(None) => (Answered::Off, Findings::default()),
+        Some(Some(found)) => (Answered::Yes, found),
     }
 }
 

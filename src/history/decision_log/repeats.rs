@@ -54,7 +54,11 @@ impl Signature {
 
 /// The dispatcher's handle to a run of equal decisions. The run ends when it is dropped.
 #[derive(Debug, Default)]
-pub struct Run(Option<(Signature, Arc<Counter>)>);
+pub struct Run {
+    current: Option<(Signature, Arc<Counter>)>,
+    /// When the last notification was sent that this node has a decision of, in microseconds since 1970.
+    notified_at: i64,
+}
 
 /// Counter of a run.
 #[derive(Debug)]
@@ -80,10 +84,16 @@ pub struct Repeat {
 }
 
 impl Run {
+    /// Whether the notification of this moment is another than that of the last call.
+    pub fn is_new(&mut self, notified_at: Time) -> bool {
+        let micros = notified_at.timestamp_micros();
+        std::mem::replace(&mut self.notified_at, micros) != micros
+    }
+
     /// Counts the decision if it equals the one before.
     #[inline]
     pub(super) fn repeats(&self, signature: Signature, now: Time) -> bool {
-        let Some((before, counter)) = &self.0 else { return false };
+        let Some((before, counter)) = &self.current else { return false };
         let at = now.timestamp_micros();
         if *before != signature || at - counter.began >= RUN_MAX.num_microseconds().unwrap_or(i64::MAX) {
             return false;
@@ -95,7 +105,7 @@ impl Run {
 
     /// Ends the run, since another decision follows.
     pub(super) fn end(&mut self) {
-        self.0 = None;
+        self.current = None;
     }
 }
 
@@ -158,7 +168,7 @@ impl Runs {
             written_at: AtomicI64::new(at),
         });
         self.counters.insert(id, Arc::clone(&counter));
-        run.0 = Some((signature, counter));
+        run.current = Some((signature, counter));
     }
 
     /// Removes ended runs, and adds their silences to `activity`. Returns the counts that have to be written, sorted by

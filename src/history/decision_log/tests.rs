@@ -91,6 +91,8 @@ fn sent(name: &str) -> Decision {
         fingerprint: labels(name).fingerprint(),
         labels: Some(labels(name)),
         status: Status::Firing,
+        starts_at: None,
+        ends_at: None,
         notified: true,
         muted: None,
     };
@@ -459,6 +461,8 @@ fn muted(name: &str, alerts: &[(&str, &[&str], bool)]) -> Decision {
         fingerprint: labels(alert).fingerprint(),
         labels: Some(labels(alert)),
         status: if *fires { Status::Firing } else { Status::Resolved },
+        starts_at: None,
+        ends_at: None,
         notified: false,
         muted: Some(Arc::new(Muted::Silences(silences.iter().map(|id| (*id).into()).collect()))),
     };

@@ -151,6 +151,11 @@ struct AlertMessage {
     /// Index in [`DecisionMessage::muted_by`], from 1; 0 if it is not muted.
     #[prost(uint32, tag = "3")]
     muted_by: u32,
+    /// Seconds before the decision's second.
+    #[prost(sint64, optional, tag = "4")]
+    started: Option<i64>,
+    #[prost(sint64, optional, tag = "5")]
+    ended: Option<i64>,
 }
 
 const RESOLVED: u32 = 1;
@@ -244,7 +249,9 @@ impl Dictionary {
             };
             let resolved = if alert.status == Status::Resolved { RESOLVED } else { 0 };
             let flags = resolved | if alert.notified { NOTIFIED } else { 0 };
-            message.alerts.push(AlertMessage { fingerprint: alert.fingerprint.0, flags, muted_by });
+            let [started, ended] =
+                [alert.starts_at, alert.ends_at].map(|at| Some(decision.at.timestamp() - at?.timestamp()));
+            message.alerts.push(AlertMessage { fingerprint: alert.fingerprint.0, flags, muted_by, started, ended });
         }
         // The length comes first: encoding into a buffer is cheaper than computing it in advance.
         self.scratch.clear();
@@ -491,6 +498,8 @@ impl Records {
             fingerprint: Fingerprint(alert.fingerprint),
             labels: self.labels(Fingerprint(alert.fingerprint)),
             status: if alert.flags & RESOLVED != 0 { Status::Resolved } else { Status::Firing },
+            starts_at: message.before(alert.started),
+            ends_at: message.before(alert.ended),
             notified: alert.flags & NOTIFIED != 0,
             muted: (alert.muted_by as usize).checked_sub(1).and_then(|index| muted.get(index).cloned().flatten()),
         };
@@ -566,6 +575,17 @@ impl DecisionMessage {
             let firing = self.alerts.iter().filter(|alert| alert.muted_by == index && alert.flags & RESOLVED == 0);
             let count = u32::try_from(firing.count()).unwrap_or(u32::MAX);
             muted.names.iter().map(move |id| (id.as_str(), count)).filter(|(_, count)| *count > 0)
+        })
+    }
+
+    fn before(&self, seconds: Option<i64>) -> Option<Time> {
+        Time::from_timestamp(self.at.div_euclid(1_000_000).checked_sub(seconds?)?, 0)
+    }
+
+    /// The firings that have ended, with start and end.
+    pub fn ended(&self) -> impl Iterator<Item = (Fingerprint, Time, Time)> {
+        self.alerts.iter().filter_map(|alert| {
+            Some((Fingerprint(alert.fingerprint), self.before(alert.started)?, self.before(alert.ended)?))
         })
     }
 

@@ -22,7 +22,7 @@ use crate::{
 /// How long a peer is still asked after it was declared down.
 const RECENTLY_LOST: Duration = Duration::from_secs(2);
 /// The longest wait per position. It can be short because the question, not the wait, prevents duplicates.
-const STEP_MAX: Duration = Duration::from_secs(2);
+pub const STEP_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Membership {
     /// Empty before joining and after stopping.

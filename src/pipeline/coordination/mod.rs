@@ -58,6 +58,7 @@ use self::{
     restart_state::SavedPeers,
 };
 pub use self::{
+    membership::STEP_MAX,
     reachability::{Reachability, SeenMember},
     restart_state::{recall_addresses, recall_correction},
 };
@@ -210,7 +211,8 @@ impl Coordinator {
 
     /// Which peers each known node reaches, sorted by name and including this node. Takes at most a second.
     pub async fn reachability(&self) -> Vec<Reachability> {
-        reachability::collect(&self.membership).await
+        reachability::collect(&self.membership, self.replica.config_hash.load(std::sync::atomic::Ordering::Relaxed))
+            .await
     }
 
     /// Lets the decision log query the peers' logs.

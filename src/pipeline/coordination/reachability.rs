@@ -22,6 +22,8 @@ pub struct Reachability {
     pub node: String,
     /// `None` if the node is down, did not answer in time, or does not support the request.
     pub sees: Option<Vec<SeenMember>>,
+    /// Of its configuration. `None` also from releases that do not say.
+    pub config_hash: Option<u64>,
 }
 
 /// How a member is seen by another one.
@@ -40,6 +42,8 @@ pub struct SeenMember {
 struct ReachabilityMessage {
     #[prost(message, repeated, tag = "1")]
     sees: Vec<SeenMessage>,
+    #[prost(fixed64, optional, tag = "2")]
+    config_hash: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -61,7 +65,7 @@ struct SeenMessage {
     tcp_microseconds: Option<u64>,
 }
 
-pub(super) async fn collect(membership: &Membership) -> Vec<Reachability> {
+pub(super) async fn collect(membership: &Membership, config_hash: u64) -> Vec<Reachability> {
     let Some((view, me)) = membership.cluster().map(|cluster| (cluster.view(), cluster.name().to_owned())) else {
         return Vec::new();
     };
@@ -69,20 +73,21 @@ pub(super) async fn collect(membership: &Membership) -> Vec<Reachability> {
     let mut all: Vec<Reachability> = others
         .into_iter()
         .map(|(node, response)| {
-            let sees = match response {
+            let answer = match response {
                 Some(Response::Reachability(Blob(bytes))) => read(&bytes, &node),
                 _ => None,
             };
-            Reachability { node: (*node).to_owned(), sees }
+            let (sees, config_hash) = answer.unzip();
+            Reachability { node: (*node).to_owned(), sees, config_hash: config_hash.flatten() }
         })
         .collect();
-    all.push(Reachability { node: me, sees: Some(seen_members(&view)) });
+    all.push(Reachability { node: me, sees: Some(seen_members(&view)), config_hash: Some(config_hash) });
     all.sort_by(|a, b| a.node.cmp(&b.node));
     all
 }
 
-pub(super) fn answer(view: &View) -> Response {
-    Response::Reachability(Blob(write(&seen_members(view))))
+pub(super) fn answer(view: &View, config_hash: u64) -> Response {
+    Response::Reachability(Blob(write(&seen_members(view), Some(config_hash))))
 }
 
 fn seen_members(view: &View) -> Vec<SeenMember> {
@@ -97,7 +102,7 @@ fn seen_members(view: &View) -> Vec<SeenMember> {
     view.all().into_iter().map(|(member, _)| member).filter(|member| !member.is_self).map(seen).collect()
 }
 
-fn write(seen_members: &[SeenMember]) -> Bytes {
+fn write(seen_members: &[SeenMember], config_hash: Option<u64>) -> Bytes {
     let microseconds = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
     let message = |seen: &SeenMember| SeenMessage {
         name: seen.name.clone(),
@@ -111,14 +116,14 @@ fn write(seen_members: &[SeenMember]) -> Bytes {
         udp_microseconds: seen.udp_took.map(microseconds),
         tcp_microseconds: seen.tcp_took.map(microseconds),
     };
-    ReachabilityMessage { sees: seen_members.iter().map(message).collect() }.encode_to_vec().into()
+    ReachabilityMessage { sees: seen_members.iter().map(message).collect(), config_hash }.encode_to_vec().into()
 }
 
 /// `None` if malformed.
-fn read(bytes: &[u8], node: &str) -> Option<Vec<SeenMember>> {
+fn read(bytes: &[u8], node: &str) -> Option<(Vec<SeenMember>, Option<u64>)> {
     let message = ReachabilityMessage::decode(bytes).ok()?;
     let seen_members = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node);
-    Some(
+    Some((
         seen_members
             .map(|seen| SeenMember {
                 state: match seen.state {
@@ -134,7 +139,8 @@ fn read(bytes: &[u8], node: &str) -> Option<Vec<SeenMember>> {
                 tcp_took: seen.tcp_microseconds.map(Duration::from_micros),
             })
             .collect(),
-    )
+        message.config_hash,
+    ))
 }
 
 #[cfg(test)]
@@ -156,9 +162,9 @@ mod tests {
             seen("c ü", MemberState::Suspect, None, Some(false)),
             seen("d", MemberState::Down, Some(false), Some(false)),
         ];
-        let bytes = write(&seen_members);
-        assert_eq!(read(&bytes, "a"), Some(seen_members.clone()));
-        assert_eq!(read(&bytes, "b"), Some(seen_members[1..].to_vec()), "a node does not see itself");
-        assert_eq!((read(b"", "a"), read(b"\xff\xff", "a")), (Some(vec![]), None));
+        let bytes = write(&seen_members, Some(7));
+        assert_eq!(read(&bytes, "a"), Some((seen_members.clone(), Some(7))));
+        assert_eq!(read(&bytes, "b"), Some((seen_members[1..].to_vec(), Some(7))), "a node does not see itself");
+        assert_eq!((read(b"", "a"), read(b"\xff\xff", "a")), (Some((vec![], None)), None));
     }
 }

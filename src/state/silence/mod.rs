@@ -649,6 +649,12 @@ impl Silences {
         wire::encode(silence)
     }
 
+    /// Silences that ended before this time may be gone.
+    #[must_use]
+    pub fn kept_from(&self, now: Time) -> Time {
+        now.checked_sub_signed(crate::base::clock::delta(self.config.retention)).unwrap_or(Time::MIN_UTC)
+    }
+
     /// Every silence, in no particular order.
     #[must_use]
     pub fn all(&self) -> Vec<Arc<Silence>> {

@@ -33,7 +33,7 @@ pub(super) async fn get(
     Ok(json_body(StatusCode::OK, Body::whole(out)))
 }
 
-fn parse_query(
+pub(super) fn parse_query(
     alerts: &Alerts,
     mode: ParseMode,
     now: Time,
@@ -237,6 +237,8 @@ fn push_alert(out: &mut Vec<u8>, alert: &Alert) {
         object.labels("labels", Some(labels));
     }
     object.text("status", alert.status.as_str());
+    object.time("startsAt", alert.starts_at);
+    object.time("endsAt", alert.ends_at);
     object.flag("told", alert.notified);
     match alert.muted.as_deref() {
         Some(Muted::Silences(ids)) => object.names("silencedBy", ids),

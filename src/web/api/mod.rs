@@ -21,6 +21,7 @@ mod query;
 mod reachability;
 mod receiver_test;
 mod receivers;
+mod report;
 mod silences;
 mod status;
 
@@ -116,6 +117,7 @@ enum Endpoint<'p> {
     Groups,
     Silences,
     Decisions,
+    Report,
     Reachability,
     /// With the receiver's name, still escaped.
     ReceiverTest(&'p str),
@@ -133,6 +135,7 @@ impl<'p> Endpoint<'p> {
             "/alerts/groups" => Some(Endpoint::Groups),
             "/silences" => Some(Endpoint::Silences),
             "/carillon/decisions" => Some(Endpoint::Decisions),
+            "/carillon/report" => Some(Endpoint::Report),
             "/carillon/reachability" => Some(Endpoint::Reachability),
             path => {
                 let of_receiver = path.strip_prefix("/carillon/receivers/").and_then(|rest| rest.strip_suffix("/test"));
@@ -154,6 +157,7 @@ impl<'p> Endpoint<'p> {
             Endpoint::Groups => "/api/v2/alerts/groups",
             Endpoint::Silences => "/api/v2/silences",
             Endpoint::Decisions => "/api/v2/carillon/decisions",
+            Endpoint::Report => "/api/v2/carillon/report",
             Endpoint::Reachability => "/api/v2/carillon/reachability",
             Endpoint::ReceiverTest(_) => "/api/v2/carillon/receivers/{name}/test",
             Endpoint::Silence(_) => "/api/v2/silence/{silenceID}",
@@ -173,6 +177,7 @@ impl<'p> Endpoint<'p> {
             (Endpoint::Silence(_), &Method::DELETE) => "api.deleteSilenceHandler",
             (Endpoint::Silence(_), _) => "api.getSilenceHandler",
             (Endpoint::Decisions, _) => "api.getDecisionsHandler",
+            (Endpoint::Report, _) => "api.getReportHandler",
             (Endpoint::Reachability, _) => "api.getReachabilityHandler",
             (Endpoint::ReceiverTest(_), _) => "api.postReceiverTestHandler",
         }
@@ -196,7 +201,12 @@ pub fn need(method: &Method, path: &str) -> Option<Need> {
         Endpoint::Alerts => Need::PostAlerts,
         Endpoint::Silences | Endpoint::Silence(_) => Need::Silence,
         Endpoint::ReceiverTest(_) => Need::Operate,
-        Endpoint::Status | Endpoint::Receivers | Endpoint::Groups | Endpoint::Decisions | Endpoint::Reachability => {
+        Endpoint::Status
+        | Endpoint::Receivers
+        | Endpoint::Groups
+        | Endpoint::Decisions
+        | Endpoint::Report
+        | Endpoint::Reachability => {
             return None;
         }
     })
@@ -308,6 +318,7 @@ impl Api {
             }
             (Endpoint::Silences, _) => silences::get_all(silences, *mode, &query()),
             (Endpoint::Decisions, _) => decisions::get(decisions, alerts, *mode, clock.now(), &query()).await,
+            (Endpoint::Report, _) => report::get(&self.handles, &query()).await,
             (Endpoint::Reachability, _) => Ok(reachability::get(&self.reachability_reports().await)),
             (Endpoint::ReceiverTest(name), _) => {
                 Ok(receiver_test::post(self.receiver_tests.get(), name, parts, user, &self.budget.read(body).await?)

@@ -16,6 +16,8 @@ pub struct ReachabilityReport {
     pub node: String,
     /// The other nodes. `None`: this node did not answer.
     pub sees: Option<Vec<SeenPeer>>,
+    /// Of its configuration, if it said. For the web interface only.
+    pub config_hash: Option<u64>,
 }
 
 /// The state of a peer as seen by the node that reports it.
@@ -102,7 +104,7 @@ mod tests {
         api.set_reachability_source(Arc::new(move || {
             let sees = vec![peer("b\"", "alive", Some(true), None), peer("c", "down", Some(false), Some(false))];
             let all = [("a", Some(sees)), ("b\"", None)];
-            let all = all.map(|(node, sees)| ReachabilityReport { node: node.to_owned(), sees });
+            let all = all.map(|(node, sees)| ReachabilityReport { node: node.to_owned(), sees, config_hash: None });
             Box::pin(async move { all.to_vec() })
         }));
         let expected = concat!(

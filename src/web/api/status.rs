@@ -14,6 +14,7 @@ use super::{
 use crate::{
     base::{clock::Time, metrics::BuildInfo},
     cluster::{Absent, Program},
+    config::{Loaded, Route},
     pipeline::dispatch::HeldEnds,
 };
 
@@ -196,10 +197,25 @@ impl StatusText {
     }
 }
 
-fn rest(original: &str, started_at: Time, build: BuildInfo) -> Vec<u8> {
+/// The routes below `route`, by their id, that group by nothing although a route above them does. Alertmanager's text
+/// of the configuration leaves out `group_by: []`.
+fn ungrouped<'r>(route: &'r Route, is_grouped_above: bool, found: &mut Vec<&'r str>) {
+    let is_grouped = route.group_by_all || !route.group_by.is_empty();
+    found.extend(Some(&*route.id).filter(|_| is_grouped_above && !is_grouped));
+    route.routes.iter().for_each(|child| ungrouped(child, is_grouped_above || is_grouped, found));
+}
+
+fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
+    let original = &*loaded.original;
     let mut out = Vec::with_capacity(original.len() + original.len() / 8 + 256);
     out.extend_from_slice(b",\"config\":{\"original\":");
     push_string(&mut out, original);
+    let mut routes = Vec::new();
+    ungrouped(&loaded.config.route, false, &mut routes);
+    if !routes.is_empty() {
+        out.extend_from_slice(b",\"ungroupedRoutes\":");
+        push_array(&mut out, &routes, |out, id| push_string(out, id));
+    }
     out.extend_from_slice(b"},\"uptime\":");
     push_time(&mut out, started_at);
     out.extend_from_slice(b",\"versionInfo\":{");
@@ -227,7 +243,7 @@ fn rest(original: &str, started_at: Time, build: BuildInfo) -> Vec<u8> {
 
 pub(super) fn get(handles: &Handles, cache: &StatusText) -> Answer {
     let loaded = handles.config.load();
-    let rest = cache.get(&loaded.original, || rest(&loaded.original, handles.started_at, handles.build));
+    let rest = cache.get(&loaded.original, || rest(&loaded, handles.started_at, handles.build));
     let mut out = Vec::with_capacity(rest.len() + 128);
     out.extend_from_slice(b"{\"cluster\":");
     let held_ends = handles.dispatcher.held_ends(handles.clock.now());

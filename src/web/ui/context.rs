@@ -18,6 +18,7 @@ use crate::{
     alert::{Labels, matcher::ParseMode},
     base::clock::Time,
     config::Config,
+    history::decision_log::Reader,
     state::{alert_store::Usage, silence::Silence},
     web::api::{Answer, ClusterStatus, Handles},
 };
@@ -38,6 +39,10 @@ impl<'a> Context<'a> {
         Context { request, snapshot, config, mode: handles.mode, started_at: handles.started_at, handles }
     }
 
+    pub fn decisions(&self) -> &'a Reader {
+        &self.handles.decisions
+    }
+
     pub fn memory(&self) -> Usage {
         self.handles.alerts.usage()
     }
@@ -54,6 +59,13 @@ impl<'a> Context<'a> {
     /// See [`crate::state::silence::Silences::matching`].
     pub fn matching_silences(&self, labels: &Labels) -> Vec<Arc<Silence>> {
         self.handles.silences.matching(labels)
+    }
+
+    /// The same with ended ones, as long as they are retained.
+    pub fn silences_ever_matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+        let mut all = self.handles.silences.all();
+        all.retain(|silence| silence.is_usable() && silence.matches(labels));
+        all
     }
 
     /// Whether writes to the disk fail.

@@ -25,6 +25,19 @@ impl Display for Html {
 impl HtmlSafe for Html {}
 
 impl Html {
+    /// Without tags and entities. All `<` and `&` of texts were escaped, so those that are left are ours.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let text: String = self
+            .0
+            .split('<')
+            .enumerate()
+            .map(|(n, part)| if n == 0 { part } else { part.split_once('>').map_or("", |(_, text)| text) })
+            .collect();
+        let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&amp;", "&")];
+        entities.iter().fold(text, |text, (entity, letter)| text.replace(entity, letter)).trim().to_owned()
+    }
+
     pub fn of(fragment: impl HtmlSafe) -> Self {
         Html(fragment.to_string())
     }

@@ -8,6 +8,7 @@ pub enum Tab {
     Alerts,
     Silences,
     Why,
+    Report,
     Cluster,
     Routes,
     Status,

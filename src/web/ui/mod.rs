@@ -1,7 +1,7 @@
 //! The web pages, rendered on the server from compiled-in templates.
 //!
 //! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the parts that the handler
-//! needs. Each page has a folder: `alerts`, `silences`, `editor`, `why`, `cluster`, `routes`, `status`, `help`. All show
+//! needs. Each page has a folder: `alerts`, `silences`, `editor`, `why`, `report`, `cluster`, `routes`, `status`, `help`. All show
 //! alerts from a `snapshot`. An alert is *suppressed* if it is silenced, inhibited or muted; the pages call a flush a *check*.
 //!
 //! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
@@ -26,13 +26,16 @@ mod help;
 mod html;
 mod layout;
 mod paths;
+mod report;
 mod request;
 mod response;
 mod routes;
+mod search;
 mod severities;
 mod silences;
 mod snapshot;
 mod status;
+mod strip;
 mod times;
 mod why;
 
@@ -238,8 +241,9 @@ impl Ui {
             (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,
             (Endpoint::SkipSilence(id), Some(true)) => reschedule::skip(cx, silences, &decoded(id)).await,
             (Endpoint::SendTest, Some(true)) => send_test::submit(cx, tester).await,
-            (Endpoint::Why, None) => why_search::page(cx, decisions).await,
+            (Endpoint::Why, None) => why_search::page(cx).await,
             (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id, tester.is_some()).await,
+            (Endpoint::Report, None) => report::page(cx, silences).await,
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),
             (Endpoint::Routes, None) => routes::page(cx, dispatcher),
             (Endpoint::Status, None) => {

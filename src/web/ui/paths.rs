@@ -24,6 +24,7 @@ pub enum Endpoint<'p> {
     Why,
     /// With a fingerprint.
     WhyAlert(&'p str),
+    Report,
     Cluster,
     Routes,
     Status,
@@ -58,6 +59,7 @@ impl<'p> Endpoint<'p> {
             "/silences/restore" => Endpoint::RestoreSilences,
             "/silences/acknowledge" => Endpoint::Acknowledge,
             "/why" => Endpoint::Why,
+            "/report" => Endpoint::Report,
             "/cluster" => Endpoint::Cluster,
             "/routes" => Endpoint::Routes,
             "/status" => Endpoint::Status,
@@ -109,6 +111,7 @@ impl<'p> Endpoint<'p> {
             Endpoint::Acknowledge => "/silences/acknowledge",
             Endpoint::Why => "/why",
             Endpoint::WhyAlert(_) => "/why/:fingerprint",
+            Endpoint::Report => "/report",
             Endpoint::Cluster => "/cluster",
             Endpoint::Routes => "/routes",
             Endpoint::Status => "/status",

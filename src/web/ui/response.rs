@@ -9,8 +9,12 @@ use xxhash_rust::xxh64::xxh64;
 use super::paths::Endpoint;
 use crate::web::api::{Answer, Body};
 
-pub const STYLE: &str =
-    concat!(include_str!("assets/style.css"), include_str!("assets/alerts.css"), include_str!("assets/pages.css"));
+pub const STYLE: &str = concat!(
+    include_str!("assets/style.css"),
+    include_str!("assets/alerts.css"),
+    include_str!("assets/pages.css"),
+    include_str!("assets/past.css")
+);
 pub const SCRIPT: &str = concat!(
     include_str!("assets/script.js"),
     include_str!("assets/editor.js"),
@@ -74,6 +78,12 @@ pub fn plain(status: StatusCode, text: &str) -> Answer {
     *answer.status_mut() = status;
     add_page_headers(answer.headers_mut());
     answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    answer
+}
+
+pub fn json(value: &serde_json::Value) -> Answer {
+    let mut answer = plain(StatusCode::OK, &value.to_string());
+    answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     answer
 }
 

@@ -167,6 +167,8 @@ pub(super) fn decision(outcome: Outcome, first: i64, last: i64) -> Decision {
         fingerprint: labels.fingerprint(),
         labels: Some(labels.clone()),
         status: Status::Firing,
+        starts_at: None,
+        ends_at: None,
         notified: matches!(outcome, Outcome::Notified | Outcome::Failed),
         muted: (outcome == Outcome::Muted).then(|| Arc::new(Muted::Silences(Vec::new()))),
     };

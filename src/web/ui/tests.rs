@@ -111,8 +111,8 @@ async fn alerts_are_grouped_and_suppressed_ones_show_the_reason() {
             && !active.contains("<bdi>VmDown</bdi>")
     );
     let suppressed = page.split("id=\"suppressed\"").nth(1).unwrap();
-    assert!(suppressed.contains("1 inhibited") && suppressed.contains("HostDown") && suppressed.contains(", rule 1"));
-    assert!(suppressed.contains("1 muted by time") && suppressed.contains("#intervals\">always"));
+    assert!(suppressed.contains("inhibited by") && suppressed.contains("HostDown") && suppressed.contains(", rule 1"));
+    assert!(suppressed.contains("<bdi>Backup</bdi>") && suppressed.contains("#intervals\">always"));
     let muted = browser.page("/alerts?state=muted").await;
     assert!(muted.contains("<h1>1 muted by time</h1>") && muted.contains("Backup") && !muted.contains("<bdi>DiskFull"));
     let flat = browser.page("/alerts?view=flat&sort=name").await;

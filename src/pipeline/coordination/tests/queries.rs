@@ -45,7 +45,7 @@ async fn every_node_that_is_up_reports_which_peers_it_reaches() {
     let began = world.clock.monotonic();
     let reachability = world.node(2).coordinator.reachability().await;
     assert!(world.clock.monotonic() - began < secs(0.1), "who is out of seen is not waited for");
-    assert_eq!(reachability[0], Reachability { node: "n0".to_owned(), sees: None });
+    assert_eq!(reachability[0], Reachability { node: "n0".to_owned(), sees: None, config_hash: None });
     assert_eq!(seen(&reachability, "n1", "n0").unwrap().state, MemberState::Down);
 }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::{
     base::clock::{Clock, Time, delta},
     history::decision_log::{
-        ALERTS_MAX, Alert, Attempt, Claim, Decision, Decisions, Group as Named, Logged, Muted, Outcome, Phase,
+        ALERTS_MAX, Alert, Attempt, Claim, Decision, Decisions, Group as Named, Logged, Muted, Outcome, Phase, Run,
         Signature, Slot, Status, Totals, Why,
     },
     pipeline::{
@@ -27,7 +27,7 @@ use crate::{
         },
     },
     state::{
-        nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
+        nflog::{AlertHash, LastStatus, LogEntry, LogKey, Nflog, Writer},
         silence::Silences,
     },
 };
@@ -37,6 +37,9 @@ const FAILURES_LISTED: u32 = 10;
 
 /// A peer's notification that is dated up to this much before a flush still belongs to that flush.
 const CLOCK_NOISE: TimeDelta = TimeDelta::seconds(1);
+
+/// The alerts of one notification are logged within this time.
+const ONE_NOTIFICATION: TimeDelta = TimeDelta::milliseconds(1);
 
 pub(super) struct DecisionWriter {
     decisions: Decisions,
@@ -82,7 +85,7 @@ impl DecisionWriter {
             self.decisions.note(&mut run, signature, now, || {
                 let mut decision = decision(Outcome::Muted, Why::Muted, group, &route, None);
                 decision.tick = Some(tick);
-                self.with_alerts(decision, state, now, &|_| false)
+                self.with_alerts(decision, state, now, &|_, _| None)
             });
             *state.run(None) = run;
             return;
@@ -90,12 +93,13 @@ impl DecisionWriter {
         for (integration, entry) in not_due {
             let place = place_of(&route, integration);
             let mut run = mem::take(state.run(place));
+            self.witness(group, state, integration, entry, &mut run);
             self.decisions.note(&mut run, signature, now, || {
                 let mut decision = decision(Outcome::NotDue, Why::NothingNew, group, &route, Some(integration));
                 let repeat_interval = delta(route.route.repeat_interval);
                 decision.until = entry.and_then(|entry| entry.due_at.checked_add_signed(repeat_interval));
                 decision.tick = Some(tick);
-                self.with_alerts(decision, state, now, &|_| false)
+                self.with_alerts(decision, state, now, &|_, _| None)
             });
             *state.run(place) = run;
         }
@@ -119,12 +123,61 @@ impl DecisionWriter {
         let place = place_of(route, integration);
         let mut state = group.lock();
         let mut run = mem::take(state.run(place));
-        let make = || self.with_alerts(decision, &state, moment.now, &|hash| sent.binary_search(&hash).is_ok());
+        let (entry, is_witnessed) = match &record.outcome {
+            attempt::Outcome::Notified { entry, .. } => (Some(&**entry), false),
+            attempt::Outcome::NotDue(not_due) => {
+                (None, self.witness(group, &state, integration, not_due.entry.as_deref(), &mut run))
+            }
+            _ => (None, false),
+        };
+        entry.inspect(|entry| _ = run.is_new(entry.notified_at));
+        // An alert may have changed while the request was in flight.
+        let sent_as = |hash, now| {
+            sent.binary_search(&hash).ok().map(|_| match entry.map(|entry| entry.status(hash)) {
+                Some(LastStatus::Fired(_)) => Status::Firing,
+                Some(LastStatus::Resolved(_)) => Status::Resolved,
+                _ => now,
+            })
+        };
+        let make = || self.with_alerts(decision, &state, moment.now, &sent_as);
         match signature {
+            _ if is_witnessed => {}
             Some(signature) => self.decisions.note(&mut run, signature, moment.now, make),
             None => self.decisions.record(&mut run, make),
         }
         *state.run(place) = run;
+    }
+
+    /// Records the entry's last notification if a peer sent it, once, so that it is known when that peer is gone. Returns
+    /// whether it did.
+    fn witness(
+        &self,
+        group: &Group,
+        state: &GroupState,
+        integration: &Arc<IntegrationInfo>,
+        entry: Option<&LogEntry>,
+        run: &mut Run,
+    ) -> bool {
+        let Some(entry) = entry.filter(|entry| run.is_new(entry.notified_at)) else { return false };
+        let sent_as = |hash, _| {
+            let (history, is_last) = (entry.history(hash)?, |done: Time| entry.notified_at - done < ONE_NOTIFICATION);
+            let resolved = history.resolved.filter(|resolved| integration.send_resolved && is_last(resolved.done));
+            let fired = history.fired.filter(|fired| is_last(fired.done)).map(|_| Status::Firing);
+            fired.or(resolved.map(|_| Status::Resolved))
+        };
+        let was_sent = state.members.iter().any(|member| sent_as(member.hash, Status::Firing).is_some());
+        let Some(holder) = was_sent.then(|| self.notified_by_peer(Some(entry), entry.notified_at)).flatten() else {
+            return false;
+        };
+        self.decisions.record(run, || {
+            let mut decision =
+                decision(Outcome::Deferred, Why::NotifiedElsewhere, group, &state.route, Some(integration));
+            decision.tick = Some(entry.due_at);
+            decision.claim = Some(Claim { holder, phase: Phase::Notified });
+            decision.log = Some(Logged { notifications: entry.log_count, at: entry.notified_at });
+            self.with_alerts(decision, state, self.clock.now(), &sent_as)
+        });
+        true
     }
 
     /// The part of the entry that follows from the attempt's outcome.
@@ -175,12 +228,13 @@ impl DecisionWriter {
         decision
     }
 
+    /// `sent_as` gets an alert with its status now, and returns the status with which it was sent, if it was.
     fn with_alerts(
         &self,
         mut decision: Box<Decision>,
         state: &GroupState,
         now: Time,
-        is_sent: &dyn Fn(AlertHash) -> bool,
+        sent_as: &dyn Fn(AlertHash, Status) -> Option<Status>,
     ) -> Box<Decision> {
         let route = &state.route;
         let interval = route.intervals.muting(now);
@@ -191,7 +245,13 @@ impl DecisionWriter {
         decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
         for member in state.members.iter() {
             let entry = &member.entry;
-            let status = if entry.resolved_at(now) { Status::Resolved } else { Status::Firing };
+            let (starts_at, ends_at) = {
+                let alert = entry.lock();
+                // A post with only `endsAt` gets that as its start.
+                let starts_at = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
+                (starts_at, alert.ends_at.filter(|_| alert.resolved_at(now)))
+            };
+            let status = if ends_at.is_some() { Status::Resolved } else { Status::Firing };
             count(&mut decision.totals, status, member.muted);
             if decision.alerts.len() == ALERTS_MAX {
                 continue;
@@ -205,11 +265,14 @@ impl DecisionWriter {
                     muted
                 }
             });
+            let sent_as = sent_as(member.hash, status);
             decision.alerts.push(Alert {
                 fingerprint: entry.fingerprint(),
                 labels: Some(entry.labels().clone()),
-                status,
-                notified: is_sent(member.hash),
+                status: sent_as.unwrap_or(status),
+                starts_at: Some(starts_at),
+                ends_at,
+                notified: sent_as.is_some(),
                 muted,
             });
         }

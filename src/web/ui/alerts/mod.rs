@@ -17,6 +17,7 @@ pub(super) mod rows;
 pub(super) mod stream;
 pub(super) mod suggest;
 pub(super) mod title;
+mod wall;
 
 use askama::Template;
 use http::StatusCode;
@@ -88,6 +89,8 @@ struct List {
     groups: Vec<GroupView>,
     suppressed: Option<Suppressed>,
     table: Option<Table>,
+    /// With the number of those that are left out.
+    tiles: (Vec<wall::Tile>, usize),
     foot: String,
     next: Option<SortKey>,
 }
@@ -127,7 +130,11 @@ pub fn page(
     let mut notes = empty_lists::mistakes(&query);
     notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
     notes.extend(empty_lists::unknown_labels(&query, &matching));
-    let list = if query.view == View::Flat { table(&writer, &matching) } else { groups(&writer, &matching) };
+    let list = match query.view {
+        _ if query.is_wall => List { tiles: wall::tiles(&matching, snapshot.now), ..List::default() },
+        View::Flat => table(&writer, &matching),
+        _ => groups(&writer, &matching),
+    };
     if list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter)) {
         notes.push(empty_lists::nothing(last_received_at, &writer, external_url.unwrap_or(&request.base_url)));
     } else if snapshot.firing() == 0 && query.filter.is_empty() && query.view != View::Flat {
@@ -200,14 +207,15 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     let mut room = CRITICAL_ROWS_MAX;
     for group in &page.main.items {
         let is_critical = |member: &Member<'_>| member.alert.severity == Severity::Critical;
-        let fits = group.members.len() <= room && group.members.iter().all(is_critical);
+        let fits = (2..=room).contains(&group.members.len()) && group.members.iter().all(is_critical);
         if fits {
             room -= group.members.len();
         }
         // Acknowledging one of its rows does not close a group.
         let is_confirmed = query.created.is_some()
             && group.members.iter().filter(|member| member.is_just_acknowledged(query)).count() == 1;
-        list.groups.push(writer.group(group, is_short || fits || is_confirmed || query.open.contains(&group.id)));
+        let opens = group.members.len() > 1 && (is_short || fits || is_confirmed);
+        list.groups.push(writer.group(group, opens || query.open.contains(&group.id)));
     }
 
     let section = &page.suppressed;

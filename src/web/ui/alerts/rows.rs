@@ -17,6 +17,7 @@ use crate::{
     },
     base::clock::Time,
     config::Config,
+    history::decision_log::Reader,
     pipeline::{dispatch::Dispatcher, notify::mute::Suppression},
     state::silence::{Silence, limits_label_names},
     web::ui::{
@@ -29,6 +30,7 @@ use crate::{
         request::{PageRequest, escaped},
         severities::Severity,
         snapshot::{AlertState, Group, ShownAlert, Snapshot},
+        strip,
         times::{LocalTime, Moment},
     },
 };
@@ -49,6 +51,7 @@ pub struct RowWriter<'s> {
     pub snapshot: &'s Snapshot,
     /// Node names, to show which node notified.
     pub nodes: Vec<String>,
+    pub history: &'s Reader,
 }
 
 /// For `group.html`.
@@ -64,6 +67,9 @@ pub struct GroupView {
     /// The text of the first alert, while the group is closed.
     pub hint: String,
     pub meta: Html,
+    pub time: Html,
+    /// The alert of a group of one. The head of the group is its row.
+    pub only: Option<RowView>,
     pub rows: Vec<RowView>,
     pub more: Option<(String, String)>,
     /// URL and text of the link that opens a closed group.
@@ -90,6 +96,7 @@ pub struct RowView {
     pub plain_title: String,
     pub since: Moment,
     pub ago: String,
+    pub time: Html,
     pub text: Html,
     /// Why the alert is suppressed, without and with links.
     pub by: Option<Html>,
@@ -106,7 +113,7 @@ pub struct RowView {
 impl<'s> RowWriter<'s> {
     pub fn new(cx: &Context<'s>, dispatcher: &'s Dispatcher, query: &'s ListQuery) -> Self {
         let Context { config, request, snapshot, .. } = *cx;
-        RowWriter { dispatcher, config, request, query, snapshot, nodes: cx.node_names() }
+        RowWriter { dispatcher, config, request, query, snapshot, nodes: cx.node_names(), history: cx.decisions() }
     }
 
     fn time(&self) -> &LocalTime {
@@ -117,7 +124,9 @@ impl<'s> RowWriter<'s> {
     pub fn group(&self, group: &ListGroup<'_>, open: bool) -> GroupView {
         let (id, first, total) = (group.id.to_string(), group.members.first(), group.members.len());
         let mut rows = Vec::new();
-        if open {
+        let only =
+            first.filter(|_| total == 1).map(|only| self.row(only.alert, only.group, only.state(), &Title::of(group)));
+        if open && only.is_none() {
             let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
             let others = group.members.iter().filter(|member| !is_pinned(member));
             let (title, shown) =
@@ -143,6 +152,8 @@ impl<'s> RowWriter<'s> {
             labels: labels.map(|(name, value)| Html::of(label(name, &cut(value, 56)))).collect(),
             hint: first.map(|first| cut(&summary(&first.alert.entry.lock().annotations), 200)).unwrap_or_default(),
             meta: self.meta(group),
+            time: self.strip(group.members.iter().take(ROWS_MAX).map(|member| member.alert)),
+            only,
             rows,
             more,
             closed: (
@@ -157,6 +168,13 @@ impl<'s> RowWriter<'s> {
         }
     }
 
+    fn strip<'a>(&self, alerts: impl Iterator<Item = &'a ShownAlert>) -> Html {
+        strip::of_row(
+            self.time().now,
+            alerts.map(|alert| (self.history.recent_firings(alert.entry.fingerprint()), alert.starts_at)),
+        )
+    }
+
     fn why(&self, alert: &ShownAlert) -> String {
         self.request.to(&format!("why/{}", alert.entry.fingerprint())).done()
     }
@@ -165,7 +183,9 @@ impl<'s> RowWriter<'s> {
     pub fn meta(&self, group: &ListGroup<'_>) -> Html {
         let counts = Counts::of(&group.members);
         let mut out = String::from("<span class=\"cnt\">");
-        for (_, name, n) in counts.severities() {
+        // The mark and the reason say all of a group of one.
+        let has_several = group.members.len() > 1;
+        for (_, name, n) in counts.severities().filter(|_| has_several) {
             let text = if name == "other" && n == counts.active() {
                 count(n, "alert", "alerts")
             } else {
@@ -173,7 +193,7 @@ impl<'s> RowWriter<'s> {
             };
             let _ = write!(out, "<span>{text}</span> ");
         }
-        for (state, n) in counts.states() {
+        for (state, n) in counts.states().filter(|_| has_several) {
             let _ = write!(out, "<span class=\"suppressed\">{} {}</span> ", number(n), state.word());
         }
         let status = match group.members.first().and_then(|first| self.reason(*first)) {
@@ -288,6 +308,7 @@ impl<'s> RowWriter<'s> {
             plain_title: shown_text(&cut(plain_title.trim(), 120)),
             since: self.time().short(alert.starts_at),
             ago: self.time().ago(alert.starts_at),
+            time: self.strip([alert].into_iter()),
             text: Html::of(Prose(&text)),
             by: reason.as_ref().map(without_links),
             by_linked: reason,
@@ -379,8 +400,9 @@ pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Opt
     let holds = |at| intervals.iter().any(|interval| interval.contains(at)) != outside;
     let minute = chrono::DurationRound::duration_trunc(now, chrono::TimeDelta::minutes(1)).ok()?;
     let near = (1..=1_440).map(chrono::TimeDelta::minutes);
-    let far = (97..=14 * 96).map(|quarter| chrono::TimeDelta::minutes(quarter * 15));
-    near.chain(far).map(|ahead| minute + ahead).find(|at| !holds(*at))
+    let quarter = chrono::DurationRound::duration_trunc(now, chrono::TimeDelta::minutes(15)).ok()?;
+    let far = (97..=14 * 96).map(|n| quarter + chrono::TimeDelta::minutes(n * 15));
+    near.map(|ahead| minute + ahead).chain(far).find(|at| !holds(*at))
 }
 
 /// The matchers of a silence, formatted like labels.

@@ -1,4 +1,4 @@
-//! Completions for the filter field: labels of the alerts that match the current filter, most frequent first.
+//! Completions for the filter field and the editor: labels of the alerts that match the current filter, most frequent first.
 
 use std::collections::HashMap;
 
@@ -63,6 +63,11 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
         return render(StatusCode::OK, &SuggestFragment { offered: label_names(snapshot, text), wrong: None });
     }
     let query = ListQuery::read(request, cx.mode);
+    if let Some(name) = request.query.text("values") {
+        let found = counted(snapshot, &query, &Typed::Value(name, MatchOp::Equal, text), 1).into_iter().take(OFFERED);
+        let offered = found.map(|((_, value), n)| (value.to_owned(), shown_text(value), number(n))).collect();
+        return render(StatusCode::OK, &SuggestFragment { offered, wrong: None });
+    }
     let typed = Typed::of(text);
     let offered = offered(snapshot, &query, &typed);
     render(StatusCode::OK, &SuggestFragment { offered, wrong: mistake(text, &typed, cx.mode) })

@@ -87,6 +87,30 @@ function selectEditedField({ target }) {
   target.removeAttribute('aria-invalid');
 }
 
+// Offers the names and values that alerts have, in the browser's own list.
+function suggestLabels(form) {
+  const list = make('datalist', { id: 'labels' });
+  let timer, latest = 0;
+  form.append(list);
+  async function offer(field) {
+    const request = ++latest, url = at('ui/suggest');
+    url.searchParams.set('q', field.value);
+    if (field.name === 'n') url.searchParams.set('what', 'label');
+    else url.searchParams.set('values', $('[name=n]', field.closest('.mrow')).value || ' ');
+    const found = await fragment(url).catch(() => null);
+    if (found && request === latest) list.replaceChildren(...$$('li', found).map(li => make('option', { value: li.dataset.filter })));
+  }
+  for (const type of ['focusin', 'input']) {
+    form.addEventListener(type, ({ target }) => {
+      if (!target.matches('.mrow :is([name=n], [name=v])')) return;
+      if (type === 'focusin') list.replaceChildren();
+      target.setAttribute('list', list.id);
+      clearTimeout(timer);
+      timer = setTimeout(offer, 60, target);
+    });
+  }
+}
+
 // The end follows the start and the last chosen duration, unless it was typed or came with the form.
 function keepEndCurrent(form) {
   const { sa: start, ea: end } = form.elements;
@@ -159,6 +183,7 @@ function setUpEditor(form) {
   carryInputToScopes(form);
   switchScopesInPlace(form);
   keepPreviewCurrent(form);
+  suggestLabels(form);
   for (const button of $$('[data-addrow]')) {
     button.hidden = false;
     button.addEventListener('click', addMatcherLine);

@@ -42,7 +42,7 @@ function ageText(since) {
 function markGone(el, isGone) {
   if (isGone === el.hasAttribute('data-gone')) return;
   el.toggleAttribute('data-gone', isGone);
-  if (isGone) $('.meta, .by, .c-by', el).replaceChildren(make('b', { className: 'gone-word' }, 'not here any more'));
+  if (isGone) $('.meta, .by, .c-by', el)?.replaceChildren(make('b', { className: 'gone-word' }, 'not here any more'));
 }
 
 /** Calls `update` for each shown element that still exists. Returns how many of `current` are new. */
@@ -82,20 +82,12 @@ function updateInPlace(update, rows) {
     // New alerts can be counted only in a group that shows all its rows.
     if (shown.length && !$('.more', group)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
   });
-  const gone = $$('[data-gone]').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
+  const gone = $$('[data-gone]:not(.one[data-gone] *)').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
   return [added(groups, 'group'), added(alerts, 'alert'), gone && `${gone} gone`].filter(Boolean).join(', ');
 }
 
 async function replaceList() {
-  const url = new URL(location.href);
-  for (const group of $$('.g')) {
-    const id = group.dataset.g;
-    if (toggledByUser.get(id) ?? store.get('carillonFold') === 'open') url.searchParams.append('open', id);
-  }
-  const page = await fragment(url);
-  applyFold(page);
-  for (const part of ['#facets', '#results']) putContent($(part), $(part, page));
-  restore();
+  putContent($('#results'), $('#results', await fragment(location.href)));
 }
 
 /** Names the critical alerts of `now` that `before` lacks. Both list only the newest, down to a cutoff. */

@@ -206,7 +206,7 @@ for (const button of $$('[data-copy]')) {
   button.addEventListener('click', () => {
     const source = $(button.dataset.copy), acts = $$('.acts', source);
     for (const act of acts) act.hidden = true;
-    const text = source.innerText.replace(/\n{2,}/g, '\n');
+    const text = source.matches('pre') ? source.textContent : source.innerText.replace(/\n{2,}/g, '\n');
     for (const act of acts) act.hidden = false;
     copyFor(button, text);
   });
@@ -221,15 +221,15 @@ const step = d => { const r = rows(), i = r.indexOf(document.activeElement); r[M
 /** Clicks the link of the focused row or group, not that of a row inside the group. */
 function near(selector) {
   const owner = document.activeElement?.closest('.a, .g, tr');
-  if (owner) $(selector, $(':scope > .g-acts', owner) ?? owner)?.click();
+  if (owner) $(selector, $(':scope:not(.one) > .g-acts', owner) ?? owner)?.click();
 }
 let g = false;
 document.addEventListener('keydown', ev => {
   if (ev.ctrlKey || ev.metaKey || ev.altKey || keysOff() || ev.target.matches('input:not([type=checkbox]), textarea, select')) return;
-  const go = g && { a: 'alerts', s: 'silences', w: 'why', c: 'cluster', r: 'routes', t: 'status' }[ev.key]; g = ev.key === 'g';
+  const go = g && { a: 'alerts', s: 'silences', w: 'why', p: 'report', c: 'cluster', r: 'routes', t: 'status' }[ev.key]; g = ev.key === 'g';
   if (go) { location.href = at(go); return; }
   const act = { '/': () => q?.focus(), j: () => step(1), k: () => step(-1), '.': () => $('[data-news]:not([hidden])')?.click(), '?': () => { location.href = at('help'); },
-    x: () => document.activeElement?.closest('.a, tr, .sil')?.querySelector('input[type=checkbox]')?.click(),
+    x: () => document.activeElement?.closest('.one, li.a, tr, .sil')?.querySelector('input[type=checkbox]')?.click(),
     s: () => selection().size ? $('button', selbar).click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]'),
     o: () => $('[data-fold=open]')?.click(), c: () => $('[data-fold=closed]')?.click(),
     e: () => $('.g summary')?.focus(), q: () => $('#suppressed + .gs summary')?.focus(), Escape: () => document.activeElement?.blur() }[ev.key];

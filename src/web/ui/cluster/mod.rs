@@ -3,6 +3,8 @@
 pub(super) mod reachability;
 pub(super) mod ready;
 
+use std::collections::BTreeSet;
+
 use askama::Template;
 use chrono::TimeDelta;
 use http::StatusCode;
@@ -84,8 +86,14 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
         (group.id.to_string(), group_summary(group), is_chosen)
     });
     let mut verdict = verdict(&cluster, &request.time);
-    verdict.texts.extend(mixed_note(&cluster));
-    verdict.texts.extend(foreign_note(&cluster));
+    let differing = differing(&cluster, reports);
+    let troubles = [foreign_note(&differing), failing_note(cx)];
+    if verdict.class.is_empty() && troubles.iter().any(Option::is_some) {
+        (verdict.class, verdict.icon) = (" w", Icon("warn", "f warn"));
+    } else if verdict.class.is_empty() && cluster.members.len() > 1 {
+        verdict.texts.push(agreement(&cluster, reports));
+    }
+    verdict.texts.extend(troubles.into_iter().flatten().chain(mixed_note(&cluster)));
     let page = ClusterPage {
         layout: cx.layout(Tab::Cluster, "Cluster"),
         verdict,
@@ -100,9 +108,34 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     render(StatusCode::OK, &page)
 }
 
-fn foreign_note(cluster: &ClusterStatus) -> Option<Html> {
+/// The peers whose configuration is not this node's.
+fn differing<'c>(cluster: &'c ClusterStatus, reports: &'c [ReachabilityReport]) -> BTreeSet<&'c str> {
+    let own = reports.iter().find(|report| Some(&report.node) == cluster.name.as_ref()).and_then(|own| own.config_hash);
+    let others = reports.iter().filter(|report| report.config_hash.is_some_and(|hash| Some(hash) != own));
+    let unknown = |name: &&String| !reports.iter().any(|report| report.node == **name && report.config_hash.is_some());
+    others.map(|report| &report.node).chain(cluster.foreign.iter().filter(unknown)).map(String::as_str).collect()
+}
+
+fn failing_note(cx: &Context<'_>) -> Option<Html> {
+    let (receivers, href) = (count(cx.snapshot.failing.len(), "receiver", "receivers"), cx.request.to("status").done());
+    (!cx.snapshot.failing.is_empty())
+        .then(|| Html(format!("<b>Notifications to <a href=\"{href}\">{receivers}</a> fail.</b>")))
+}
+
+/// For a cluster without any trouble.
+fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
+    let behind = cluster.members.iter().map(|member| member.unacknowledged).max().unwrap_or_default();
+    let state = match usize::try_from(behind).unwrap_or(usize::MAX) {
+        0 if reports.iter().all(|report| report.config_hash.is_some()) => "All nodes agree".to_owned(),
+        0 => "Not every node says which configuration it has".to_owned(),
+        behind => format!("At most {} on the way", count(behind, "change is", "changes are")),
+    };
+    Html(format!("Notifications work. {state}."))
+}
+
+fn foreign_note(differing: &BTreeSet<&str>) -> Option<Html> {
     let names: Vec<String> =
-        cluster.foreign.iter().take(NAMED_MAX).map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+        differing.iter().take(NAMED_MAX).map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
     (!names.is_empty()).then(|| {
         Html(format!(
             "<b>The configuration differs from that of {}.</b> Until all have the same file, each node notifies only the \
@@ -228,20 +261,11 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
         };
     }
     if alive == total {
-        let behind = cluster.members.iter().map(|member| member.unacknowledged).max().unwrap_or_default();
-        let sync_state = if behind == 0 {
-            "All nodes agree".to_owned()
-        } else {
-            format!(
-                "At most {} on the way",
-                count(usize::try_from(behind).unwrap_or(usize::MAX), "change is", "changes are")
-            )
-        };
         return Verdict {
             class: "",
             icon: Icon("up", "good"),
             title: format!("{total} of {total} nodes are alive."),
-            texts: vec![Html(format!("Notifications work. {sync_state}."))],
+            texts,
         };
     }
     if !down.is_empty() {

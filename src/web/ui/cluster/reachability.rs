@@ -274,7 +274,7 @@ mod tests {
     }
 
     fn report(node: &str, sees: Option<Vec<SeenPeer>>) -> ReachabilityReport {
-        ReachabilityReport { node: node.into(), sees }
+        ReachabilityReport { node: node.into(), sees, config_hash: None }
     }
 
     /// The rows as text, without tags.

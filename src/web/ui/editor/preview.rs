@@ -1,8 +1,13 @@
 //! The editor's preview: the alerts that the form matches now, and the effect of each line.
 
+use std::collections::BTreeSet;
+
 use super::lines::{Line, Lines};
 use crate::{
-    alert::{Labels, matcher::Matcher},
+    alert::{
+        Labels,
+        matcher::{MatchOp, Matcher},
+    },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
     state::silence::{self, Schedule, SilenceId, Window},
@@ -10,7 +15,7 @@ use crate::{
         alerts::{receivers, rows::silence_summary},
         context::Context,
         distinct,
-        html::{Breakable, Html, Plain, Shown, count, number},
+        html::{self, Breakable, Html, Plain, Shown, count, number},
         request::{PageRequest, escaped},
         severities::Severity,
         silences::forecast::Forecast,
@@ -244,7 +249,10 @@ impl Preview {
             };
             self.warnings.push(Html(format!("<b>{words}</b> Tick a more specific line, or confirm it below.")));
         } else if tally.matching.is_empty() {
-            let advice = if chosen.iter().any(|matcher| matcher.value().contains('*')) {
+            let similar = chosen.iter().find_map(|matcher| similar(snapshot, matcher));
+            let advice = if let Some(similar) = &similar {
+                similar
+            } else if chosen.iter().any(|matcher| matcher.value().contains('*')) {
                 "A pattern needs the operator =~, and .* for any text."
             } else {
                 "That is fine for planned work. Otherwise check the labels."
@@ -292,4 +300,15 @@ impl<'s> Tally<'s> {
 fn listed(alert: &ShownAlert, all: &[&Labels]) -> (Html, Html, Html) {
     let name = if alert.name().is_empty() { "no name" } else { alert.name() };
     (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Breakable(name))), distinct::labels(alert.labels(), all))
+}
+
+/// Offers values of firing alerts that are like that of an `=` matcher, if no alert has this one.
+fn similar(snapshot: &Snapshot, matcher: &Matcher) -> Option<String> {
+    let wanted =
+        Some(matcher.value().to_lowercase()).filter(|value| matcher.op() == MatchOp::Equal && !value.is_empty())?;
+    let values: BTreeSet<&str> =
+        snapshot.alerts.iter().filter_map(|alert| alert.labels().get(matcher.name())).collect();
+    let like = values.iter().filter(|value| value.to_lowercase().contains(&wanted)).take(3);
+    let like: Vec<String> = like.map(|value| html::label(matcher.name(), &html::cut(value, 80)).to_string()).collect();
+    (!like.is_empty() && !values.contains(matcher.value())).then(|| format!("Did you mean {}?", like.join(" or ")))
 }

@@ -394,7 +394,7 @@ pub async fn detail_page(
     };
     alerts.sort_by_key(|alert| alert.severity.rank());
     let query = ListQuery::read(request, cx.mode);
-    let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: Vec::new() };
+    let writer = RowWriter::new(cx, dispatcher, &query);
     let title = Title::without(&common_labels(&alerts));
     let rows = alerts.iter().take(ALERTS_MAX).filter_map(|alert| {
         let group = snapshot.groups.get(alert.group)?;

@@ -19,7 +19,7 @@ use super::{
     layout::{Layout, Tab},
     response::render,
     times::{LocalTime, took},
-    why::history::{PERIOD, SLOTS, slot_of},
+    why::story,
 };
 use crate::{
     base::{
@@ -27,7 +27,10 @@ use crate::{
         metrics::{BuildInfo, Metrics},
     },
     config::{Config, server_flags::ShownFlag},
-    history::decision_log::{Answered, Decision, LIMIT_MAX, Outcome, Query, Reader},
+    history::{
+        account::{Account, Target},
+        decision_log::{Query, RECENT, Reader},
+    },
     pipeline::{
         dispatch::Dispatcher,
         on_call::{ExpectedState, expected_alerts},
@@ -36,8 +39,8 @@ use crate::{
     web::api::Answer,
 };
 
-/// Pages of decisions that are read, each of 500.
-const PAGES_MAX: usize = 6;
+/// Half hours in a day.
+const SLOTS: usize = 48;
 
 /// The sources of what the page shows about this node.
 #[derive(Clone, Copy)]
@@ -100,17 +103,8 @@ impl Default for Attempts {
 pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_test: bool) -> Answer {
     let request = cx.request;
     let now = request.time.now;
-    let outcomes = vec![Outcome::Notified, Outcome::Failed];
-    let query = Query { outcomes, since: Some(now - PERIOD), limit: LIMIT_MAX, ..Query::default() };
-    let (mut attempts, mut oldest) = (BTreeMap::new(), now);
-    let found = decisions
-        .for_each(&query, PAGES_MAX, |decision| {
-            oldest = oldest.min(decision.at);
-            note(&mut attempts, &decision, now);
-        })
-        .await;
-    let unanswered: Vec<_> =
-        found.nodes.iter().filter(|node| node.state == Answered::No).map(|node| node.node.clone()).collect();
+    let account = Account::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
+    let (attempts, gaps) = (attempts(&account, now), story::gaps(&request.time, &account));
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
     let page = StatusPage {
@@ -118,13 +112,12 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
         rows: rows(cx.config, &attempts, &request.time),
         may_test,
         expected: expected(cx, node.alerts),
-        since: if found.next.is_none() {
+        since: if account.from <= now - RECENT {
             Html("last 24 h".to_owned())
         } else {
-            Html(format!("since {}", request.time.short(oldest)))
+            Html(format!("since {}", request.time.short(account.from)))
         },
-        note: log_note(decisions, &unanswered),
-
+        note: (!gaps.is_empty()).then(|| Html::of(html::Prose(&gaps.join(" ")))),
         flags,
         defaults,
         config: config_lines(node.config_text),
@@ -152,14 +145,6 @@ fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)>
 
 fn tag(class: &str, icon: &'static str, text: &str) -> String {
     format!("<span class=\"tag {class}\">{}{text}</span>", Icon(icon, ""))
-}
-
-fn log_note(decisions: &Reader, unanswered: &[Arc<str>]) -> Option<Html> {
-    if !decisions.is_on() {
-        return Some(Html("This node keeps no record of decisions (<code>--decisions.max-size</code> or <code>--decisions.max-age</code> is 0): what it sent is not in this table.".to_owned()));
-    }
-    let names: Vec<String> = unanswered.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
-    (!names.is_empty()).then(|| Html(format!("Without {}, which did not answer.", names.join(", "))))
 }
 
 fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
@@ -258,23 +243,35 @@ fn seconds(timestamp: f64) -> i64 {
 
 type Key = (Arc<str>, String);
 
-fn note(attempts: &mut BTreeMap<Key, Attempts>, decision: &Decision, now: Time) {
-    let Some(slot) = &decision.integration else { return };
-    let entry = attempts.entry((decision.receiver.clone(), format!("{}/{}", slot.kind, slot.index))).or_default();
-    let slots = if decision.outcome == Outcome::Failed { &mut entry.failed } else { &mut entry.sent };
-    // Repeated failures are one decision with a count, which is spread over its time.
-    let covered = slots.get_mut(slot_of(now, decision.at)..=slot_of(now, decision.last)).unwrap_or_default();
-    let (count, parts) = (u32::try_from(decision.count).unwrap_or(u32::MAX) as usize, covered.len());
-    for (index, slot) in covered.iter_mut().enumerate() {
-        *slot += (count + index) / parts;
+/// The half hour that contains `at`. Times outside of the day get the first or the last one.
+fn slot_of(now: Time, at: Time) -> usize {
+    (SLOTS - 1).saturating_sub(usize::try_from((now - at).num_minutes() / 30).unwrap_or(0))
+}
+
+fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
+    let key = |target: &Target| {
+        (target.receiver.clone(), format!("{}/{}", target.integration.kind, target.integration.index))
+    };
+    let mut all: BTreeMap<Key, Attempts> = BTreeMap::new();
+    for notified in &account.notifications {
+        let entry = all.entry(key(&notified.target)).or_default();
+        entry.sent[slot_of(now, notified.at)] += 1;
+        entry.took.extend(notified.took);
+        entry.last = Some((notified.at, None));
     }
-    let Some(attempt) = &decision.attempt else { return };
-    if decision.outcome == Outcome::Notified {
-        entry.took.push(attempt.took);
+    for failure in &account.failures {
+        let entry = all.entry(key(&failure.target)).or_default();
+        // The attempts are spread over their time.
+        let covered = entry.failed.get_mut(slot_of(now, failure.from)..=slot_of(now, failure.last)).unwrap_or_default();
+        let (count, parts) = (u32::try_from(failure.attempts).unwrap_or(u32::MAX) as usize, covered.len());
+        for (index, slot) in covered.iter_mut().enumerate() {
+            *slot += (count + index) / parts;
+        }
+        if entry.last.as_ref().is_none_or(|(at, _)| failure.last > *at) {
+            entry.last = Some((failure.last, Some(failure.error.to_string())));
+        }
     }
-    if entry.last.as_ref().is_none_or(|(at, _)| decision.last > *at) {
-        entry.last = Some((decision.last, attempt.error.clone().filter(|_| decision.outcome == Outcome::Failed)));
-    }
+    all
 }
 
 /// One for each integration of each receiver, also of those that sent nothing.
@@ -367,7 +364,10 @@ fn config_lines(original: &str) -> Html {
 mod tests {
     use super::*;
     use crate::{
-        history::decision_log::{Attempt, Slot},
+        history::{
+            account::Collector,
+            decision_log::{Attempt, Decision, Outcome, Slot},
+        },
         web::ui::testing::{decision, noon},
     };
 
@@ -387,8 +387,9 @@ mod tests {
             }),
             ..decision(Outcome::Failed, 70, 2)
         };
-        let mut all = BTreeMap::new();
-        note(&mut all, &failures, noon());
+        let mut collector = Collector::new(&Query::default(), noon());
+        collector.add(&failures);
+        let all = attempts(&collector.finish(&[]), noon());
         let attempts = all.values().next().unwrap();
         assert_eq!(attempts.failed[SLOTS - 4..], [0, 2, 2, 3]);
         assert_eq!(attempts.last, Some((failures.last, error)));

@@ -118,7 +118,7 @@ async fn an_alert_that_was_just_acknowledged_is_the_first_row_of_its_group() {
     let alert = crate::alert::Labels::from_pairs([("alertname", "A"), ("n", "7")]).fingerprint().to_string();
     press(&browser, "/silences/acknowledge", &[MIRA, ("from", &alert)]).await;
     let page = browser.page(&format!("/alerts?done=created&id={}", browser.api.silences.all()[0].id)).await;
-    assert_eq!(attribute(&page, "data-a"), Some(alert));
+    assert_eq!(attribute(page.split_once("<li class=\"a\"").unwrap().1, "data-a"), Some(alert));
 }
 
 /// The button or link of the first group that acknowledges.

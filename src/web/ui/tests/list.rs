@@ -78,7 +78,13 @@ async fn a_long_list_opens_only_critical_groups() {
 #[tokio::test]
 async fn rows_show_the_labels_that_tell_them_apart() {
     for (alerts, first_row) in [
-        (&["A dc=x instance=i job=j pod=p prometheus=k service=s"][..], "pod=p service=s instance=i +2"),
+        (
+            &[
+                "A dc=x instance=i job=j pod=p prometheus=k service=s",
+                "A dc=x instance=j job=j pod=q prometheus=k service=t",
+            ][..],
+            "pod=p service=s instance=i +2",
+        ),
         (&["A job=j pod=p queue=q uid=1 severity=warning", "A job=j pod=p queue=r uid=2"], "queue=q uid=1 +2"),
         (&["A dc=x pod=p severity=warning", "A dc=x pod=p severity=info"], "severity=warning pod=p"),
     ] {
@@ -143,7 +149,10 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
         "{reasons:?}"
     );
     assert!(!reasons[0].contains('·') && reasons[2].starts_with("silenced by"), "{reasons:?}");
-    assert_eq!(texts(&page, "actions", "</span>"), [&["Hand back"; 6][..], &["Extend 2 hEnd silence"]].concat());
+    assert_eq!(
+        texts(&page, "actions", "</span>"),
+        [&["Hand back"; 4][..], &["Extend 2 hEnd silence", "Extend 2 h"]].concat()
+    );
     assert!(browser.page("/alerts?state=acknowledged").await.contains("<h1>2 acknowledged</h1>"));
 }
 
@@ -195,14 +204,21 @@ async fn a_new_server_shows_its_address() {
 async fn why_names_the_matcher_that_keeps_an_alert_from_the_pager() {
     let browser = with_alerts(&["A severity=Critical"]).await;
     let list = browser.page("/alerts").await;
-    let why = links(parts(&list, "a-acts", "</li>")[0]).pop().unwrap();
+    let why = links(parts(&list, "acts", "</p>")[0]).pop().unwrap();
     let page = browser.page(&resolved("/alerts", &why)).await;
     assert!(page.contains("Not to <bdi>pager</bdi>: its route needs") && !page.contains("Not to <bdi>team"), "{page}");
 }
 
 #[tokio::test]
 async fn a_group_without_severities_counts_alerts() {
-    assert_eq!(texts(&with_alerts(&["A"]).await.page("/alerts").await, "cnt", "</span>"), ["1 alert"]);
+    assert_eq!(texts(&with_alerts(&["A n=1", "A n=2"]).await.page("/alerts").await, "cnt", "</span>"), ["2 alerts"]);
+}
+
+#[tokio::test]
+async fn a_group_of_one_is_one_row_with_one_button() {
+    let page = with_alerts(&["A dc=x job=j pod=p"]).await.page("/alerts").await;
+    assert_eq!(texts(&page, "g-acts", "</div>"), ["Acknowledge"]);
+    assert!(page.contains("class=\"g one\"") && !page.contains("<li class=\"a\""), "{page}");
 }
 
 #[tokio::test]

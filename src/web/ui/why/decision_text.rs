@@ -1,31 +1,19 @@
-//! Formats entries of the decision log, one line each.
+//! Formats what each node decided, one line each.
 
-use super::why_results::outcome_for;
+use super::story::Line;
 use crate::{
     alert::Fingerprint,
     base::clock::{Time, delta},
-    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Status, Why},
+    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Why},
     web::ui::{
         alerts::{rows::silence_summary, title},
         context::Context,
         html::{Html, Icon, Plain, Shown, count, cut, number},
         request::PageRequest,
         status::failing::plain_error,
-        times::{Moment, took},
+        times::took,
     },
 };
-
-/// For `event.html`.
-pub struct Event {
-    pub at: Moment,
-    /// When it last happened, if it was repeated.
-    pub last: Option<Moment>,
-    /// `None` without peers.
-    pub node: Option<Html>,
-    pub icon: Icon,
-    pub text: Html,
-    pub small: Html,
-}
 
 /// Equal attempts in a row.
 struct Run<'d> {
@@ -41,7 +29,7 @@ pub fn events<'d>(
     about: Fingerprint,
     found: &Page,
     limit: usize,
-) -> Vec<Event> {
+) -> Vec<Line> {
     let time = &cx.request.time;
     let several = found.nodes.len() > 1;
     let event = |run: Run<'_>| {
@@ -50,7 +38,7 @@ pub fn events<'d>(
             let times = number(usize::try_from(run.count).unwrap_or(usize::MAX));
             small.insert(0, format!("{times} times"));
         }
-        Event {
+        Line {
             at: time.clock(run.first_at),
             last: (run.count > 1).then(|| time.clock(run.newest.last)),
             node: several.then(|| Html::of(Shown(&run.newest.node))),
@@ -86,39 +74,13 @@ fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, l
     runs
 }
 
-/// What the pages call an outcome.
-pub fn name(outcome: Outcome) -> &'static str {
-    match outcome {
-        Outcome::Notified => "notified",
-        Outcome::Failed => "not delivered",
-        Outcome::Muted => "suppressed",
-        Outcome::LoggedOnly => "recorded only",
-        Outcome::Deferred => "postponed, or sent by another node",
-        Outcome::NotDue => "with nothing new to send",
-        Outcome::Stopped => "interrupted by a restart",
+/// A notification of the group leaves out its suppressed alerts, and resolved ones that the receiver does not need.
+fn outcome_for(decision: &Decision, alert: &Alert) -> Outcome {
+    match decision.outcome {
+        _ if alert.muted.is_some() && !alert.notified => Outcome::Muted,
+        Outcome::Notified | Outcome::Failed if !alert.notified => Outcome::NotDue,
+        outcome => outcome,
     }
-}
-
-/// The `outcome` of a decision for the alert `about`, in a few words and without links.
-pub fn brief(cx: &Context<'_>, outcome: Outcome, decision: &Decision, about: Fingerprint) -> Html {
-    let alert = listed(decision, about);
-    let (icon, class, text) = match (outcome, alert.and_then(|alert| alert.muted.as_deref())) {
-        (Outcome::Notified, _) if alert.is_some_and(|alert| alert.status == Status::Resolved) => {
-            ("ok", "good", "notified as resolved")
-        }
-        (Outcome::Notified, _) => ("ok", "good", name(outcome)),
-        (Outcome::Failed, _) => ("fail", "crit", name(outcome)),
-        (Outcome::Muted, Some(Muted::Silences(_))) => ("silenced", "suppressed", "silenced"),
-        (Outcome::Muted, Some(Muted::Inhibited { .. })) => ("inhibited", "suppressed", "inhibited"),
-        (Outcome::Muted, Some(_)) => ("muted", "suppressed", "muted by time"),
-        (Outcome::NotDue, _) => ("wait", "dim", "nothing new to send"),
-        _ => ("wait", "dim", name(outcome)),
-    };
-    Html(format!(
-        "<span class=\"tag {class}\">{}{text} {}</span>",
-        Icon(icon, ""),
-        cx.request.time.short(decision.last)
-    ))
 }
 
 fn listed(decision: &Decision, about: Fingerprint) -> Option<&Alert> {
@@ -130,7 +92,7 @@ fn error(decision: &Decision) -> Option<&str> {
 }
 
 /// The receiver and integration, as HTML.
-pub fn target(decision: &Decision) -> String {
+fn target(decision: &Decision) -> String {
     match &decision.integration {
         Some(slot) => format!("<bdi>{}</bdi> {}/{}", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
         None => format!("<bdi>{}</bdi>", Shown(&decision.receiver)),
@@ -233,7 +195,7 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
     }
 }
 
-fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
+pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
     match muted {
         Muted::Silences(ids) => {
             let links: Vec<String> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
@@ -263,7 +225,7 @@ fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
 }
 
 /// A link with the silence's comment and author, or its id if it is no longer retained.
-fn silence(cx: &Context<'_>, id: &str) -> String {
+pub fn silence(cx: &Context<'_>, id: &str) -> String {
     let Some(silence) = cx.silence(id) else { return format!("{} (deleted since)", Shown(&cut(id, 8))) };
     let href = cx.request.to(&format!("silences/{}", crate::web::ui::request::escaped(id))).done();
     format!("<a href=\"{}\">{}</a>", Plain(&href), silence_summary(&silence))

@@ -1,42 +1,45 @@
-//! The Why page of one alert: whether it was notified, how far it got, and the decisions about it.
+//! The Why page of one alert: whether it was notified, how far it got, and what happened to it.
 //!
-//! Decisions come from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
+//! The past comes from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
 //! log) is this node's.
 
-pub(super) mod decision_text;
-pub(super) mod history;
+mod decision_text;
+pub(super) mod story;
 mod verdict;
-pub(super) mod why_results;
 pub(super) mod why_search;
 
 use std::{fmt::Write as _, sync::Arc};
 
 use askama::Template;
 use http::StatusCode;
+use serde_json::json;
 use verdict::Verdict;
 
-use self::{decision_text::Event, history::History};
+use self::story::{Line, Picture};
 use super::{
     alerts::{
         list_query::ListQuery,
-        rows::{RowWriter, annotations},
+        rows::{RowWriter, annotations, summary},
     },
     context::Context,
     distinct,
-    html::{self, Html, LabelLink, Plain, Shown, count, cut, is_web_url, matcher},
+    html::{self, Html, LabelLink, Plain, Prose, Shown, count, cut, is_web_url, matcher},
     layout::{Layout, Tab},
     request::{PageRequest, escaped},
-    response::render,
+    response::{json, render},
     routes::missed_routes,
     snapshot::{AlertState, Group, ShownAlert},
     status::failing::plain_error,
-    times::length,
+    times::{LocalTime, Moment, length},
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
     base::clock::{Time, delta},
     config::Route,
-    history::decision_log::{Cursor, Decision, LIMIT_MAX, Query, Reader},
+    history::{
+        account::Account,
+        decision_log::{Cursor, Query, Reader},
+    },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
     web::api::Answer,
@@ -44,6 +47,7 @@ use crate::{
 
 /// Decisions that are read for one alert.
 const DECISIONS_MAX: usize = 100;
+const EVENTS_MAX: usize = 50;
 /// Groups of one alert that are described.
 const GROUPS_MAX: usize = 8;
 
@@ -56,11 +60,19 @@ struct WhyPage {
     labels: Vec<Html>,
     verdict: Verdict,
     actions: Vec<Action>,
-    history: Option<History>,
+    /// State, severity and summary, while it fires.
+    state: Option<Html>,
+    history: Option<Picture>,
     source: Option<String>,
     steps: Vec<Step>,
-    events: Vec<Event>,
-    events_note: Html,
+    events: Vec<Line>,
+    older: Option<String>,
+    since: Moment,
+    gaps: Vec<String>,
+    /// What each node decided.
+    decisions: Vec<Line>,
+    decisions_note: Html,
+    shows_decisions: bool,
     more: Option<String>,
     annotations: Vec<(Html, Html)>,
 }
@@ -91,7 +103,7 @@ struct Explanation<'s> {
     shown: Option<&'s ShownAlert>,
     /// Its groups, with the state of each integration.
     groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
-    decisions: &'s [Decision],
+    account: &'s Account,
 }
 
 /// Also explains a deleted alert, as long as the decision log has it.
@@ -116,26 +128,29 @@ pub async fn page(
         cursor,
         ..Query::default()
     };
-    let found = decisions.everywhere(&log_query).await;
-    let remembered = found.decisions.iter().flat_map(|decision| &decision.alerts);
-    let remembered = remembered.filter(|known| known.fingerprint == fingerprint).find_map(|known| known.labels.clone());
+    let (time, before) = (
+        &request.time,
+        request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros),
+    );
+    let whole = Query { cursor: None, ..log_query.clone() };
+    let (found, mut account) =
+        tokio::join!(decisions.everywhere(&log_query), Account::read(decisions, &whole, time.now));
+    let remembered = account.alerts.get(&fingerprint).map(|past| past.labels.clone());
     let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
         return cx.not_found("No alert of this fingerprint is known, and no decision about one is remembered.");
     };
-    let whole_day = if found.next.is_some() || log_query.cursor.is_some() {
-        let since = Some(request.time.now - history::PERIOD);
-        Some(decisions.pages(&Query { since, limit: LIMIT_MAX, cursor: None, ..log_query }, 2).await)
-    } else {
-        None
-    };
     let query = ListQuery::read(request, cx.mode);
-    let writer = RowWriter { dispatcher, config: cx.config, request, query: &query, snapshot, nodes: cx.node_names() };
+    let writer = RowWriter::new(cx, dispatcher, &query);
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
     let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
-    let most = whole_day.as_ref().filter(|day| day.decisions.len() >= found.decisions.len()).unwrap_or(&found);
+    let history =
+        decisions.is_on().then(|| Picture::of(time, &account, fingerprint, shown.map(|shown| shown.starts_at)));
+    account.until = before.unwrap_or(account.until);
+    let (events, older) = story::lines(cx, &account, fingerprint, None, EVENTS_MAX);
     let explanation =
-        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, decisions: &most.decisions };
+        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, account: &account };
+    let here = || request.to(&format!("why/{fingerprint}"));
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
     let page = WhyPage {
@@ -153,22 +168,57 @@ pub async fn page(
             })
             .collect(),
         actions: explanation.actions(may_test),
-        history: decisions.is_on().then(|| {
-            let firing_since = shown.map(|shown| shown.starts_at);
-            History::of(&request.time, fingerprint, firing_since, whole_day.as_ref().unwrap_or(&found))
-        }),
+        state: shown.map(|shown| state(time, shown)),
+        history,
         source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
         steps: explanation.steps(&labels, &route_paths(dispatcher, &cx.config.route, &labels)),
-        events: decision_text::events(cx, found.decisions.iter(), fingerprint, &found, DECISIONS_MAX),
-        events_note: decision_text::sources_note(cx, &found),
-        more: found
-            .next
-            .as_ref()
-            .map(|next| request.to(&format!("why/{fingerprint}")).with("after", &next.to_string()).done()),
+        events,
+        older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
+        since: time.short(account.from),
+        gaps: story::gaps(time, &account),
+        decisions: decision_text::events(cx, found.decisions.iter(), fingerprint, &found, DECISIONS_MAX),
+        decisions_note: decision_text::sources_note(cx, &found),
+        shows_decisions: log_query.cursor.is_some(),
+        more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).done()),
         annotations: explanation.alert.as_ref().map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
         verdict,
     };
-    render(StatusCode::OK, &page)
+    if request.query.text("format") == Some("json") {
+        json(&page.as_text(&labels))
+    } else {
+        render(StatusCode::OK, &page)
+    }
+}
+
+fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
+    let text = cut(&summary(&shown.entry.lock().annotations), 400);
+    let (mark, severity, since) = (shown.severity.mark(), Shown(shown.severity.word()), time.short(shown.starts_at));
+    Html(format!("{mark} <b>Firing since {since}</b>, {severity}. {}", Prose(&text)))
+}
+
+impl WhyPage {
+    /// For `carillonctl why`.
+    fn as_text(&self, labels: &Labels) -> serde_json::Value {
+        let texts = |all: &[Html]| {
+            all.iter().map(|html| Html(html.0.replace("</span><span>", " › ")).text()).collect::<Vec<_>>()
+        };
+        let step = |step: &Step| {
+            // A link alone says nothing in a terminal.
+            let said: Vec<Html> = step.texts.iter().filter(|text| !text.0.starts_with("<a ")).cloned().collect();
+            json!({ "title": step.title, "texts": texts(&said) })
+        };
+        let event =
+            |line: &Line| json!({ "at": line.at.text(), "text": line.text.text(), "detail": line.small.text() });
+        json!({
+            "labels": labels,
+            "state": self.state.as_ref().map(Html::text),
+            "verdict": self.verdict.title.text(),
+            "texts": texts(&self.verdict.texts),
+            "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
+            "events": self.events.iter().map(event).collect::<Vec<_>>(),
+            "gaps": self.gaps,
+        })
+    }
 }
 
 /// The state of each integration for the alert's current firing.

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use super::Explanation;
 use crate::{
     base::clock::Time,
-    history::decision_log::{Decision, Outcome},
+    history::{account::What, decision_log::Status},
     pipeline::dispatch::IntegrationStatus,
     web::ui::{
         alerts::receivers,
         html::{Html, Icon, Shown, count, cut, listing},
+        severities::Severity,
         silences::forecast::{self, Forecast},
         snapshot::{AlertState, Group, ShownAlert},
-        why::decision_text,
+        why::story,
     },
 };
 
@@ -96,8 +97,9 @@ impl Explanation<'_> {
             .partition(|(_, each)| each.delivery.is_some());
         let (class, icon) = match failing {
             Some(_) => (" c", Icon("fail", "crit")),
-            None if sending.is_empty() && waiting.is_empty() => ("", Icon("ok", "good")),
-            None => (" w", Icon("wait", "warn")),
+            None if !sending.is_empty() || !waiting.is_empty() => (" w", Icon("wait", "warn")),
+            None if shown.severity == Severity::Critical => (" c", Icon("bell", "crit")),
+            None => (" w", Icon("bell", "warn")),
         };
         let title = [
             self.notified().map(|(at, to)| format!("Notified at {}: {to}.", time.clock(at))),
@@ -161,35 +163,24 @@ impl Explanation<'_> {
             Some(alert) => format!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
             None => "Resolved; only the decision log still has it.".to_owned(),
         };
-        let attempts = self.last_attempts();
-        let line = |decision: &&Decision| {
-            let outcome = decision_text::brief(self.cx, decision.outcome, decision, self.fingerprint);
-            Html(format!("{}: {outcome}", decision_text::target(decision)))
-        };
-        let mut texts: Vec<_> = attempts.iter().map(line).collect();
+        let mut last = BTreeMap::new();
+        for event in self.account.events(self.fingerprint, &[]) {
+            let (target, class, icon, words) = match event.what {
+                What::Notified(sent, Status::Firing, _) => (&sent.target, "good", "ok", "notified"),
+                What::Notified(sent, Status::Resolved, _) => (&sent.target, "good", "ok", "notified as resolved"),
+                What::Failed(failure) => (&failure.target, "crit", "fail", "not delivered"),
+                _ => continue,
+            };
+            let tag = format!("<span class=\"tag {class}\">{}{words} {}</span>", Icon(icon, ""), time.short(event.at));
+            last.insert(story::target(target), (icon == "fail", tag));
+        }
+        let mut texts: Vec<_> = last.iter().map(|(target, (_, tag))| Html(format!("{target}: {tag}"))).collect();
         if texts.is_empty() {
             texts.push(Html("The record has no notification of it.".to_owned()));
         }
-        let has_failed = attempts.iter().any(|decision| decision.outcome == Outcome::Failed);
+        let has_failed = last.values().any(|(has_failed, _)| *has_failed);
         let (class, icon) = if has_failed { (" c", Icon("fail", "crit")) } else { ("", Icon("ok", "good")) };
         Verdict { class, icon, title: Html(title), texts }
-    }
-
-    /// For each integration, the last attempt that had this alert.
-    fn last_attempts(&self) -> Vec<&Decision> {
-        let attempts = self.decisions.iter().filter(|decision| {
-            let is_left_out =
-                decision.alerts.iter().any(|alert| alert.fingerprint == self.fingerprint && !alert.notified);
-            matches!(decision.outcome, Outcome::Notified | Outcome::Failed) && !is_left_out
-        });
-        let mut last = BTreeMap::new();
-        for attempt in attempts {
-            let known = last.entry(decision_text::target(attempt)).or_insert(attempt);
-            if known.last < attempt.last {
-                *known = attempt;
-            }
-        }
-        last.into_values().collect()
     }
 }
 

@@ -1,0 +1,298 @@
+//! Folds decisions into an [`Account`].
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+use chrono::TimeDelta;
+
+use super::{Account, Failure, Firing, Gap, Mute, Notified, Past, Target};
+use crate::{
+    alert::Fingerprint,
+    base::clock::Time,
+    history::decision_log::{Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
+};
+
+/// Estimated bytes of an account. Beyond them its period is cut.
+const BYTES_MAX: usize = 48 << 20;
+/// A node that has not heard of an end yet lists the alert as firing for a while.
+const STALE: TimeDelta = TimeDelta::minutes(1);
+/// Failures or mutes that are further apart are told apart.
+const PAUSE: TimeDelta = TimeDelta::hours(1);
+
+pub struct Collector {
+    query: Query,
+    account: Account,
+    targets: HashSet<Arc<Target>>,
+    /// Notifications that a node has only seen in the notification log, each once.
+    witnessed: HashMap<(Arc<Target>, Time), Notified>,
+    /// Grows with each decision, and is counted anew at the limit.
+    bytes: usize,
+}
+
+impl Collector {
+    #[must_use]
+    pub fn new(query: &Query, now: Time) -> Self {
+        let until = query.until.map_or(now, |until| until.min(now));
+        let account = Account { from: query.since.unwrap_or(Time::UNIX_EPOCH).min(until), until, ..Account::default() };
+        Collector { query: query.clone(), account, targets: HashSet::new(), witnessed: HashMap::new(), bytes: 0 }
+    }
+
+    pub(super) fn is_large(&self) -> bool {
+        self.bytes > 1 << 20
+    }
+
+    pub fn add(&mut self, decision: &Decision) {
+        let at = decision.log.map_or(decision.at, |log| log.at);
+        let is_for_it = self.query.receiver.as_ref().is_none_or(|receiver| receiver.is_match(&decision.receiver));
+        if decision.last.max(at) < self.account.from || at > self.account.until || !is_for_it {
+            return;
+        }
+        let is_wanted = |alert: &&Alert| {
+            self.query.fingerprint.is_none_or(|wanted| wanted == alert.fingerprint)
+                && self.query.matches(alert.labels.as_ref().unwrap_or(&decision.group.labels))
+        };
+        let alerts: Vec<&Alert> = decision.alerts.iter().filter(is_wanted).collect();
+        let may_be_unlisted = decision.omitted() > 0 && (alerts.is_empty() || self.query.fingerprint.is_none());
+        if may_be_unlisted && !self.account.gaps.contains(&Gap::Unlisted) {
+            self.account.gaps.push(Gap::Unlisted);
+        }
+        alerts.iter().for_each(|alert| self.add_alert(decision, alert));
+        let sent_as = |status| {
+            alerts.iter().filter(move |alert| alert.notified && alert.status == status).map(|alert| alert.fingerprint)
+        };
+        let (firing, resolved): (Box<[_]>, Box<[_]>) = match decision.outcome {
+            Outcome::Notified | Outcome::Failed => {
+                (sent_as(Status::Firing).collect(), sent_as(Status::Resolved).collect())
+            }
+            _ if decision.is_witnessed() => (sent_as(Status::Firing).collect(), sent_as(Status::Resolved).collect()),
+            _ => Default::default(),
+        };
+        if !firing.is_empty() || !resolved.is_empty() {
+            self.add_attempt(decision, at, firing, resolved);
+        }
+        if self.bytes > BYTES_MAX {
+            self.cut();
+        }
+    }
+
+    fn add_alert(&mut self, decision: &Decision, alert: &Alert) {
+        let past = self.account.alerts.entry(alert.fingerprint).or_insert_with(|| {
+            let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels).clone();
+            self.bytes += 2 * size_of::<Past>() + labels.size();
+            Past { labels, firings: Vec::with_capacity(1), mutes: Vec::new(), receivers: Vec::with_capacity(1) }
+        });
+        match past.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
+            Some((_, last)) => *last = decision.last.max(*last),
+            None => past.receivers.push((Arc::clone(&decision.receiver), decision.last)),
+        }
+        let is_exact = alert.starts_at.is_some();
+        let end = if is_exact { alert.ends_at } else { (alert.status == Status::Resolved).then_some(decision.at) };
+        let firing = Firing { start: alert.starts_at.unwrap_or(decision.at), end, seen: decision.last, is_exact };
+        match past.firings.binary_search_by_key(&firing.start, |known| known.start) {
+            Ok(index) => past.firings[index].absorb(firing),
+            Err(index) => {
+                self.bytes += size_of::<Firing>();
+                past.firings.insert(index, firing);
+            }
+        }
+        let Some(by) = alert.muted.as_ref().filter(|_| end.is_none() && !alert.notified) else { return };
+        let is_same = |mute: &&mut Mute| {
+            mute.receiver == decision.receiver
+                && mute.by == *by
+                && mute.from - PAUSE <= decision.last
+                && decision.at <= mute.last + PAUSE
+        };
+        if let Some(mute) = past.mutes.iter_mut().rev().find(is_same) {
+            (mute.from, mute.last) = (mute.from.min(decision.at), mute.last.max(decision.last));
+        } else {
+            self.bytes += 2 * size_of::<Mute>();
+            past.mutes.push(Mute {
+                from: decision.at,
+                last: decision.last,
+                receiver: Arc::clone(&decision.receiver),
+                by: Arc::clone(by),
+            });
+        }
+    }
+
+    fn add_attempt(&mut self, decision: &Decision, at: Time, firing: Box<[Fingerprint]>, resolved: Box<[Fingerprint]>) {
+        let Some(integration) = decision.integration.clone() else { return };
+        let target = Target {
+            receiver: Arc::clone(&decision.receiver),
+            integration,
+            group_key: Arc::clone(&decision.group.key),
+        };
+        let target = self.targets.get(&target).cloned().unwrap_or_else(|| {
+            self.bytes += 2 * size_of::<Target>() + target.group_key.len();
+            let target = Arc::new(target);
+            self.targets.insert(Arc::clone(&target));
+            target
+        });
+        let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).map(Box::<str>::from);
+        self.bytes +=
+            size_of::<Notified>() + 8 * (firing.len() + resolved.len()) + error.as_ref().map_or(0, |text| text.len());
+        if decision.outcome == Outcome::Failed {
+            let (error, alerts) = (error.unwrap_or_else(|| "no answer".into()), [firing, resolved].concat());
+            let (last, attempts) = (decision.last, decision.count);
+            return self.account.failures.push(Failure {
+                from: at,
+                last,
+                target,
+                attempts,
+                error,
+                alerts,
+                delivered_at: None,
+            });
+        }
+        let sender = decision.claim.as_ref().filter(|_| decision.is_witnessed()).map(|claim| &claim.holder);
+        let is_unfiltered =
+            self.query.fingerprint.is_none() && self.query.matchers.is_empty() && self.query.words.is_empty();
+        let notified = Notified {
+            at,
+            target: Arc::clone(&target),
+            node: Arc::clone(sender.unwrap_or(&decision.node)),
+            why: decision.why,
+            is_firing: !firing.is_empty() || (is_unfiltered && decision.omitted() > 0 && decision.totals.firing > 0),
+            firing,
+            resolved,
+            took: decision.attempt.as_ref().map(|attempt| attempt.took),
+            fault: error,
+            silence_ended: decision.silence_ended.clone(),
+        };
+        match sender {
+            Some(_) => drop(self.witnessed.insert((target, at), notified)),
+            None => self.account.notifications.push(notified),
+        }
+    }
+
+    /// Drops the older half of what was collected, as often as it takes.
+    fn cut(&mut self) {
+        let account = &mut self.account;
+        while self.bytes > BYTES_MAX * 3 / 4 {
+            let mut times: Vec<Time> =
+                account.alerts.values().flat_map(|past| &past.firings).map(|firing| firing.seen).collect();
+            times.extend(account.notifications.iter().chain(self.witnessed.values()).map(|notified| notified.at));
+            times.extend(account.failures.iter().map(|failure| failure.last));
+            times.sort_unstable();
+            let Some(middle) = times.get(times.len() / 2) else { break };
+            let from = *middle + TimeDelta::microseconds(1);
+            account.notifications.retain(|notified| notified.at >= from);
+            account.failures.retain(|failure| failure.last >= from);
+            self.witnessed.retain(|(_, at), _| *at >= from);
+            account.alerts.retain(|_, past| {
+                past.firings.retain(|firing| firing.seen >= from);
+                past.mutes.retain(|mute| mute.last >= from);
+                !past.firings.is_empty()
+            });
+            self.targets.retain(|target| Arc::strong_count(target) > 1);
+            (account.from, self.bytes) = (from.max(account.from), self.bytes / 2);
+        }
+        if !account.gaps.contains(&Gap::TooLarge) {
+            account.gaps.push(Gap::TooLarge);
+        }
+    }
+
+    /// `nodes`: whose decisions were added. With none, nothing is missing.
+    #[must_use]
+    pub fn finish(self, nodes: &[NodeAnswer]) -> Account {
+        let Collector { mut account, mut witnessed, .. } = self;
+        for notified in &account.notifications {
+            witnessed.remove(&(Arc::clone(&notified.target), notified.at));
+        }
+        account.notifications.extend(witnessed.into_values());
+        account.notifications.retain(|notified| notified.at >= account.from);
+        account.notifications.sort_by(|a, b| a.order().cmp(&b.order()));
+        let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
+        for index in 0..account.notifications.len() {
+            let earlier = by_target.entry(Arc::as_ptr(&account.notifications[index].target)).or_default();
+            if earlier
+                .last()
+                .is_some_and(|before| account.notifications[index].repeats(&account.notifications[*before]))
+            {
+                account.notifications[index].why = Why::RepeatIntervalElapsed;
+            }
+            earlier.push(index);
+        }
+        account.failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
+        account.alerts.values_mut().for_each(|past| past.firings = joined(&past.firings));
+        account.note_gaps(nodes);
+        account
+    }
+}
+
+impl Notified {
+    fn order(&self) -> impl Ord {
+        (self.at, &self.target.receiver, &self.target.integration, &self.target.group_key)
+    }
+
+    /// For a notification whose sender's record is missing.
+    fn repeats(&self, before: &Notified) -> bool {
+        self.why == Why::NotifiedElsewhere
+            && self.resolved.is_empty()
+            && self.firing.iter().all(|alert| before.firing.contains(alert))
+    }
+}
+
+impl Firing {
+    /// Adds another sighting of the same firing. The later one knows better.
+    fn absorb(&mut self, other: Firing) {
+        let weight = |firing: &Firing| firing.seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
+        let end = if weight(&other) > weight(self) { other.end } else { self.end };
+        *self = Firing { end, seen: self.seen.max(other.seen), ..*self };
+    }
+}
+
+/// Joins sightings with different starts that are one firing: senders of a pair disagree about it, and older records have none.
+fn joined(sorted: &[Firing]) -> Vec<Firing> {
+    let mut all: Vec<Firing> = Vec::with_capacity(sorted.len());
+    for firing in sorted {
+        match all.last_mut() {
+            Some(last) if firing.is_exact && firing.start < last.end.unwrap_or(last.seen) => last.absorb(*firing),
+            Some(last) if !firing.is_exact && (last.end.is_none() || firing.end.is_some()) => {
+                (last.end, last.seen) = (last.end.or(firing.end), firing.seen);
+            }
+            _ => all.push(*firing),
+        }
+    }
+    all
+}
+
+/// Joins the failures of a target between two of its notifications, and notes the retry that succeeded.
+fn runs(
+    mut failures: Vec<Failure>,
+    notifications: &[Notified],
+    by_target: &HashMap<*const Target, Vec<usize>>,
+) -> Vec<Failure> {
+    failures.sort_by_key(|failure| failure.from);
+    let next = |failure: &Failure| {
+        let indices = by_target.get(&Arc::as_ptr(&failure.target))?;
+        Some(&notifications[*indices.get(indices.partition_point(|index| notifications[*index].at < failure.from))?])
+    };
+    let (mut all, mut open) = (Vec::<Failure>::new(), HashMap::new());
+    for failure in failures {
+        let before = open.get(&Arc::as_ptr(&failure.target)).and_then(|index: &usize| all.get_mut(*index));
+        match before
+            .filter(|run| failure.from - run.last < PAUSE && next(run).is_none_or(|next| next.at >= failure.from))
+        {
+            Some(run) => {
+                (run.last, run.attempts, run.error) =
+                    (run.last.max(failure.last), run.attempts.saturating_add(failure.attempts), failure.error);
+                run.alerts.extend(failure.alerts);
+                run.alerts.sort_unstable();
+                run.alerts.dedup();
+            }
+            None => {
+                open.insert(Arc::as_ptr(&failure.target), all.len());
+                all.push(failure);
+            }
+        }
+    }
+    for run in &mut all {
+        let has_them =
+            |next: &&Notified| next.firing.iter().chain(&next.resolved).any(|alert| run.alerts.contains(alert));
+        run.delivered_at = next(run).filter(has_them).map(|next| next.at).filter(|at| *at - run.last < PAUSE);
+    }
+    all
+}

@@ -1,0 +1,74 @@
+//! The past of one alert, as a list of events.
+
+use std::sync::Arc;
+
+use super::{Account, Failure, Firing, Mute, Notified};
+use crate::{
+    alert::Fingerprint,
+    base::clock::Time,
+    history::decision_log::{Muted, Status},
+    state::silence::Silence,
+};
+
+pub struct Event<'a> {
+    pub at: Time,
+    pub what: What<'a>,
+}
+
+pub enum What<'a> {
+    Fired(&'a Firing),
+    /// A silence or an acknowledgement began to cover it.
+    Silenced(&'a Silence),
+    Muted(&'a Mute),
+    /// With the attempts that failed before it.
+    Notified(&'a Notified, Status, Option<&'a Failure>),
+    /// No retry has delivered it.
+    Failed(&'a Failure),
+    /// While it still fired.
+    SilenceEnded(&'a Silence),
+    Resolved(&'a Firing),
+}
+
+impl Account {
+    /// Oldest first. `silences` are those that match the alert.
+    #[must_use]
+    pub fn events<'a>(&'a self, alert: Fingerprint, silences: &'a [Arc<Silence>]) -> Vec<Event<'a>> {
+        let Some(past) = self.alerts.get(&alert) else { return Vec::new() };
+        let mut events = Vec::new();
+        let mut add = |at: Time, what| events.push(Event { at, what });
+        for firing in &past.firings {
+            add(firing.start, What::Fired(firing));
+            firing.end.inspect(|end| add(*end, What::Resolved(firing)));
+        }
+        let is_last = |firing: &Firing| past.firings.last() == Some(firing);
+        let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.seen });
+        for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
+            let covered = |firing: &&Firing| firing.start < silence.ends_at && silence.starts_at <= end(firing);
+            let Some(first) = past.firings.iter().find(covered) else { continue };
+            add(silence.starts_at.max(first.start), What::Silenced(silence));
+            if past.firings.iter().filter(covered).any(|firing| silence.ends_at <= end(firing)) {
+                add(silence.ends_at, What::SilenceEnded(silence));
+            }
+        }
+        let is_told = |id: &Arc<str>| silences.iter().any(|silence| silence.id.as_str() == &**id);
+        for mute in &past.mutes {
+            if !matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_told)) {
+                add(mute.from, What::Muted(mute));
+            }
+        }
+        let failures: Vec<&Failure> = self.failures.iter().filter(|failure| failure.alerts.contains(&alert)).collect();
+        for failure in failures.iter().filter(|failure| failure.delivered_at.is_none()) {
+            add(failure.from, What::Failed(failure));
+        }
+        for notified in &self.notifications {
+            let lists = [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)];
+            let Some((_, status)) = lists.into_iter().find(|(list, _)| list.contains(&alert)) else { continue };
+            let retried = failures
+                .iter()
+                .find(|failure| failure.delivered_at == Some(notified.at) && failure.target == notified.target);
+            add(notified.at, What::Notified(notified, status, retried.copied()));
+        }
+        events.sort_by_key(|event| event.at);
+        events
+    }
+}

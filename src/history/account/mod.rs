@@ -1,0 +1,178 @@
+//! One account of the past, from the decisions of all nodes: each firing, notification and failure once, whichever nodes
+//! saw it. Pure, but for [`Account::read`].
+//!
+//! A [`Collector`] takes decisions in any order and makes an [`Account`]. `events` tells it for one alert, and `report`
+//! sums it up.
+
+mod collector;
+mod events;
+pub mod report;
+#[cfg(test)]
+mod tests;
+
+use std::{sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+
+pub use self::{
+    collector::Collector,
+    events::{Event, What},
+};
+use super::decision_log::{Answered, Muted, NodeAnswer, Query, Reader, Slot, Why};
+use crate::{
+    alert::{Fingerprint, FingerprintMap, Labels},
+    base::{blocking, clock::Time},
+};
+
+/// From this many firings of one alert on, it flaps.
+pub const FLAPPING_FROM: usize = 3;
+
+#[derive(Debug, Default)]
+pub struct Account {
+    /// Later than was asked for if the record is shorter or too large. [`Account::gaps`] says so.
+    pub from: Time,
+    pub until: Time,
+    /// Oldest first.
+    pub notifications: Vec<Notified>,
+    pub failures: Vec<Failure>,
+    pub alerts: FingerprintMap<Past>,
+    pub gaps: Vec<Gap>,
+}
+
+/// What the account lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Gap {
+    /// No record reaches back further than [`Account::from`].
+    Short,
+    /// Only the time from [`Account::from`] on fits into memory.
+    TooLarge,
+    /// This node did not answer, or keeps no record. What it sent is known from the others.
+    Node(Arc<str>, Answered),
+    /// Some groups had more alerts than a decision lists.
+    Unlisted,
+}
+
+/// One integration of one group.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub struct Target {
+    pub receiver: Arc<str>,
+    pub integration: Slot,
+    pub group_key: Arc<str>,
+}
+
+#[derive(Debug)]
+pub struct Notified {
+    pub at: Time,
+    pub target: Arc<Target>,
+    /// The node that sent it.
+    pub node: Arc<str>,
+    /// [`Why::NotifiedElsewhere`] if only other nodes have a record, and it was no repeat.
+    pub why: Why,
+    pub firing: Box<[Fingerprint]>,
+    pub resolved: Box<[Fingerprint]>,
+    /// Also if only alerts fire that are not listed.
+    pub is_firing: bool,
+    /// The request, if its sender has a record.
+    pub took: Option<Duration>,
+    /// Why a fallback text was sent.
+    pub fault: Option<Box<str>>,
+    pub silence_ended: Option<Arc<str>>,
+}
+
+/// Attempts in a row that failed, on any nodes.
+#[derive(Debug)]
+pub struct Failure {
+    pub from: Time,
+    pub last: Time,
+    pub target: Arc<Target>,
+    pub attempts: u64,
+    /// The last one.
+    pub error: Box<str>,
+    pub alerts: Vec<Fingerprint>,
+    /// When a retry delivered these alerts.
+    pub delivered_at: Option<Time>,
+}
+
+/// What is known of one alert.
+#[derive(Debug)]
+pub struct Past {
+    pub labels: Labels,
+    /// Oldest first.
+    pub firings: Vec<Firing>,
+    pub mutes: Vec<Mute>,
+    /// Each with its last flush.
+    pub receivers: Vec<(Arc<str>, Time)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Firing {
+    pub start: Time,
+    /// `None`: no end was seen.
+    pub end: Option<Time>,
+    /// Its last flush.
+    pub seen: Time,
+    /// Older records have no times of alerts. Start and end are those of flushes then.
+    pub is_exact: bool,
+}
+
+/// Flushes in a row that left an alert out.
+#[derive(Debug)]
+pub struct Mute {
+    pub from: Time,
+    pub last: Time,
+    pub receiver: Arc<str>,
+    pub by: Arc<Muted>,
+}
+
+impl Account {
+    /// The account of the alerts, receivers and period of `query`, from all nodes that answer.
+    pub async fn read(reader: &Reader, query: &Query, now: Time) -> Self {
+        let mut collector = Collector::new(query, now);
+        // A node may record a peer's notification only at its own next flush.
+        let wider = Query { until: query.until.map(|until| until + TimeDelta::minutes(15)), ..query.clone() };
+        let nodes = reader.all(&wider, |decision| collector.add(&decision)).await;
+        let is_large = collector.is_large();
+        let finish = move || collector.finish(&nodes);
+        if is_large { blocking::run(finish) } else { finish() }
+    }
+
+    fn note_gaps(&mut self, nodes: &[NodeAnswer]) {
+        let answered = nodes.iter().filter(|node| node.state == Answered::Yes);
+        let oldest = answered.filter_map(|node| node.oldest).min().unwrap_or(self.until).min(self.until);
+        if oldest > self.from && !nodes.is_empty() {
+            self.from = oldest;
+            self.gaps.retain(|gap| *gap != Gap::TooLarge);
+            self.gaps.push(Gap::Short);
+        }
+        let missing = nodes.iter().filter(|node| node.state != Answered::Yes);
+        self.gaps.extend(missing.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
+    }
+}
+
+impl Gap {
+    /// `from` is [`Account::from`] as the reader sees times.
+    #[must_use]
+    pub fn text(&self, from: &str) -> String {
+        match self {
+            Gap::Short => format!("The record begins only at {from}."),
+            Gap::TooLarge => {
+                format!("There is too much for one answer, so it begins at {from}. Narrow it with a filter.")
+            }
+            Gap::Node(node, state) => {
+                let state = if *state == Answered::Off { "keeps no record" } else { "did not answer" };
+                format!(
+                    "{node} {state}: what it sent is counted as the other nodes saw it, and its failed attempts are missing."
+                )
+            }
+            Gap::Unlisted => "Of a large group only 256 alerts are recorded and counted.".to_owned(),
+        }
+    }
+}
+
+impl Past {
+    /// The firing that a notification at this moment is about.
+    #[must_use]
+    pub fn firing_at(&self, at: Time) -> Option<&Firing> {
+        self.firings.get(self.firings.partition_point(|firing| firing.start <= at).saturating_sub(1))
+    }
+}

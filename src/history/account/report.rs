@@ -1,0 +1,325 @@
+//! Sums up an [`Account`]: who was notified of what, how often, and at night.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, HashMap},
+    fmt,
+    str::FromStr,
+    sync::Arc,
+};
+
+use chrono::{NaiveTime, TimeDelta};
+use chrono_tz::Tz;
+use serde::{Deserialize, Serialize};
+
+use super::{Account, FLAPPING_FROM, Gap, Notified, Past};
+use crate::{
+    alert::Fingerprint,
+    base::clock::Time,
+    history::decision_log::{Slot, Why},
+    state::silence::Silence,
+};
+
+/// A firing that is over within this time was hardly worth a page.
+const SHORT: TimeDelta = TimeDelta::minutes(10);
+
+/// How to count.
+#[derive(Clone, Debug)]
+pub struct Terms {
+    /// The label whose values are the subjects.
+    pub by: String,
+    pub night: Night,
+    pub zone: Tz,
+}
+
+/// `22:00-07:00`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Night(NaiveTime, NaiveTime);
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Report {
+    /// The period that the figures are of.
+    pub from: Time,
+    pub until: Time,
+    pub time_zone: String,
+    pub night: String,
+    /// What is missing. Empty if the figures are whole.
+    pub gaps: Vec<String>,
+    /// Acknowledgements before this time are no longer kept.
+    pub acknowledgements_from: Option<Time>,
+    pub total: Row,
+    /// For each integration.
+    pub receivers: Vec<Row>,
+    pub by: String,
+    /// For each value of the label `by` and each receiver, the most firing first. A notification with two values counts
+    /// for both, and one that went to several integrations once.
+    pub subjects: Vec<Row>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Row {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub receiver: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub integration: String,
+    /// Notifications with a firing alert. `at_night` and `repeats` are among them.
+    pub firing: usize,
+    pub at_night: usize,
+    pub repeats: usize,
+    /// Notifications with only resolved alerts.
+    pub resolved: usize,
+    pub failed_attempts: u64,
+    /// Failures that no retry made up for.
+    pub undelivered: usize,
+    /// The firings that were notified, and those of them that were over within 10 minutes.
+    pub firings: usize,
+    pub short_firings: usize,
+    /// Alerts that were notified of at least three firings, and the most firings of one alert.
+    pub flapping: usize,
+    pub most_firings: usize,
+    pub acknowledged: usize,
+    /// The median, from the first notification of a firing.
+    pub seconds_to_acknowledge: Option<i64>,
+}
+
+impl Default for Terms {
+    fn default() -> Self {
+        let hour = |hour| NaiveTime::from_hms_opt(hour, 0, 0).unwrap_or_default();
+        Terms { by: "alertname".to_owned(), night: Night(hour(22), hour(7)), zone: Tz::UTC }
+    }
+}
+
+impl Terms {
+    /// Each text may be absent.
+    ///
+    /// # Errors
+    /// The name of what is wrong, and why.
+    pub fn read(by: Option<&str>, night: Option<&str>, zone: Option<&str>) -> Result<Self, (&'static str, String)> {
+        let default = Terms::default();
+        let named =
+            |zone: &str| zone.parse().map_err(|_| ("time zone", format!("{zone:?} is no name like Europe/Berlin")));
+        Ok(Terms {
+            by: by.map_or(default.by, str::to_owned),
+            night: night.map_or(Ok(default.night), str::parse).map_err(|why| ("night", why))?,
+            zone: zone.map_or(Ok(default.zone), named)?,
+        })
+    }
+
+    #[must_use]
+    pub fn is_night(&self, at: Time) -> bool {
+        let (Night(from, until), time) = (self.night, at.with_timezone(&self.zone).time());
+        if from <= until { from <= time && time < until } else { from <= time || time < until }
+    }
+
+    /// `Sat 26 Dec 09:00`.
+    #[must_use]
+    pub fn time(&self, at: Time) -> String {
+        at.with_timezone(&self.zone).format("%a %-d %b %H:%M").to_string()
+    }
+}
+
+impl FromStr for Night {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let time = |text: &str| NaiveTime::parse_from_str(&text.trim().replace("24:00", "00:00"), "%H:%M").ok();
+        let night = text.split_once('-').and_then(|(from, until)| Some(Night(time(from)?, time(until)?)));
+        night.ok_or_else(|| format!("{text:?} is no range like 22:00-07:00"))
+    }
+}
+
+impl fmt::Display for Night {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", self.0.format("%H:%M"), self.1.format("%H:%M"))
+    }
+}
+
+/// A row while it is counted.
+#[derive(Default)]
+struct Tally {
+    row: Row,
+    /// The first notification of each firing, by alert and start.
+    firings: HashMap<(Fingerprint, Time), Time>,
+}
+
+impl Tally {
+    fn count<'a>(
+        &mut self,
+        notified: &Notified,
+        is_firing: bool,
+        is_night: bool,
+        alerts: impl Iterator<Item = (Fingerprint, &'a Past)>,
+    ) {
+        let row = &mut self.row;
+        *(if is_firing { &mut row.firing } else { &mut row.resolved }) += 1;
+        row.at_night += usize::from(is_firing && is_night);
+        row.repeats += usize::from(is_firing && notified.why == Why::RepeatIntervalElapsed);
+        for (alert, firing) in alerts.filter_map(|(alert, past)| Some((alert, past.firing_at(notified.at)?))) {
+            self.firings.entry((alert, firing.start)).or_insert(notified.at);
+        }
+    }
+
+    /// `acknowledgements` are sorted by start.
+    fn row(self, account: &Account, acknowledgements: &[&Silence]) -> Row {
+        let (mut row, mut by_alert, mut waits) = (self.row, HashMap::<Fingerprint, usize>::new(), Vec::new());
+        for (&(alert, start), &notified_at) in &self.firings {
+            *by_alert.entry(alert).or_default() += 1;
+            let Some((past, firing)) = account.alerts.get(&alert).and_then(|past| Some((past, past.firing_at(start)?)))
+            else {
+                continue;
+            };
+            row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
+            let later = &acknowledgements[acknowledgements.partition_point(|each| each.starts_at < notified_at)..];
+            let end =
+                firing.end.unwrap_or(if past.firings.last() == Some(firing) { account.until } else { firing.seen });
+            let first = later.iter().take_while(|each| each.starts_at <= end).find(|each| each.matches(&past.labels));
+            waits.extend(first.map(|first| (first.starts_at - notified_at).num_seconds()));
+        }
+        waits.sort_unstable();
+        Row {
+            firings: self.firings.len(),
+            flapping: by_alert.values().filter(|count| **count >= FLAPPING_FROM).count(),
+            most_firings: by_alert.into_values().max().unwrap_or_default(),
+            acknowledged: waits.len(),
+            seconds_to_acknowledge: waits.get(waits.len() / 2).copied(),
+            ..row
+        }
+    }
+}
+
+impl Report {
+    /// Of the account's period from `from` on. `silences` are all that are kept, which they are since `kept_from`.
+    #[must_use]
+    pub fn of(account: &Account, from: Time, terms: &Terms, silences: &[Arc<Silence>], kept_from: Time) -> Self {
+        let mut total = Tally::default();
+        let mut receivers: BTreeMap<(&str, &Slot), Tally> = BTreeMap::new();
+        let mut subjects: HashMap<(&str, &str, &Slot), Tally> = HashMap::new();
+        let known = |list: &'_ [Fingerprint]| -> Vec<(Fingerprint, &Past)> {
+            list.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?))).collect()
+        };
+        let value = |past: &'_ Past| -> String { past.labels.get(&terms.by).unwrap_or_default().to_owned() };
+        let values: HashMap<Fingerprint, String> =
+            account.alerts.iter().map(|(alert, past)| (*alert, value(past))).collect();
+        let value = |alert: &Fingerprint| values.get(alert).map_or("", String::as_str);
+        for notified in account.notifications.iter().filter(|notified| notified.at >= from) {
+            let (firing, is_night) = (known(&notified.firing), terms.is_night(notified.at));
+            let (receiver, slot) = (&*notified.target.receiver, &notified.target.integration);
+            for tally in [&mut total, receivers.entry((receiver, slot)).or_default()] {
+                tally.count(notified, notified.is_firing, is_night, firing.iter().copied());
+            }
+            for subject in notified.firing.iter().chain(&notified.resolved).map(value).collect::<BTreeSet<_>>() {
+                let own = || firing.iter().copied().filter(|(alert, _)| value(alert) == subject);
+                subjects.entry((subject, receiver, slot)).or_default().count(
+                    notified,
+                    own().next().is_some(),
+                    is_night,
+                    own(),
+                );
+            }
+        }
+        for failure in account.failures.iter().filter(|failure| failure.last >= from) {
+            let (receiver, slot) = (&*failure.target.receiver, &failure.target.integration);
+            let count = |tally: &mut Tally| {
+                tally.row.failed_attempts = tally.row.failed_attempts.saturating_add(failure.attempts);
+                tally.row.undelivered += usize::from(failure.delivered_at.is_none());
+            };
+            count(&mut total);
+            count(receivers.entry((receiver, slot)).or_default());
+            for subject in failure.alerts.iter().map(value).collect::<BTreeSet<_>>() {
+                count(subjects.entry((subject, receiver, slot)).or_default());
+            }
+        }
+        let mut acknowledgements: Vec<&Silence> =
+            silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
+        acknowledgements.sort_by_key(|each| each.starts_at);
+        let row = |tally: Tally, receiver: &str| Row {
+            receiver: receiver.to_owned(),
+            ..tally.row(account, &acknowledgements)
+        };
+        let receivers = receivers
+            .into_iter()
+            .map(|((receiver, slot), tally)| Row { integration: slot.to_string(), ..row(tally, receiver) });
+        let subjects = subjects
+            .into_iter()
+            .map(|((value, receiver, _), tally)| Row { value: Some(value.to_owned()), ..row(tally, receiver) });
+        let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
+        let gaps = account.gaps.iter().filter(|gap| !is_cut(gap) || account.from > from);
+        Report {
+            from: from.max(account.from),
+            until: account.until,
+            time_zone: terms.zone.name().to_owned(),
+            night: terms.night.to_string(),
+            gaps: gaps.map(|gap| gap.text(&terms.time(account.from))).collect(),
+            acknowledgements_from: Some(kept_from).filter(|kept_from| *kept_from > from.max(account.from)),
+            total: row(total, ""),
+            receivers: receivers.collect(),
+            by: terms.by.clone(),
+            subjects: busiest(subjects.collect()),
+        }
+    }
+
+    /// All rows in one table. The first column says which table a row is of.
+    #[must_use]
+    pub fn csv(&self) -> String {
+        let mut out = String::from(
+            "by,value,receiver,integration,firing,at_night,repeats,resolved,failed_attempts,undelivered,firings,short_firings,\
+             flapping,acknowledged,seconds_to_acknowledge,from,until,gaps\r\n",
+        );
+        let rows =
+            self.receivers.iter().map(|row| ("", row)).chain(self.subjects.iter().map(|row| (self.by.as_str(), row)));
+        let [from, until] = [self.from, self.until].map(|at| at.format("%Y-%m-%dT%H:%M:%SZ"));
+        for (by, row) in rows {
+            let texts =
+                [by, row.value.as_deref().unwrap_or_default(), &row.receiver, &row.integration].map(cell).join(",");
+            let Row {
+                firing,
+                at_night,
+                repeats,
+                resolved,
+                failed_attempts,
+                undelivered,
+                firings,
+                short_firings,
+                flapping,
+                acknowledged,
+                ..
+            } = row;
+            let wait = row.seconds_to_acknowledge.map(|seconds| seconds.to_string()).unwrap_or_default();
+            out +=
+                &format!("{texts},{firing},{at_night},{repeats},{resolved},{failed_attempts},{undelivered},{firings},");
+            out += &format!(
+                "{short_firings},{flapping},{acknowledged},{wait},{from},{until},{}\r\n",
+                cell(&self.gaps.join(" "))
+            );
+        }
+        out
+    }
+}
+
+/// For each value and receiver, the row of the integration that got most, with the failures of all.
+fn busiest(mut rows: Vec<Row>) -> Vec<Row> {
+    rows.sort_by_cached_key(|row| {
+        (row.value.clone(), row.receiver.clone(), Reverse((row.firing, row.resolved, row.at_night)))
+    });
+    rows.dedup_by(|other, kept| {
+        let is_same = (&other.value, &other.receiver) == (&kept.value, &kept.receiver);
+        if is_same {
+            kept.failed_attempts = kept.failed_attempts.saturating_add(other.failed_attempts);
+            kept.undelivered += other.undelivered;
+        }
+        is_same
+    });
+    rows.sort_by_key(|row| Reverse((row.firing, row.at_night)));
+    rows
+}
+
+/// A spreadsheet runs a cell that begins like a formula, even a quoted one, but not after an apostrophe.
+fn cell(text: &str) -> String {
+    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+        || text.starts_with(['\t', '\r', '\n']);
+    format!("\"{}{}\"", if is_formula { "'" } else { "" }, text.replace('"', "\"\""))
+}

@@ -1,0 +1,165 @@
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::{
+    report::{Report, Terms},
+    *,
+};
+use crate::history::decision_log::{Alert, Attempt, Claim, Decision, Group, Logged, Outcome, Phase, Status};
+
+/// So many minutes after midnight.
+fn at(minute: i64) -> Time {
+    "2026-11-22T00:00:00Z".parse::<Time>().unwrap() + TimeDelta::minutes(minute)
+}
+
+/// A notification by `node` about the alert `name`, which fires since `start`.
+fn sent(node: &str, minute: i64, name: &str, start: i64, end: Option<i64>) -> Decision {
+    let labels = Labels::from_pairs([("alertname", name)]);
+    let alert = Alert {
+        fingerprint: labels.fingerprint(),
+        labels: Some(labels.clone()),
+        status: if end.is_some() { Status::Resolved } else { Status::Firing },
+        starts_at: Some(at(start)),
+        ends_at: end.map(at),
+        notified: true,
+        muted: None,
+    };
+    let group = Arc::new(Group { key: name.into(), labels, route: "{}".into() });
+    Decision {
+        node: node.into(),
+        at: at(minute),
+        last: at(minute),
+        integration: Some(Slot { kind: "webhook".into(), index: 0 }),
+        alerts: vec![alert],
+        log: Some(Logged { notifications: 1, at: at(minute) }),
+        ..Decision::new(Outcome::Notified, Why::FirstNotification, "pager".into(), group)
+    }
+}
+
+fn seen_by(node: &str, decision: &Decision) -> Decision {
+    let claim = Some(Claim { holder: Arc::clone(&decision.node), phase: Phase::Notified });
+    Decision { node: node.into(), outcome: Outcome::Deferred, why: Why::NotifiedElsewhere, claim, ..decision.clone() }
+}
+
+fn failed(node: &str, minute: i64, name: &str) -> Decision {
+    let attempt = Attempt {
+        number: 1,
+        sent: at(minute),
+        took: Default::default(),
+        error: Some("500".into()),
+        kind: None,
+        handed_over: false,
+    };
+    Decision { outcome: Outcome::Failed, log: None, attempt: Some(attempt), ..sent(node, minute, name, 0, None) }
+}
+
+fn account(decisions: &[Decision], nodes: &[NodeAnswer]) -> Account {
+    let mut collector = Collector::new(&Query { since: Some(at(0)), ..Query::default() }, at(1440));
+    decisions.iter().for_each(|decision| collector.add(decision));
+    collector.finish(nodes)
+}
+
+fn report(account: &Account) -> Report {
+    Report::of(account, at(0), &Terms::default(), &[], at(0))
+}
+
+fn story(account: &Account, name: &str) -> Vec<String> {
+    let events = account.events(Labels::from_pairs([("alertname", name)]).fingerprint(), &[]);
+    let text = |event: &Event<'_>| match event.what {
+        What::Fired(_) => "fired".to_owned(),
+        What::Resolved(_) => "resolved".to_owned(),
+        What::Notified(notified, status, retried) => {
+            format!(
+                "{} sent {}{}",
+                notified.node,
+                status.as_str(),
+                retried.map(|run| format!(" after {}", run.attempts)).unwrap_or_default()
+            )
+        }
+        What::Failed(run) => format!("failed {}", run.attempts),
+        _ => "other".to_owned(),
+    };
+    events.iter().map(|event| format!("{} {}", (event.at - at(0)).num_minutes(), text(event))).collect()
+}
+
+#[test]
+fn each_notification_counts_once_with_or_without_its_sender_in_any_order() {
+    let repeat = Decision { why: Why::RepeatIntervalElapsed, ..sent("a", 480, "A", 0, None) };
+    let own = [sent("a", 1, "A", 0, None), repeat, sent("a", 490, "A", 0, Some(488))];
+    let seen: Vec<_> = own.iter().flat_map(|decision| ["b", "c"].map(|node| seen_by(node, decision))).collect();
+    let all = [&own[..], &seen].concat();
+    for decisions in [all.clone(), all.into_iter().rev().collect(), seen, own.to_vec()] {
+        let account = account(&decisions, &[]);
+        assert_eq!(
+            story(&account, "A"),
+            ["0 fired", "1 a sent firing", "480 a sent firing", "488 resolved", "490 a sent resolved"]
+        );
+        let total = report(&account).total;
+        assert_eq!((total.firing, total.at_night, total.repeats, total.resolved, total.firings), (2, 1, 1, 1, 1));
+    }
+}
+
+#[test]
+fn a_duplicate_is_counted() {
+    assert_eq!(report(&account(&[sent("a", 1, "A", 0, None), sent("b", 1, "A", 0, None)], &[])).total.firing, 2);
+}
+
+#[test]
+fn a_retry_that_succeeded_is_no_failure() {
+    let decisions = [
+        failed("a", 1, "A"),
+        failed("b", 2, "A"),
+        sent("c", 3, "A", 0, None),
+        failed("a", 9, "A"),
+        failed("a", 10, "A"),
+    ];
+    let account = account(&decisions, &[]);
+    assert_eq!(story(&account, "A"), ["0 fired", "3 c sent firing after 2", "9 failed 2"]);
+    let total = report(&account).total;
+    assert_eq!((total.failed_attempts, total.undelivered), (4, 1));
+}
+
+#[test]
+fn flapping_shows_with_and_without_the_times_of_alerts() {
+    let flaps = (0..4)
+        .flat_map(|n| [sent("a", n * 20 + 1, "A", n * 20, None), sent("a", n * 20 + 6, "A", n * 20, Some(n * 20 + 4))]);
+    let mut decisions: Vec<_> = flaps.collect();
+    for _ in 0..2 {
+        let row = report(&account(&decisions, &[])).subjects.remove(0);
+        assert_eq!((row.firings, row.short_firings, row.flapping, row.most_firings), (4, 4, 1, 4));
+        decisions
+            .iter_mut()
+            .for_each(|decision| (decision.alerts[0].starts_at, decision.alerts[0].ends_at) = (None, None));
+    }
+}
+
+#[test]
+fn a_part_of_the_period_is_never_shown_as_the_whole() {
+    let node = |name: &str, state, oldest: Option<i64>| NodeAnswer {
+        node: name.into(),
+        state,
+        oldest: oldest.map(at),
+        newest: None,
+    };
+    let whole = report(&account(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::Yes, Some(-5))]));
+    assert_eq!((whole.from, whole.gaps.len()), (at(0), 0));
+    let part = report(&account(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::No, None)]));
+    assert_eq!((part.from, &*part.gaps[0]), (at(600), "The record begins only at Sun 22 Nov 10:00."));
+    assert!(part.gaps[1].starts_with("b did not answer"));
+}
+
+#[test]
+fn too_much_cuts_the_period_and_says_so() {
+    let decisions: Vec<_> = (0..1200).map(|n| sent("a", n, &format!("{n}{}", "x".repeat(30_000)), n, None)).collect();
+    let account = account(&decisions, &[]);
+    assert_eq!(account.gaps, [Gap::TooLarge]);
+    let later = decisions.iter().filter(|decision| decision.at >= account.from).count();
+    assert_eq!((account.notifications.len(), later > 300), (later, true));
+}
+
+#[test]
+fn labels_stay_text_in_csv() {
+    let csv = report(&account(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
+    assert!(csv.contains("\"alertname\",\"'=cmd|\"\"x\"\",\n\",\"pager\",\"\",1,1,0,0,"), "{csv}");
+}

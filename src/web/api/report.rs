@@ -1,0 +1,48 @@
+//! `GET /carillon/report`: who was notified of what, as JSON or CSV.
+
+use chrono::TimeDelta;
+use http::{HeaderValue, StatusCode, header};
+
+use super::{
+    Handles,
+    answer::{Answer, Body, json_body},
+    decisions::parse_query,
+    filter::BadParameter,
+    query::Query as Parameters,
+};
+use crate::history::{
+    account::{
+        Account,
+        report::{Report, Terms},
+    },
+    decision_log::Query,
+};
+
+pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {
+    let (now, text) = (handles.clock.now(), |name| parameters.last(name).filter(|text| !text.is_empty()));
+    let Query { matchers, receiver, since, until, .. } = parse_query(&handles.alerts, handles.mode, now, parameters)?;
+    let since = since.unwrap_or(until.unwrap_or(now) - TimeDelta::days(7));
+    let terms = Terms::read(text("by"), text("night"), text("tz"))
+        .map_err(|(name, why)| BadParameter(format!("bad {name}: {why}")))?;
+    let format = text("format").unwrap_or("json");
+    if !matches!(format, "json" | "csv") {
+        return Err(BadParameter("bad parameter format: neither json nor csv".to_owned()));
+    }
+    if since >= until.unwrap_or(now) {
+        return Err(BadParameter("bad parameter since: the period is empty".to_owned()));
+    }
+    let words = parameters.all("word").map(str::to_lowercase).collect();
+    let query = Query { matchers, words, receiver, since: Some(since), until, ..Query::default() };
+    let account = Account::read(&handles.decisions, &query, now).await;
+    let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
+    if format == "json" {
+        return Ok(json_body(StatusCode::OK, Body::whole(format!("{}\n", serde_json::json!(report)))));
+    }
+    // Spreadsheets take the encoding from the byte order mark.
+    let mut answer = Answer::new(Body::whole(format!("\u{feff}{}", report.csv())));
+    answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/csv; charset=utf-8"));
+    answer
+        .headers_mut()
+        .insert(header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=report.csv"));
+    Ok(answer)
+}

@@ -1,0 +1,75 @@
+//! The chart of the Report page: notifications with firing alerts over time, by day and at night.
+
+use chrono::{DurationRound as _, NaiveDateTime, TimeDelta};
+
+use crate::{
+    base::clock::Time,
+    history::account::{Account, report::Terms},
+    web::ui::{html::count, search::Search, times::LocalTime},
+};
+
+/// Periods up to so many hours have parts of so many minutes, each of so many bars.
+const SCALES: [(i64, i64, i32); 5] = [(2, 10, 5), (13, 120, 8), (36, 240, 8), (8 * 24, 1440, 12), (i64::MAX, 2880, 8)];
+const PARTS_MAX: usize = 16;
+
+/// For `report.html`. A bar is 10 wide, and the chart 100 high.
+pub struct Chart {
+    pub bars: Vec<Bar>,
+    /// Text and URL of each part, all of the same width.
+    pub parts: Vec<(String, String)>,
+    pub most: usize,
+    /// Bars from the left that have no record.
+    pub unknown: usize,
+}
+
+pub struct Bar {
+    pub title: String,
+    pub height: usize,
+    pub is_night: bool,
+    /// The part of its height that was at night.
+    pub night: usize,
+}
+
+impl Chart {
+    pub fn of(account: &Account, search: &Search<'_>, time: &LocalTime, terms: &Terms) -> Self {
+        // A young record gets a chart of its own length.
+        let from = account.from.min(account.until - TimeDelta::hours(1)).max(search.since);
+        let hours = (account.until - from).num_hours();
+        let (_, minutes, bars_each) = SCALES.into_iter().find(|(most, ..)| hours <= *most).unwrap_or(SCALES[4]);
+        let part = TimeDelta::minutes(minutes) * i32::try_from(hours / (48 * PARTS_MAX as i64) + 1).unwrap_or(1);
+        let (step, local) = (part / bars_each, time.local(from));
+        let start = local.duration_trunc(part.min(TimeDelta::days(1))).unwrap_or(local);
+        let index =
+            |at: Time| usize::try_from((time.local(at) - start).num_seconds() / step.num_seconds()).unwrap_or(0);
+        let begins = |length: TimeDelta| (0..).map(move |n| start + length * n);
+        let parts: Vec<NaiveDateTime> = begins(part).take_while(|at| *at <= time.local(account.until)).collect();
+        let mut counts = vec![(0, 0); parts.len() * bars_each.unsigned_abs() as usize];
+        for sent in account.notifications.iter().filter(|sent| sent.is_firing) {
+            if let Some((all, night)) = counts.get_mut(index(sent.at)) {
+                (*all, *night) = (*all + 1, *night + usize::from(terms.is_night(sent.at)));
+            }
+        }
+        let most = counts.iter().map(|(all, _)| *all).max().unwrap_or(0);
+        let height = |n: usize| (n * 100).div_ceil(most.max(1));
+        let bar = |((all, night), at): ((usize, usize), NaiveDateTime)| Bar {
+            title: format!(
+                "{}: {}, {night} at night",
+                at.format("%a %H:%M"),
+                count(all, "notification", "notifications")
+            ),
+            height: height(all),
+            is_night: terms.is_night(time.moment_of(at + step / 2)),
+            night: height(night),
+        };
+        let link = |at: &NaiveDateTime| {
+            let text = at.format(if minutes < 1440 { "%H:%M" } else { "%a %-d" }).to_string();
+            (text, search.between("report", time.moment_of(*at), time.moment_of(*at + part)).done())
+        };
+        Chart {
+            bars: counts.into_iter().zip(begins(step)).map(bar).collect(),
+            parts: parts.iter().map(link).collect(),
+            most,
+            unknown: index(account.from),
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The Report page: who was notified of what in a period, as figures, a chart and lists, and the last shift as text.
+
+mod chart;
+mod shift;
+
+use std::collections::HashMap;
+
+use askama::Template;
+use chrono::TimeDelta;
+use http::StatusCode;
+
+use self::chart::Chart;
+use super::{
+    context::Context,
+    distinct,
+    html::{self, Html, Shown, count, cut, matcher_text, number},
+    layout::{Layout, Tab},
+    response::{plain, render},
+    search::{Choice, Search},
+    severities::Severity,
+    times::{Moment, span},
+};
+use crate::{
+    alert::matcher::MatchOp,
+    base::clock::Time,
+    go::text::format_api_time,
+    history::{
+        account::{
+            Account, FLAPPING_FROM, Notified,
+            report::{Report, Row, Terms},
+        },
+        decision_log::Why,
+    },
+    state::silence::Silences,
+    web::api::Answer,
+};
+
+const SUBJECTS_MAX: usize = 20;
+const PAGES_MAX: usize = 50;
+const SHIFT: TimeDelta = TimeDelta::hours(12);
+/// Labels that are offered for the second table, if an alert has them.
+const BY: [&str; 8] = ["alertname", "team", "severity", "service", "cluster", "namespace", "job", "instance"];
+
+#[derive(Template)]
+#[template(path = "report.html")]
+struct ReportPage<'r> {
+    layout: Layout,
+    search: Search<'r>,
+    choice: Choice,
+    gaps: Vec<String>,
+    period: String,
+    report: &'r Report,
+    /// A figure, and what it counts.
+    figures: Vec<(String, String)>,
+    chart: Chart,
+    subjects: Vec<Subject<'r>>,
+    pages_title: &'static str,
+    pages: Vec<Page>,
+    has_more_pages: bool,
+    /// `None` if the period does not have the last hours.
+    shift: Option<String>,
+    /// The URL of the API, without `format`.
+    export: String,
+}
+
+struct Subject<'r> {
+    row: &'r Row,
+    name: Html,
+    href: String,
+    /// Of the largest, in percent: all, and those at night.
+    shares: (usize, usize),
+}
+
+/// A notification with firing alerts.
+struct Page {
+    at: Moment,
+    mark: Html,
+    name: Html,
+    labels: Html,
+    href: String,
+    receiver: Html,
+    remark: String,
+}
+
+pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
+    let (request, is_shift) = (cx.request, cx.request.query.text("format") == Some("shift"));
+    let (mut search, now) = (Search::read(cx, "report", if is_shift { "12h" } else { "168h" }), request.time.now);
+    let terms =
+        Terms::read(request.query.text("by"), request.query.text("night"), None).unwrap_or_else(|(name, why)| {
+            search.errors.push(format!("{name}: {why}"));
+            Terms::default()
+        });
+    let (terms, account, all) = (Terms { zone: request.time.zone, ..terms }, search.account(cx).await, silences.all());
+    let report_from = |from: Time, terms: &Terms| Report::of(&account, from, terms, &all, silences.kept_from(now));
+    let shift = |from: Time| {
+        shift::text(
+            cx,
+            &search.filter,
+            &report_from(from, &Terms { by: BY[0].to_owned(), ..terms.clone() }),
+            &terms,
+            &all,
+        )
+    };
+    if is_shift {
+        return if search.errors.is_empty() {
+            plain(StatusCode::OK, &shift(search.since))
+        } else {
+            plain(StatusCode::BAD_REQUEST, &search.errors.join("\n"))
+        };
+    }
+    let report = report_from(search.since, &terms);
+    let is_short = account.until - search.since <= TimeDelta::hours(25);
+    let (pages, has_more_pages) = pages(cx, &account, |at| is_short || terms.is_night(at));
+    let has = |name: &&str| {
+        *name == BY[0] || *name == terms.by || account.alerts.values().any(|past| past.labels.get(name).is_some())
+    };
+    let names = BY.into_iter().chain(Some(terms.by.as_str()).filter(|by| !BY.contains(by))).filter(has);
+    let page = ReportPage {
+        layout: cx.layout(Tab::Report, "Report"),
+        choice: Choice {
+            name: "by",
+            title: "Count by",
+            options: names.map(|name| (name.to_owned(), format!("By {name}"), name == terms.by)).collect(),
+        },
+        gaps: report.gaps.clone(),
+        period: format!("{} to {}", terms.time(report.from), terms.time(report.until)),
+        figures: figures(&report, &terms),
+        chart: Chart::of(&account, &search, &request.time, &terms),
+        subjects: subjects(&search, &report),
+        pages_title: if is_short { "Notifications" } else { "At night" },
+        pages,
+        has_more_pages,
+        shift: search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT))),
+        export: export(cx, &search, &report),
+        report: &report,
+        search,
+    };
+    render(StatusCode::OK, &page)
+}
+
+fn wait(row: &Row) -> String {
+    row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
+}
+
+fn figures(report: &Report, terms: &Terms) -> Vec<(String, String)> {
+    let total = &report.total;
+    let since = report.acknowledgements_from.map(|from| format!(", since {}", terms.time(from))).unwrap_or_default();
+    let mut figures = vec![
+        (number(total.firing), format!("notifications, of {}", count(total.firings, "firing", "firings"))),
+        (number(total.at_night), format!("at night, {}", report.night.replace('-', " to "))),
+        (number(total.repeats), "repeats".to_owned()),
+        (
+            number(total.flapping),
+            format!("flapping alerts; {} over within 10 min", count(total.short_firings, "firing", "firings")),
+        ),
+        (wait(total), format!("to acknowledge, median of {}{since}", number(total.acknowledged))),
+    ];
+    figures.extend((total.undelivered > 0).then(|| (number(total.undelivered), "not delivered".to_owned())));
+    figures
+}
+
+fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
+    let most = report.subjects.first().map_or(0, |row| row.firing).max(1);
+    let subject = |row: &'r Row| {
+        let value = row.value.as_deref().unwrap_or_default();
+        let name = if value.is_empty() {
+            "<span class=\"dim\">none</span>".to_owned()
+        } else {
+            html::Breakable(&cut(value, 80)).to_string()
+        };
+        let to = search
+            .without("why", &["by", "night", "receiver"])
+            .with("filter", &matcher_text(MatchOp::Equal, &report.by, value));
+        let span = search.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
+        let href = to.with("receiver", &regex::escape(&row.receiver)).with("since", span).done();
+        Subject { row, name: Html(name), href, shares: (row.firing * 100 / most, row.at_night * 100 / most) }
+    };
+    report.subjects.iter().take(SUBJECTS_MAX).map(subject).collect()
+}
+
+/// The newest notifications at the times that are `wanted`, one for all integrations of a receiver, and whether there are more.
+fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
+    let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
+    let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {
+        let pasts = sent.firing.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?)));
+        // The alert that joined last is the likely cause.
+        let (alert, past) = pasts.max_by_key(|(_, past)| past.firing_at(sent.at).map(|firing| firing.start))?;
+        let later = listed.insert((&sent.target.receiver, &sent.target.group_key), sent);
+        if later.is_some_and(|later| {
+            later.target.integration != sent.target.integration && later.at - sent.at < TimeDelta::seconds(10)
+        }) {
+            return None;
+        }
+        let others = (sent.firing.len() > 1).then(|| format!("and {} more", number(sent.firing.len() - 1)));
+        let repeat = (sent.why == Why::RepeatIntervalElapsed).then(|| "repeat".to_owned());
+        let before = cx.request.to(&format!("why/{alert}"));
+        let is_old = past.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
+        let until = (sent.at + TimeDelta::hours(1)).timestamp_micros().to_string();
+        Some(Page {
+            at: cx.request.time.short(sent.at),
+            mark: Severity::of(&past.labels).mark(),
+            name: Html::of(html::Breakable(&cut(past.labels.get("alertname").unwrap_or("no name"), 60))),
+            labels: distinct::labels(&past.labels, &[]),
+            href: if is_old { before.with("before", &until) } else { before }.done(),
+            receiver: Html::of(Shown(&sent.target.receiver)),
+            remark: others.into_iter().chain(repeat).collect::<Vec<_>>().join(", "),
+        })
+    });
+    (pages.by_ref().take(PAGES_MAX).collect(), pages.next().is_some())
+}
+
+fn export(cx: &Context<'_>, search: &Search<'_>, report: &Report) -> String {
+    let mut to = cx.request.to("api/v2/carillon/report").with("since", &format_api_time(search.since));
+    to = search.query.matchers.iter().fold(to, |to, matcher| to.with("filter", &matcher.to_string()));
+    to = search.query.words.iter().fold(to, |to, word| to.with("word", word));
+    to = search.query.receiver.iter().fold(to, |to, receiver| to.with("receiver", receiver.text()));
+    to.with("until", &format_api_time(report.until))
+        .with("by", &report.by)
+        .with("night", &report.night)
+        .with("tz", &report.time_zone)
+        .done()
+}

@@ -1,0 +1,111 @@
+//! A shift as text, for whoever takes over: what was notified, what is open, and what changes next.
+
+use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
+
+use crate::{
+    history::account::{
+        FLAPPING_FROM,
+        report::{Report, Row, Terms},
+    },
+    state::silence::{Silence, State},
+    web::ui::{
+        alerts::{filter::Filter, rows::alert_summary},
+        context::Context,
+        html::{count, cut, shown_text},
+        snapshot::{AlertState, ShownAlert},
+    },
+};
+
+const LINES_MAX: usize = 10;
+
+pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
+    let (snapshot, now, total) = (cx.snapshot, cx.request.time.now, &report.total);
+    let mut out =
+        format!("Shift from {} to {} ({})\n", terms.time(report.from), terms.time(report.until), report.time_zone);
+    report.gaps.iter().for_each(|gap| out += &format!("{}\n", shown_text(gap)));
+
+    let failing = snapshot.groups.iter().filter(|group| filter.matches_group(group));
+    let failing = failing.filter_map(|group| Some((&*group.info.receiver.name, group.failure.as_ref()?)));
+    let failing = failing.map(|(name, failure)| {
+        (name, format!("{name}: {}", cut(failure.error.as_deref().unwrap_or("no answer"), 120)))
+    });
+    let failing: Vec<String> = failing.collect::<BTreeMap<_, _>>().into_values().collect();
+    if !failing.is_empty() {
+        section(&mut out, "Receivers that fail", failing);
+    }
+
+    let is_wanted = |alert: &&ShownAlert| {
+        filter.matches(alert)
+            && snapshot.groups_of(alert).iter().any(|group| filter.matches_group(group) && group.has_integrations())
+    };
+    let mut alerts: Vec<&ShownAlert> = snapshot.alerts.iter().filter(is_wanted).collect();
+    alerts.sort_by_key(|alert| (alert.severity.rank(), alert.starts_at, alert.entry.fingerprint()));
+    let (mut open, mut taken) = (BTreeMap::new(), BTreeMap::new());
+    for alert in alerts {
+        match snapshot.acknowledgement(alert) {
+            Some(silence) => taken.entry((silence.starts_at, &silence.id)).or_insert((alert, silence, 0)).2 += 1,
+            None if alert.state() == AlertState::Active => {
+                open.entry((alert.severity.rank(), alert.name())).or_insert((alert, 0)).1 += 1
+            }
+            None => {}
+        }
+    }
+    let named = |alert: &ShownAlert, count: usize| {
+        format!(
+            "{}{}",
+            alert_summary(alert.labels()),
+            if count > 1 { format!(" and {} more", count - 1) } else { String::new() }
+        )
+    };
+    let open = open.into_values().map(|(alert, n)| {
+        format!("{} ({}), since {}", named(alert, n), alert.severity.word(), terms.time(alert.starts_at))
+    });
+    section(&mut out, "Firing, and nobody is on it", open.collect());
+    let taken = taken.into_values().map(|(alert, silence, n)| {
+        let note = cut(silence.acknowledgement().unwrap_or_default(), 120);
+        format!(
+            "{}: {} since {} ({note})",
+            named(alert, n),
+            cut(&silence.created_by, 40),
+            terms.time(silence.starts_at)
+        )
+    });
+    section(&mut out, "Somebody is on it", taken.collect());
+
+    let mut changes = Vec::new();
+    for silence in silences.iter().filter(|silence| silence.is_usable() && silence.acknowledgement().is_none()) {
+        let (at, verb) = if silence.state(now) == State::Pending {
+            (silence.starts_at, "begins")
+        } else {
+            (silence.ends_at, "ends")
+        };
+        if silence.state(now) != State::Expired && at - now <= super::SHIFT {
+            let matchers: Vec<String> = silence.matcher_sets.iter().flatten().map(ToString::to_string).collect();
+            let (matchers, comment, author) =
+                (cut(&matchers.join(" "), 120), cut(&silence.comment, 80), cut(&silence.created_by, 40));
+            changes.push((at, format!("{} {verb}: {matchers} ({author}: {comment})", terms.time(at))));
+        }
+    }
+    changes.sort();
+    section(&mut out, "Silences in the next 12 hours", changes.into_iter().map(|(_, line)| line).collect());
+
+    let line = |row: &Row| {
+        let flapping = if row.most_firings >= FLAPPING_FROM {
+            format!(", flapping {}×", row.most_firings)
+        } else {
+            String::new()
+        };
+        format!("{}× {} to {}{flapping}", row.firing, cut(row.value.as_deref().unwrap_or_default(), 80), row.receiver)
+    };
+    let title = format!("{}, {} at night", count(total.firing, "notification", "notifications"), total.at_night);
+    section(&mut out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect());
+    out.trim_end().to_owned()
+}
+
+fn section(out: &mut String, title: &str, lines: Vec<String>) {
+    let _ = writeln!(out, "\n{title}:{}", if lines.is_empty() { " none" } else { "" });
+    lines.iter().take(LINES_MAX).for_each(|line| _ = writeln!(out, "- {}", shown_text(line)));
+    if lines.len() > LINES_MAX {
+        let _ = writeln!(out, "- and {} more", lines.len() - LINES_MAX);
+    }
+}

@@ -1,0 +1,247 @@
+//! The past of one alert in words: a line for each event, and its last 24 hours as a picture.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::decision_text::{muted_by, silence};
+use crate::{
+    alert::Fingerprint,
+    base::clock::Time,
+    history::{
+        account::{Account, Event, FLAPPING_FROM, Failure, Gap, Notified, Target, What},
+        decision_log::{RECENT, Status, Why},
+    },
+    state::silence::{Act, Silence},
+    web::ui::{
+        context::Context,
+        html::{Html, Icon, Shown, count, cut, listing},
+        status::failing::plain_error,
+        strip,
+        times::{LocalTime, Moment, length, span},
+    },
+};
+
+/// Notifications to the integrations of one receiver within this time are one line.
+const ONE_FLUSH: TimeDelta = TimeDelta::seconds(10);
+
+/// For `event.html`.
+pub struct Line {
+    pub at: Moment,
+    /// When it last happened, if it was repeated.
+    pub last: Option<Moment>,
+    /// Only where nodes are told apart.
+    pub node: Option<Html>,
+    pub icon: Icon,
+    pub text: Html,
+    pub small: Html,
+}
+
+/// For `history.html`: path data of each kind of mark.
+pub struct Picture {
+    pub summary: String,
+    /// Class, name, and path.
+    pub layers: Vec<(&'static str, &'static str, String)>,
+}
+
+/// What the account lacks. That a young record begins after the period is said by the heading that names its start.
+pub fn gaps(time: &LocalTime, account: &Account) -> Vec<String> {
+    let from = time.short(account.from);
+    account.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
+}
+
+fn silences(cx: &Context<'_>, account: &Account, alert: Fingerprint) -> Vec<Arc<Silence>> {
+    account.alerts.get(&alert).map(|past| cx.silences_ever_matching(&past.labels)).unwrap_or_default()
+}
+
+/// Up to `limit` lines, newest first, and the time of the next older event.
+pub fn lines(
+    cx: &Context<'_>,
+    account: &Account,
+    alert: Fingerprint,
+    receiver: Option<&str>,
+    limit: usize,
+) -> (Vec<Line>, Option<Time>) {
+    let silences = silences(cx, account, alert);
+    let mut events = account.events(alert, &silences);
+    events.retain(|event| {
+        event.at <= account.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
+    });
+    let mut folded: Vec<Vec<&Event<'_>>> = Vec::new();
+    for event in events.iter().rev() {
+        let is_close = |index: &usize| folded[*index].iter().all(|other| other.at - event.at < ONE_FLUSH);
+        match (0..folded.len())
+            .rev()
+            .take_while(is_close)
+            .find(|index| folded[*index].iter().all(|other| is_one(event, other)))
+        {
+            Some(index) => folded[index].push(event),
+            None if folded.len() == limit => {
+                return (folded.iter().map(|same| line(cx, same)).collect(), Some(event.at));
+            }
+            None => folded.push(vec![event]),
+        }
+    }
+    (folded.iter().map(|same| line(cx, same)).collect(), None)
+}
+
+fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
+    match event.what {
+        What::Notified(notified, ..) => Some(&notified.target.receiver),
+        What::Failed(failure) => Some(&failure.target.receiver),
+        What::Muted(mute) => Some(&mute.receiver),
+        _ => None,
+    }
+}
+
+/// Whether two events that are close in time are one line.
+fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
+    match (&a.what, &b.what) {
+        (What::Notified(a, status, None), What::Notified(b, other, None)) => {
+            (&a.target.receiver, status, &a.fault) == (&b.target.receiver, other, &b.fault)
+                && a.target.integration != b.target.integration
+        }
+        (What::Muted(a), What::Muted(b)) => a.by == b.by,
+        _ => false,
+    }
+}
+
+pub fn target(target: &Target) -> String {
+    format!("<bdi>{}</bdi> {}/{}", Shown(&target.receiver), Shown(&target.integration.kind), target.integration.index)
+}
+
+fn error(failure: &Failure) -> String {
+    Shown(&cut(&plain_error(&failure.error), 200)).to_string()
+}
+
+fn attempts(failure: &Failure) -> String {
+    count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts")
+}
+
+fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
+    let (time, event) = (&cx.request.time, same[0]);
+    let (mut last, mut small) = (None, Vec::new());
+    let (icon, text) = match event.what {
+        What::Fired(firing) => {
+            (Icon("bell", "crit"), if firing.is_exact { "<b>Fired</b>" } else { "<b>Seen firing</b>" }.to_owned())
+        }
+        What::Resolved(firing) => {
+            (Icon("ok", "good"), format!("<b>Resolved</b> after {}", length(event.at - firing.start)))
+        }
+        What::Silenced(by) => match by.acknowledgement() {
+            Some(_) => {
+                (Icon("acknowledged", "suppressed"), format!("<b>Acknowledged</b>: {}", silence(cx, by.id.as_str())))
+            }
+            None => (Icon("silenced", "suppressed"), format!("<b>Silenced</b> by {}", silence(cx, by.id.as_str()))),
+        },
+        What::SilenceEnded(by) => {
+            let user = by
+                .last_update()
+                .filter(|update| update.act == Act::Ended)
+                .map(|update| format!(" by <bdi>{}</bdi>", Shown(&update.by)));
+            let is_by_hand = by.ends_at <= by.updated_at;
+            let what = if by.acknowledgement().is_some() && is_by_hand { "Handed back" } else { "Silence ended" };
+            (
+                Icon("bell", "warn"),
+                format!("<b>{what}</b>{}: {}", user.unwrap_or_default(), silence(cx, by.id.as_str())),
+            )
+        }
+        What::Muted(mute) => {
+            let (icon, by) = muted_by(cx, &mute.by);
+            let receivers = same
+                .iter()
+                .rev()
+                .filter_map(|event| receiver_of(event))
+                .map(|name| format!("<bdi>{}</bdi>", Shown(name)));
+            last = Some(mute.last);
+            (Icon(icon, "suppressed"), format!("Not sent to {}{by}", listing(receivers)))
+        }
+        What::Failed(failure) => {
+            last = Some(failure.last);
+            small.push(attempts(failure));
+            (Icon("fail", "crit"), format!("<b>Not delivered to {}</b>: {}", target(&failure.target), error(failure)))
+        }
+        What::Notified(notified, status, retried) => {
+            let integrations = same.iter().rev().filter_map(|event| match event.what {
+                What::Notified(Notified { target, .. }, ..) => {
+                    Some(format!("{}/{}", Shown(&target.integration.kind), target.integration.index))
+                }
+                _ => None,
+            });
+            small.extend(reason(cx, notified));
+            small.extend(
+                retried.map(|run| {
+                    format!("{} late, after {}: {}", span(notified.at - run.from), attempts(run), error(run))
+                }),
+            );
+            small.extend(
+                notified.fault.as_ref().map(|fault| format!("a fallback text was sent: {}", Shown(&cut(fault, 200)))),
+            );
+            let how = if status == Status::Resolved { " as resolved" } else { "" };
+            let icon = Icon("in", if notified.fault.is_some() { "warn" } else { "info" });
+            (
+                icon,
+                format!(
+                    "<b>Delivered to <bdi>{}</bdi></b>{how} ({})",
+                    Shown(&notified.target.receiver),
+                    listing(integrations)
+                ),
+            )
+        }
+    };
+    let last = last.filter(|last| *last - event.at >= TimeDelta::seconds(1)).map(|last| time.clock(last));
+    Line { at: time.clock(event.at), last, node: None, icon, text: Html(text), small: Html(small.join("; ")) }
+}
+
+fn reason(cx: &Context<'_>, notified: &Notified) -> Option<String> {
+    let ended = notified.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(cx, id)));
+    let reason = ended.or((notified.why != Why::NotifiedElsewhere).then(|| notified.why.plain().to_owned()));
+    let others = notified.firing.len() + notified.resolved.len() - 1;
+    reason.map(|reason| {
+        if others > 0 { format!("{reason}; with {}", count(others, "other alert", "other alerts")) } else { reason }
+    })
+}
+
+impl Picture {
+    pub const WIDTH: i64 = 960;
+
+    /// `firing_since` is the start of the alert if it fires now.
+    pub fn of(time: &LocalTime, account: &Account, alert: Fingerprint, firing_since: Option<Time>) -> Self {
+        let (now, past) = (time.now, account.alerts.get(&alert));
+        let firings =
+            past.iter().flat_map(|past| &past.firings).map(|firing| (firing.start, firing.end.unwrap_or(firing.seen)));
+        let is_over = |(_, end): &(Time, Time)| {
+            now - *end < RECENT && firing_since.is_none_or(|since| end.timestamp() <= since.timestamp())
+        };
+        let firings: Vec<_> = firings.filter(is_over).chain(firing_since.map(|since| (since, now))).collect();
+        let sent = account.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
+        let sent: Vec<_> = sent.map(|sent| (sent.at, sent.at)).collect();
+        let mutes = past.iter().flat_map(|past| &past.mutes).map(|mute| (mute.from, mute.last));
+        let failed = account.failures.iter().filter(|run| run.delivered_at.is_none()).map(|run| (run.from, run.last));
+        let fired = match firings.len() {
+            0 => "Not seen firing".to_owned(),
+            1 => "Fired once".to_owned(),
+            n if n < FLAPPING_FROM => format!("Fired {n} times"),
+            n => format!("Flapping: fired {n} times"),
+        };
+        let since = firing_since.map_or(account.from, |since| since.min(account.from)).max(now - RECENT);
+        let summary = format!(
+            "{fired} since {}; {} recorded.",
+            time.short(since).text(),
+            count(sent.len(), "notification", "notifications")
+        );
+        let bars = |spans: Vec<(Time, Time)>, height| strip::bars(now, spans, Self::WIDTH, 3, height);
+        let layers = [
+            (
+                "h-unknown",
+                "no record",
+                bars(Vec::from_iter((account.from > now - RECENT).then_some((now - RECENT, account.from))), (0, 30)),
+            ),
+            ("h-firing", "firing", bars(firings, (14, 30))),
+            ("h-suppressed", "suppressed", bars(mutes.collect(), (6, 12))),
+            ("h-notified", "notified", bars(sent, (0, 12))),
+            ("h-failed", "not delivered", bars(failed.collect(), (0, 4))),
+        ];
+        Picture { summary, layers: layers.into_iter().filter(|(.., path)| !path.is_empty()).collect() }
+    }
+}
