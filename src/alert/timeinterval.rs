@@ -154,7 +154,8 @@ pub struct Range {
 
 impl Range {
     /// A range that ends before it begins wraps around. Only weekdays can be given so.
-    fn contains(self, value: i64) -> bool {
+    #[must_use]
+    pub fn contains(self, value: i64) -> bool {
         let Range { begin, end } = self;
         if begin <= end { (begin..=end).contains(&value) } else { begin <= value || value <= end }
     }

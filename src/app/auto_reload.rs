@@ -111,7 +111,7 @@ mod tests {
     }
 
     fn read(watch: &Watch) -> Result<Loaded, ConfigError> {
-        config::load(&watch.path, &LoadOptions { mode: crate::alert::matcher::ParseMode::Fallback })
+        config::load(&watch.path, &LoadOptions::default())
     }
 
     fn load(watch: &Watch) -> bool {

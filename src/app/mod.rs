@@ -2,8 +2,8 @@
 //!
 //! [`run`] opens the data directory ([`Opened`]), loads the configuration and starts to notify ([`Node`]), then serves
 //! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight, write the
-//! state. [`rehearse`] takes the same steps, short of listening and writing. Tests build the same [`Node`] on another
-//! [`Machine`].
+//! state. [`rehearse`] takes the same steps, short of listening and writing. Tests and [`rehearsal`] build the same [`Node`] on
+//! another [`Machine`].
 
 mod auto_reload;
 mod cluster_setup;
@@ -17,6 +17,7 @@ mod memory;
 mod node;
 mod opened;
 mod receiver_test;
+pub mod rehearsal;
 mod reload;
 mod signals;
 mod state;

@@ -55,7 +55,8 @@ impl Tester {
         tracing::info!(component = "api", receiver = name, dry_run = request.dry_run, "a receiver is tested");
         let tests =
             receiver.integrations.iter().map(|config| self.integration(config, &templates, &notification, request));
-        let attempts = join_all(tests).await.concat();
+        let mut attempts = join_all(tests).await.concat();
+        attempts.iter_mut().for_each(|attempt| attempt.message = loaded.expansion.hide(&attempt.message));
         Ok(TestReport { receiver: name, attempts })
     }
 

@@ -19,7 +19,7 @@ use crate::{
         clock::{Clock, delta},
         metrics::Metrics,
     },
-    config::{self, Config, ConfigError, LoadOptions, Loaded, Receiver, Route},
+    config::{self, ConfigError, LoadOptions, Loaded, Receiver, Route, environment::Expansion},
     go::text::format_go_duration,
     history::event_recorder::Events,
     integrations::{self, BuildContext, BuildError, Pacers},
@@ -80,7 +80,10 @@ impl Planner {
         let Telemetry { events, traces, .. } = telemetry;
         Planner {
             path: options.config_file.clone(),
-            options: LoadOptions { mode: options.features.parse_mode() },
+            options: LoadOptions {
+                mode: options.features.parse_mode(),
+                environment: options.config_expand_env.then_some(config::environment::PROCESS),
+            },
             watch: options.config_auto_reload.map(|interval| Watch::new(options.config_file.clone(), interval)),
             retention: options.retention,
             events: events.clone(),
@@ -113,7 +116,8 @@ impl Planner {
     }
 
     /// Builds the templates and the receivers that routes use.
-    fn receivers(&self, config: &Config) -> Result<(Arc<Templates>, Integrations), ApplyError> {
+    fn receivers(&self, loaded: &Loaded) -> Result<(Arc<Templates>, Integrations), ApplyError> {
+        let config = &loaded.config;
         let templates = Arc::new(Templates::load(&config.templates)?.with_clock(self.clock.clone()));
         let context = BuildContext::new(
             Arc::clone(&templates),
@@ -125,7 +129,8 @@ impl Planner {
         let context = BuildContext { pacers: self.pacers.clone(), ..context };
         let mut integrations = HashMap::new();
         for receiver in config.receivers.iter().filter(|receiver| is_used(&config.route, &receiver.name)) {
-            integrations.insert(Arc::clone(&receiver.name), build(receiver, &context, &self.machine.notifiers)?);
+            let built = build(receiver, &context, &self.machine.notifiers, &loaded.expansion)?;
+            integrations.insert(Arc::clone(&receiver.name), built);
         }
         Ok((templates, integrations))
     }
@@ -134,7 +139,7 @@ impl Planner {
     /// that can fail.
     pub fn plan(&self, loaded: &Loaded) -> Result<Plan, ApplyError> {
         let config = &loaded.config;
-        let (templates, integrations) = self.receivers(config)?;
+        let (templates, integrations) = self.receivers(loaded)?;
         for receiver in config.receivers.iter().filter(|receiver| !integrations.contains_key(&receiver.name)) {
             tracing::info!(component = "configuration", receiver = %receiver.name, "skipping creation of receiver not referenced by any route");
         }
@@ -185,13 +190,18 @@ fn is_used(route: &Route, receiver: &str) -> bool {
     &*route.receiver == receiver || route.routes.iter().any(|child| is_used(child, receiver))
 }
 
-fn build(receiver: &Receiver, context: &BuildContext, notifiers: &Notifiers) -> Result<Vec<Integration>, ApplyError> {
+fn build(
+    receiver: &Receiver,
+    context: &BuildContext,
+    notifiers: &Notifiers,
+    expansion: &Arc<Expansion>,
+) -> Result<Vec<Integration>, ApplyError> {
     let one = |config: &integrations::IntegrationConfig| {
         let notifier = notifiers(&receiver.name, config, context).map_err(|source| ApplyError::Receiver {
             receiver: receiver.name.to_string(),
             integration: config.kind,
             index: config.index,
-            source,
+            source: BuildError::Settings(expansion.hide(&source.to_string())),
         })?;
         let timeout = config.settings.timeout();
         Ok(Integration {
@@ -199,7 +209,7 @@ fn build(receiver: &Receiver, context: &BuildContext, notifiers: &Notifiers) -> 
             index: config.index,
             send_resolved: config.send_resolved,
             timeout,
-            notifier,
+            notifier: expansion.around(notifier),
         })
     };
     receiver.integrations.iter().map(one).collect()
@@ -248,7 +258,7 @@ impl Reloader {
         let Some(watch) = &planner.watch else { return std::future::pending().await };
         let is_mended = || {
             self.lacks_receiver.load(Ordering::Relaxed)
-                && planner.read().is_ok_and(|loaded| planner.receivers(&loaded.config).is_ok())
+                && planner.read().is_ok_and(|loaded| planner.receivers(&loaded).is_ok())
         };
         watch.changed(is_mended).await;
         tracing::info!(component = "configuration", "Configuration file change detected, reloading the configuration.");

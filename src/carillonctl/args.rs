@@ -1,4 +1,5 @@
-//! Declares the commands and flags: amtool's, and additional ones. Their doc comments are the help texts.
+//! Declares the commands and flags: amtool's, and additional ones. Their doc comments are the help texts. The
+//! commands in `rehearsing` and `past` declare their own flags.
 //!
 //! How a line is read is in `command_line`. It also gives each boolean flag a counterpart `--no-…`, and lets it take a
 //! value, so that a configuration file can set it.
@@ -7,6 +8,11 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use super::{
+    configuration::lint::Kind,
+    past::{replay::ReplayArgs, report::ReportArgs, why::WhyArgs},
+    rehearsing::{diff::DiffArgs, preview::PreviewArgs, test::TestArgs},
+};
 use crate::go::text::parse_flag_duration;
 
 /// View, check and change what an Alertmanager or a Carillon does.
@@ -50,6 +56,9 @@ pub struct Globals {
     /// Features, separated by commas, as the server takes them; classic-mode and utf8-strict-mode matter here.
     #[arg(long = "enable-feature", value_name = "LIST", default_value = "", global = true)]
     pub enable_feature: String,
+    /// Replace $(NAME) in the values of configurations by that environment variable, as the server can.
+    #[arg(long = "config.expand-env", global = true)]
+    pub expand_env: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -81,11 +90,23 @@ pub enum Command {
     /// Try a receiver.
     #[command(subcommand)]
     Receiver(ReceiverCommand),
-    /// Show which alerts would go elsewhere with another configuration.
+    /// Run tests of a configuration: alerts and silences over time, and the notifications that they must cause.
+    Test(TestArgs),
+    /// Show who would be notified of which alerts, and when, with another configuration.
     ///
     /// One file is compared with the running configuration of the server, two files are compared with each other.
-    /// The alerts are those of the server, or those of --alerts.
+    /// The alerts are those of --alerts, else those of the server, else they are derived from both configurations.
     Diff(DiffArgs),
+    /// Show what each integration of a file would send for an alert, firing and resolved. Nothing is sent.
+    Preview(PreviewArgs),
+    /// Show whether somebody was notified of an alert, and why or why not.
+    ///
+    /// The argument is a fingerprint, or matchers as in `alert query`.
+    Why(WhyArgs),
+    /// Show who was notified of what in the past, from the cluster's records.
+    Report(ReportArgs),
+    /// Show what a file would have sent for the alerts that Prometheus had, or what a second file would change.
+    Replay(ReplayArgs),
     /// Show what Carillon will do with an Alertmanager's flags, files and data.
     ///
     /// All arguments after `migrate` are flags that Alertmanager is started with; @FILE stands for the lines of a
@@ -268,6 +289,9 @@ pub struct CheckConfigArgs {
     /// Treat warnings as errors.
     #[arg(long)]
     pub strict: bool,
+    /// Leave out the warnings of this kind, or with KIND:KEY only those at or below that key. May be repeated.
+    #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = ignored)]
+    pub ignore: Vec<(Kind, String)>,
     /// Number of nodes in the cluster that will use these files, for warnings.
     #[arg(long = "cluster.nodes", value_name = "NUMBER", default_value_t = 1)]
     pub nodes: u32,
@@ -289,6 +313,9 @@ pub enum ClusterCommand {
 
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
+    /// Have each node send a test notification to this receiver, and resolve it. These are real messages.
+    #[arg(long, value_name = "NAME")]
+    pub receiver: Option<String>,
     /// URLs of the nodes, if possible of all; by default --alertmanager.url.
     #[arg(value_name = "URL")]
     pub urls: Vec<String>,
@@ -390,19 +417,6 @@ pub struct ReceiverTestArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct DiffArgs {
-    /// Label sets in JSON: a list of objects, or what `alert query -o json` prints.
-    #[arg(long, value_name = "FILE", value_parser = existing_file)]
-    pub alerts: Option<PathBuf>,
-    /// Fail if anything goes elsewhere.
-    #[arg(long = "exit-code")]
-    pub exit_code: bool,
-    /// The old and the new file, or the new one.
-    #[arg(value_name = "FILE", value_parser = existing_file, required = true, num_args = 1..=2)]
-    pub files: Vec<PathBuf>,
-}
-
-#[derive(Debug, Args)]
 pub struct MigrateArgs {
     /// As Alertmanager is started: --config.file=…, --storage.path=…
     #[arg(value_name = "FLAG", allow_hyphen_values = true)]
@@ -424,9 +438,16 @@ pub enum Shell {
 }
 
 /// A Go duration, with days and weeks too. A negative one becomes zero.
-fn duration(text: &str) -> Result<Duration, String> {
+pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let parsed = parse_flag_duration(text).map_err(|error| error.to_string())?;
     Ok(parsed.to_std().unwrap_or_default())
+}
+
+fn ignored(text: &str) -> Result<(Kind, String), String> {
+    let (kind, key) = text.split_once(':').unwrap_or((text, ""));
+    let known = || Kind::value_variants().iter().map(|kind| kind.name()).collect::<Vec<_>>().join(", ");
+    let kind = Kind::from_str(kind, false).map_err(|_| format!("--ignore: {kind:?} is none of {}", known()))?;
+    Ok((kind, key.to_owned()))
 }
 
 fn count(text: &str) -> Result<usize, String> {
@@ -434,7 +455,7 @@ fn count(text: &str) -> Result<usize, String> {
 }
 
 /// A file that must be there; pipes and devices are files too.
-fn existing_file(text: &str) -> Result<PathBuf, String> {
+pub(super) fn existing_file(text: &str) -> Result<PathBuf, String> {
     let path = PathBuf::from(text);
     match path.metadata() {
         Ok(data) if data.is_dir() => Err(format!("'{text}' is a directory")),

@@ -41,7 +41,7 @@ pub fn read(
     }
     let mut line = Walk::along(&tree, &args).finish()?;
     if !line.asks_for_help {
-        line.add_defaults(&load()?);
+        line.add_defaults(&load()?)?;
     }
     match tree.clone().try_get_matches_from(line.words) {
         Ok(matches) => match Cli::from_arg_matches(&matches) {
@@ -333,13 +333,22 @@ impl<'t> Walk<'t> {
 
 impl Line<'_> {
     /// Adds defaults for flags that were not given. Those that this command does not have are for other commands.
-    fn add_defaults(&mut self, defaults: &BTreeMap<String, String>) {
-        for (name, value) in defaults {
-            let known = self.command.get_arguments().any(|arg| arg.get_long() == Some(name.as_str()));
-            if known && !self.given.contains(name) {
-                self.words.insert(self.end_of_commands, format!("--{name}={value}"));
-            }
+    fn add_defaults(&mut self, defaults: &BTreeMap<String, String>) -> Result<(), LineError> {
+        for (name, value) in defaults.iter().filter(|(name, _)| !self.given.contains(name)) {
+            let Some(flag) = self.command.get_arguments().find(|arg| arg.get_long() == Some(name)) else { continue };
+            let value = match value.to_lowercase().as_str() {
+                _ if !is_boolean(flag) => value,
+                "true" | "t" | "1" | "yes" | "y" | "on" => "true",
+                "false" | "f" | "0" | "no" | "n" | "off" => "false",
+                _ => {
+                    return Err(LineError::Wrong(format!(
+                        "{name} in amtool's settings is {value:?}, not true or false"
+                    )));
+                }
+            };
+            self.words.insert(self.end_of_commands, format!("--{name}={value}"));
         }
+        Ok(())
     }
 }
 

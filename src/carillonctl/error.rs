@@ -72,6 +72,10 @@ pub enum CtlError {
     NotJson(serde_json::Error),
     #[error("{}: neither a list of label sets nor one of alerts: {source}", path.display())]
     NotAlerts { path: PathBuf, source: serde_json::Error },
+    #[error(transparent)]
+    Rehearsal(#[from] crate::app::rehearsal::RehearsalError),
+    #[error("{0}")]
+    Text(String),
     #[error("{0} alert(s) go elsewhere")]
     GoElsewhere(usize),
     #[error("couldn't import {failed} out of {all} silences")]

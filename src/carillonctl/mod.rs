@@ -4,8 +4,8 @@
 //! and [`run`] calls the module of the command. Commands send requests through `server`, which returns the types of
 //! `model`, and print through `table` and `output`. Every failure ends as one [`CtlError`].
 //!
-//! A running server is reached over its HTTP API only. `check-config`, `migrate` and `config routes` read files with
-//! the same modules as the server.
+//! A running server is reached over its HTTP API only. The commands in `configuration` read files with the same modules as
+//! the server, those in `rehearsing` run its pipeline, and those in `past` are about what has happened.
 
 mod alert;
 mod args;
@@ -18,16 +18,20 @@ mod error;
 mod model;
 mod output;
 mod parse;
+mod past;
 mod receiver;
+mod rehearsing;
 mod server;
 mod settings;
 mod silence;
 mod table;
 mod terminal;
+#[cfg(test)]
+mod testing;
 
 use std::{
     io::{self, Write},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::ExitCode,
 };
 
@@ -38,8 +42,16 @@ pub use command_line::read as read_command_line;
 pub use error::CtlError;
 use server::Server;
 
-use self::configuration::{check_config, config_show, diff, migrate, routes, template};
-use crate::{alert::matcher::ParseMode, base::clock::Clock, config::server_flags::Features};
+use self::{
+    configuration::{check_config, config_show, migrate, routes, template},
+    past::{replay, report, why},
+    rehearsing::{diff, preview, test},
+};
+use crate::{
+    alert::matcher::ParseMode,
+    base::clock::Clock,
+    config::{self, LoadOptions, Loaded, server_flags::Features},
+};
 
 /// What every command works with.
 pub struct Context {
@@ -56,6 +68,18 @@ impl Context {
 
     async fn server(&self) -> Result<Server, CtlError> {
         Server::connect(&self.globals).await
+    }
+
+    fn load_options(&self) -> LoadOptions {
+        LoadOptions { mode: self.mode, environment: self.globals.expand_env.then_some(config::environment::PROCESS) }
+    }
+
+    /// Reads a configuration file. Errors name it.
+    fn load(&self, path: &Path) -> Result<Loaded, CtlError> {
+        config::load(path, &self.load_options()).map_err(|error| match error {
+            config::ConfigError::Invalid { message, .. } => CtlError::Text(format!("{}: {message}", path.display())),
+            other => other.into(),
+        })
     }
 
     fn has_url(&self) -> bool {
@@ -104,7 +128,10 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::Alert(AlertCommand::Query(args)) => alert::query(&args, context, out).await,
         Command::Alert(AlertCommand::Add(args)) => alert::add(&args, context).await,
         Command::Silence(command) => silence::run(command, context, out).await,
-        Command::CheckConfig(args) => check_config::run(&args, context.mode, &context.clock, out).await,
+        Command::CheckConfig(args) => {
+            let json = context.globals.output == args::Output::Json;
+            check_config::run(&args, &context.load_options(), json, &context.clock, out).await
+        }
         Command::Cluster(ClusterCommand::Show) => cluster::show(context, out).await,
         Command::Cluster(ClusterCommand::Doctor(args)) => doctor::run(&args, context, out).await,
         Command::Config(ConfigCommand::Show) => config_show::run(context, out).await,
@@ -112,6 +139,11 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::Template(TemplateCommand::Render(args)) => template::run(&args, &context.clock, out),
         Command::Receiver(ReceiverCommand::Test(args)) => receiver::test(&args, context, out).await,
         Command::Diff(args) => diff::run(&args, context, out).await,
+        Command::Test(args) => test::run(&args, context, out).await,
+        Command::Preview(args) => preview::run(&args, context, out).await,
+        Command::Why(args) => why::run(&args, context, out).await,
+        Command::Report(args) => report::run(&args, context, out).await,
+        Command::Replay(args) => replay::run(&args, context, out).await,
         Command::Migrate(args) => migrate::run(&args, context, out).await,
         Command::Completion(args) => {
             let script = match args.shell {

@@ -56,6 +56,8 @@ pub struct Alert {
     #[serde(default, rename = "generatorURL")]
     pub generator_url: String,
     pub status: AlertStatus,
+    #[serde(default)]
+    pub fingerprint: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -120,6 +122,9 @@ pub struct Status {
 pub struct StatusConfig {
     #[serde(default)]
     pub original: String,
+    /// Ids of the routes that group by nothing, which `original` does not show. Only from Carillon.
+    #[serde(default, rename = "ungroupedRoutes")]
+    pub ungrouped_routes: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

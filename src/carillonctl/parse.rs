@@ -1,13 +1,20 @@
-//! Parses arguments that are matchers, labels or times. The grammar of matchers is in `alert::matcher`.
+//! Parses arguments that are matchers, labels or times, and reads files. The grammar of matchers is in `alert::matcher`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use chrono::{DateTime, FixedOffset};
 
 use super::{error::CtlError, terminal};
 use crate::{
-    alert::matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
+    alert::{
+        Labels,
+        matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
+    },
     go::text::quote,
+    net::settings::encoding::any_text,
     template::layout,
 };
 
@@ -71,6 +78,20 @@ pub fn time(text: &str) -> Result<Option<DateTime<FixedOffset>>, CtlError> {
 /// A time as the API expects it.
 pub fn time_text(at: DateTime<FixedOffset>) -> String {
     at.to_rfc3339_opts(chrono::SecondsFormat::Millis, true)
+}
+
+/// The text of a file, however it was saved.
+///
+/// # Errors
+/// It cannot be read.
+pub fn file(path: &Path) -> Result<String, CtlError> {
+    let bytes = std::fs::read(path).map_err(|source| CtlError::Read { path: path.to_owned(), source })?;
+    Ok(any_text(&bytes))
+}
+
+/// An alert's labels. Empty values are left out, as the server does.
+pub fn labels<'p>(pairs: impl IntoIterator<Item = (&'p String, &'p String)>) -> Labels {
+    pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }
 
 #[cfg(test)]

@@ -76,7 +76,7 @@ const TEST_RECEIVER: Operation = Operation {
 };
 
 /// A parameter of a request.
-type Pair = (&'static str, String);
+pub type Pair = (&'static str, String);
 
 /// Which alerts to request.
 #[derive(Clone, Debug, Default)]
@@ -181,6 +181,33 @@ impl Server {
         let text = String::from_utf8_lossy(&response.body);
         let series = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
         Ok(series.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+
+    /// The response to a GET of any path below the URL, whatever its status.
+    ///
+    /// # Errors
+    /// There is none, or only a part.
+    pub async fn fetch(&self, path: &str, query: &[Pair]) -> Result<Response, ServerError> {
+        let pairs = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
+        let shown = format!("{}{path}", self.shown);
+        let response = self.send(&Method::GET, format!("{}{path}?{pairs}", self.base), &shown, None).await?;
+        if response.body_complete { Ok(response) } else { Err(ServerError::BrokeOff { url: shown }) }
+    }
+
+    /// The text at a path that only Carillon has.
+    ///
+    /// # Errors
+    /// See [`ServerError`].
+    pub async fn own(&self, path: &str, query: &[Pair]) -> Result<String, ServerError> {
+        let response = self.fetch(path, query).await?;
+        let (status, text) = (response.status, String::from_utf8_lossy(&response.body));
+        let what = match status {
+            200 => return Ok(text.into_owned()),
+            404 => "the server does not have this: it is an Alertmanager or an older Carillon, or has no such record"
+                .to_owned(),
+            _ => cut(payload(&text).trim()).to_owned(),
+        };
+        Err(ServerError::Refused { what, asked: format!("GET {}{path}", self.shown), status, body: String::new() })
     }
 
     /// Has the server send a test notification, and returns the result.

@@ -6,9 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::go::yaml::{
-    Tree,
-    decode::{Context, Decode as _, Decoder},
+use crate::{
+    go::yaml::{
+        Tree,
+        decode::{Context, Decode as _, Decoder},
+    },
+    net::settings::encoding::any_text,
 };
 
 /// Below the home folder.
@@ -35,8 +38,8 @@ pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsErr
     let of_system = SYSTEM.iter().map(PathBuf::from);
     let mut all = BTreeMap::new();
     for path in of_user.chain(of_system) {
-        let text = match std::fs::read_to_string(&path) {
-            Ok(text) => text,
+        let text = match std::fs::read(&path) {
+            Ok(bytes) => any_text(&bytes),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => continue,
             Err(source) => return Err(SettingsError::Read { path, source }),
         };

@@ -50,6 +50,25 @@ impl<W: Write> Write for Screen<W> {
     }
 }
 
+/// Lines of at most 100 columns, unless a word is longer. All but the first begin with `indent`.
+pub fn wrapped(text: &str, indent: &str) -> String {
+    const COLUMNS: usize = 100;
+    let (mut out, mut column) = (String::new(), indent.len());
+    for word in text.split(' ') {
+        let width = word.chars().count();
+        if !out.is_empty() && column + 1 + width > COLUMNS {
+            out.extend(["\n", indent]);
+            column = indent.len();
+        } else if !out.is_empty() {
+            out.push(' ');
+            column += 1;
+        }
+        out.push_str(word);
+        column += width;
+    }
+    out + "\n"
+}
+
 /// A cell of a table. On a terminal line breaks are escaped, since they would look like another row.
 pub fn cell(text: &str) -> Cow<'_, str> {
     if text.contains(['\n', '\t']) && io::stdout().is_terminal() { Cow::Owned(in_one_line(text)) } else { text.into() }

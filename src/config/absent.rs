@@ -18,6 +18,7 @@ fn names_file(place: &Place) -> bool {
     let own = ["payload", "details", "headers", "fields", "custom_fields", "metadata"];
     place.key.ends_with("_file")
         && !place.value.is_empty()
+        && !place.value.contains("$(")
         && !place.path.split(['.', '[']).any(|key| own.contains(&key))
 }
 

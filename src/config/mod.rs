@@ -12,6 +12,7 @@
 mod absent;
 mod convert;
 mod deprecations;
+pub mod environment;
 #[cfg(test)]
 pub(crate) mod goldens;
 mod inherit;
@@ -38,6 +39,7 @@ use crate::{
     },
     net::settings::{HttpConfig, client::http_config, encoding, http::Http},
 };
+use environment::{Environment, Expansion};
 use schema::top::File;
 
 pub use absent::absent_files;
@@ -53,6 +55,8 @@ const STACK_BYTES: usize = 64 << 20;
 pub struct LoadOptions {
     /// How matchers and label names are read.
     pub mode: ParseMode,
+    /// With `--config.expand-env`.
+    pub environment: Option<Environment>,
 }
 
 /// A configuration that was read and checked.
@@ -67,6 +71,7 @@ pub struct Loaded {
     pub warnings: Vec<String>,
     /// For the log: files of secrets and certificates that cannot be read now.
     pub absent_files: Vec<String>,
+    pub expansion: Arc<Expansion>,
 }
 
 /// Why a configuration was refused. The text never holds a secret.
@@ -132,7 +137,13 @@ pub fn read(path: &Path) -> Result<String, ConfigError> {
 pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let context = Context { dir, option: &options.mode };
     let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
-    with_deep_stack(|| parse_here(text, context)).unwrap_or_else(no_thread)
+    let read = || {
+        let mut tree = Tree::parse(text)?;
+        let expansion = options.environment.map(|environment| Expansion::apply(&mut tree, environment));
+        let expansion = Arc::new(expansion.transpose()?.unwrap_or_default());
+        decode(text, &tree, context, &expansion).map_err(|error| expansion.hide_from(error, text))
+    };
+    with_deep_stack(read).unwrap_or_else(no_thread)
 }
 
 /// Does the work on a thread whose stack is large enough for documents of any depth that is accepted.
@@ -181,9 +192,8 @@ fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), Co
     Err(ConfigError::Invalid { message, faults: decoder.faults.drain(..).chain(others).take(FAULTS_MAX).collect() })
 }
 
-fn parse_here(text: &str, context: Context<'_>) -> Result<Loaded, ConfigError> {
-    let tree = Tree::parse(text)?;
-    let mut decoder = Decoder::new(&tree, context);
+fn decode(text: &str, tree: &Tree, context: Context<'_>, expansion: &Arc<Expansion>) -> Result<Loaded, ConfigError> {
+    let mut decoder = Decoder::new(tree, context);
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
     let mut file = File::default();
@@ -197,18 +207,21 @@ fn parse_here(text: &str, context: Context<'_>) -> Result<Loaded, ConfigError> {
     }
     refuse_faults(&mut decoder, others)?;
     let config = convert::config(&file)?;
-    let warnings = std::mem::take(&mut decoder.warnings);
+    let mut dump = file.dump();
+    expansion.hide_in(&mut dump);
     Ok(Loaded {
         config: Arc::new(config),
-        original: yaml::emit::to_text(&file.dump()).into(),
-        hash: hash(text),
-        warnings,
+        original: yaml::emit::to_text(&dump).into(),
+        hash: hash(text, expansion),
+        warnings: decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect(),
         absent_files: Vec::new(),
+        expansion: Arc::clone(expansion),
     })
 }
 
-/// The first six bytes of the file's MD5, the lowest first.
-fn hash(text: &str) -> u64 {
-    let digest = Md5::digest(text.as_bytes());
+/// The first six bytes of the MD5 of the file and its expanded values, the lowest first.
+fn hash(text: &str, expansion: &Expansion) -> u64 {
+    let add = |digest: Md5, value: &str| digest.chain_update([0]).chain_update(value);
+    let digest = expansion.values().fold(Md5::new_with_prefix(text), add).finalize();
     digest.iter().take(6).rev().fold(0, |hash, byte| hash << 8 | u64::from(*byte))
 }

@@ -115,7 +115,7 @@ fn all_wrong_keys_are_reported_at_once() {
          line 3: field recievers not found in type route\n  \
          line 5: field group_wait already set in type route\n  \
          line 6: cannot unmarshal !!str `maybe` into bool\n  \
-         line 7: field globl not found in type the configuration"
+         line 7: field globl not found in type config"
     );
 }
 

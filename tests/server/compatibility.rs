@@ -10,6 +10,9 @@ use crate::support::{cluster::LocalCluster, hook::Hook, wait_for};
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/interfaces");
 
+/// Defaults that a release has changed, as docs/upgrade.md says: the old and the new item.
+const NEW_DEFAULTS: [(&str, &str); 1] = [("carillon --decisions.max-age=120h", "carillon --decisions.max-age=360h")];
+
 type Interface = BTreeSet<String>;
 
 fn stdout(program: &Path, args: &[&str]) -> String {
@@ -120,7 +123,8 @@ fn nothing_that_was_released_is_gone() {
     for file in fs::read_dir(RECORDINGS).unwrap() {
         let path = file.unwrap().path();
         let released = fs::read_to_string(&path).unwrap();
-        let gone: Vec<&str> = released.lines().filter(|item| !current.contains(*item)).collect();
+        let today = |item| NEW_DEFAULTS.iter().find(|(old, _)| *old == item).map_or(item, |(_, new)| *new);
+        let gone: Vec<&str> = released.lines().map(today).filter(|item| !current.contains(*item)).collect();
         assert!(gone.is_empty(), "removed or changed since {}:\n{}", path.display(), gone.join("\n"));
         checked += released.lines().count();
     }

@@ -17,6 +17,8 @@ fn every_file_in_config_loads_without_a_warning() {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         match path.extension().and_then(|extension| extension.to_str()) {
+            // `carillonctl test` runs them among the unit tests.
+            Some("yml") if path.to_string_lossy().ends_with(".test.yml") => {}
             Some("yml") => loads(&path),
             Some("flags") => is_accepted(&path),
             other => panic!("{path:?}: what is a {other:?}?"),
@@ -27,7 +29,7 @@ fn every_file_in_config_loads_without_a_warning() {
 }
 
 fn loads(path: &Path) {
-    let loaded = load(path, &LoadOptions { mode: ParseMode::Fallback }).unwrap_or_else(|e| panic!("{path:?}: {e}"));
+    let loaded = load(path, &LoadOptions::default()).unwrap_or_else(|e| panic!("{path:?}: {e}"));
     assert_eq!(loaded.warnings, Vec::<String>::new(), "{path:?}");
 }
 

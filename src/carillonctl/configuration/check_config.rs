@@ -10,11 +10,10 @@ use std::{
 
 use super::{
     explain::{Note, explain},
-    lint::{self, Cluster, unknown_ports},
+    lint::{self, Cluster, Kind, unknown_ports},
     template_check,
 };
 use crate::{
-    alert::matcher::ParseMode,
     base::clock::Clock,
     carillonctl::{args::CheckConfigArgs, error::CtlError, terminal},
     config::{
@@ -22,12 +21,18 @@ use crate::{
         places::{Place, places},
     },
     net::otlp,
-    template::{TemplateError, Templates},
+    template::Templates,
 };
 
 /// # Errors
 /// A file is invalid.
-pub async fn run(args: &CheckConfigArgs, mode: ParseMode, clock: &Clock, out: &mut dyn Write) -> Result<(), CtlError> {
+pub async fn run(
+    args: &CheckConfigArgs,
+    options: &LoadOptions,
+    as_json: bool,
+    clock: &Clock,
+    out: &mut dyn Write,
+) -> Result<(), CtlError> {
     let mut files = args.files.clone();
     if files.is_empty() {
         if io::stdin().is_terminal() {
@@ -35,75 +40,112 @@ pub async fn run(args: &CheckConfigArgs, mode: ParseMode, clock: &Clock, out: &m
         }
         files.push(PathBuf::from("/dev/stdin"));
     }
-    let mut refused = 0;
+    let mut all = Vec::new();
     for file in &files {
-        let checked = check(file, args, mode, clock).await;
-        write!(out, "Checking '{}'{}", file.display(), checked.result)?;
-        // Before the notes on standard error.
-        out.flush()?;
-        checked.notes.iter().for_each(|note| terminal::print_to_stderr(note));
-        refused += usize::from(!checked.is_good);
+        let checked = check(file, args, options, clock).await;
+        if !as_json {
+            write!(out, "Checking '{}'{}", checked.file, checked.result)?;
+            // Before the notes on standard error.
+            out.flush()?;
+            checked.lines().iter().for_each(|line| terminal::print_to_stderr(line));
+        }
+        all.push(checked);
     }
-    if refused == 0 { Ok(()) } else { Err(CtlError::Invalid(refused)) }
+    if as_json {
+        writeln!(out, "{}", serde_json::json!(all))?;
+    }
+    match all.iter().filter(|checked| !checked.valid).count() {
+        0 => Ok(()),
+        refused => Err(CtlError::Invalid(refused)),
+    }
 }
 
 /// The result for one file.
+#[derive(Default, serde::Serialize)]
 struct Checked {
+    file: String,
+    valid: bool,
+    /// amtool's text.
+    #[serde(skip)]
     result: String,
-    notes: Vec<String>,
-    is_good: bool,
+    /// Why it is not valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure: Option<String>,
+    errors: Vec<Note>,
+    warnings: Vec<Note>,
+    /// `--strict` accepts these.
+    notes: Vec<Note>,
 }
 
-async fn check(file: &Path, args: &CheckConfigArgs, mode: ParseMode, clock: &Clock) -> Checked {
-    let name = file.display().to_string();
-    let refused = |why: String, notes| Checked { result: format!("  FAILED: {why}\n\n"), notes, is_good: false };
+impl Checked {
+    fn refused(self, why: String) -> Self {
+        Checked { valid: false, result: format!("  FAILED: {why}\n\n"), failure: Some(why), ..self }
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let line = |level: &str, note: &Note| {
+            let kind = note.kind.filter(|_| !level.is_empty()).map(|kind| format!(" [{}]", kind.name()));
+            let note = Note { what: format!("{}{}", note.what, kind.unwrap_or_default()), ..note.clone() };
+            format!("{level}{}", note.text(&self.file))
+        };
+        let levels = [("", &self.errors), ("Warning: ", &self.warnings), ("Note: ", &self.notes)];
+        levels.into_iter().flat_map(|(level, notes)| notes.iter().map(move |note| line(level, note))).collect()
+    }
+}
+
+async fn check(file: &Path, args: &CheckConfigArgs, options: &LoadOptions, clock: &Clock) -> Checked {
+    let checked = Checked { file: file.display().to_string(), ..Checked::default() };
     let text = match config::read(file) {
         Ok(text) => text,
-        Err(error) => return refused(error.to_string(), Vec::new()),
+        Err(error) => return checked.refused(error.to_string()),
     };
     let places = places(&text);
+    let ports = || unknown_ports(&places).filter(|note| options.environment.is_none() || !note.what.contains("$("));
     let dir = file.parent().unwrap_or(Path::new(""));
-    let loaded = match config::parse(&text, dir, &LoadOptions { mode }) {
+    let loaded = match config::parse(&text, dir, options) {
         Ok(loaded) => loaded,
         Err(error) => {
-            let mut notes = explain(&error, &places);
-            notes.extend(unknown_ports(&places));
-            notes.sort_by_key(|note| note.line);
-            return refused(error.to_string(), notes.iter().map(|note| note.text(&name)).collect());
+            let mut errors = explain(&error, &places);
+            errors.extend(ports());
+            errors.sort_by_key(|note| note.line);
+            return Checked { errors, ..checked }.refused(error.to_string());
         }
     };
     if let Some(Err(error)) = loaded.config.tracing.as_ref().map(otlp::check) {
-        return refused(error.to_string(), Vec::new());
+        return checked.refused(loaded.expansion.hide(&error.to_string()));
     }
     let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
     let templates = Templates::load(&loaded.config.templates);
     let templates = templates.map(|templates| Arc::new(templates.with_clock(clock.clone())));
-    let faults = match &templates {
-        Ok(templates) => template_check::faults(&loaded.config, templates, clock, &places).await,
-        Err(_) => Vec::new(),
-    };
-    let mut warnings: Vec<Note> =
+    let mut found: Vec<Note> =
         grammar(&loaded).chain(lint::lint(&loaded.config, &places, cluster)).chain(absent(&places, dir)).collect();
-    warnings.extend(endings(&loaded.config, &places));
-    warnings.extend(unknown_ports(&places));
-    warnings.extend(faults);
-    let mut notes: Vec<String> = warnings.iter().map(|note| format!("Warning: {}", note.text(&name))).collect();
-    // Not a warning: --strict accepts these keys.
-    notes.extend(config::refused_by_alertmanager(&loaded.config).map(|text| format!("Note: {name}: {text}")));
-    if args.strict && !warnings.is_empty() {
-        return refused(CtlError::Warnings(warnings.len()).to_string(), notes);
+    found.extend(endings(&loaded.config, &places).chain(ports()));
+    if let Ok(templates) = &templates {
+        found.extend(template_check::faults(&loaded.config, templates, clock, &places).await);
     }
-    let (counts, is_good) = counts(&loaded, templates);
-    Checked { result: format!("  SUCCESS\n{counts}\n"), notes, is_good }
+    found.retain(|note| !args.ignore.iter().any(|(kind, key)| note.kind == Some(*kind) && is_within(&note.path, key)));
+    found.iter_mut().for_each(|note| note.what = loaded.expansion.hide(&note.what));
+    let (mut notes, warnings): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|note| note.kind == Some(Kind::AbsentFile));
+    notes.extend(config::refused_by_alertmanager(&loaded.config).map(|what| Note { what, ..Note::default() }));
+    let (count, failure) = (warnings.len(), templates.as_ref().err().map(ToString::to_string));
+    let result = format!("  SUCCESS\n{}\n", counts(&loaded, failure.as_deref()));
+    let checked = Checked { valid: failure.is_none(), result, failure, warnings, notes, ..checked };
+    if args.strict && count > 0 { checked.refused(CtlError::Warnings(count).to_string()) } else { checked }
+}
+
+fn is_within(path: &str, key: &str) -> bool {
+    key.is_empty() || path.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// Warnings about matchers that the two grammars read differently.
 fn grammar(loaded: &Loaded) -> impl Iterator<Item = Note> {
-    loaded.warnings.iter().map(|warning| Note { what: warning.clone(), ..Note::default() })
+    loaded.warnings.iter().map(|warning| Note { kind: Some(Kind::Ambiguous), what: warning.clone(), ..Note::default() })
 }
 
 fn absent(places: &[Place], dir: &Path) -> impl Iterator<Item = Note> {
     config::absent_files(places, dir).into_iter().map(|(place, error)| Note {
+        kind: Some(Kind::AbsentFile),
         line: Some(place.line),
         path: place.path.clone(),
         what: format!("{}: {error}", place.value),
@@ -113,6 +155,7 @@ fn absent(places: &[Place], dir: &Path) -> impl Iterator<Item = Note> {
 
 fn endings(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {
     config::ending_services(config).into_iter().map(|(path, advice)| Note {
+        kind: Some(Kind::RetiredService),
         line: places.iter().find(|place| place.path == path).map(|place| place.line),
         path,
         what: advice.to_owned(),
@@ -120,8 +163,8 @@ fn endings(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {
     })
 }
 
-/// The text of what the file contains, and whether its templates can be loaded.
-fn counts(loaded: &Loaded, templates: Result<Arc<Templates>, TemplateError>) -> (String, bool) {
+/// What the file contains. `failure`: why its templates cannot be loaded.
+fn counts(loaded: &Loaded, failure: Option<&str>) -> String {
     let config = &loaded.config;
     let mut text = format!(
         "Found:\n - global config\n - route\n - {} inhibit rules\n - {} receivers\n - {} templates\n",
@@ -129,14 +172,10 @@ fn counts(loaded: &Loaded, templates: Result<Arc<Templates>, TemplateError>) -> 
         config.receivers.len(),
         config.templates.len()
     );
-    if config.templates.is_empty() {
-        return (text, true);
+    if !config.templates.is_empty() {
+        text += &failure.map_or_else(|| "  SUCCESS\n".to_owned(), |error| format!("  FAILED: {error}\n"));
     }
-    match &templates {
-        Ok(_) => text.push_str("  SUCCESS\n"),
-        Err(error) => text += &format!("  FAILED: {error}\n"),
-    }
-    (text, templates.is_ok())
+    text
 }
 
 #[cfg(test)]
@@ -152,9 +191,9 @@ mod tests {
         }
         let configs = files.iter().filter(|(name, _)| name.ends_with(".yml"));
         let files = configs.map(|(name, _)| folder.path().join(name)).collect();
-        let args = CheckConfigArgs { strict: false, nodes: 1, peer_timeout: Duration::ZERO, files };
+        let args = CheckConfigArgs { strict: false, ignore: Vec::new(), nodes: 1, peer_timeout: Duration::ZERO, files };
         let mut out = Vec::new();
-        let result = run(&args, ParseMode::Fallback, &Clock::system(), &mut out).await;
+        let result = run(&args, &LoadOptions::default(), false, &Clock::system(), &mut out).await;
         let text = String::from_utf8(out).unwrap();
         (text.replace(folder.path().to_str().unwrap(), "."), result)
     }
@@ -202,11 +241,17 @@ mod tests {
         let path = folder.path().join("am.yml");
         fs::write(&path, GOOD.replace("[{name: r}]", "[{name: r}, {name: unused}]")).unwrap();
         let checked = async |strict| {
-            let args = CheckConfigArgs { strict, nodes: 1, peer_timeout: Duration::ZERO, files: vec![path.clone()] };
-            check(&path, &args, ParseMode::Fallback, &Clock::system()).await
+            let args = CheckConfigArgs {
+                strict,
+                ignore: Vec::new(),
+                nodes: 1,
+                peer_timeout: Duration::ZERO,
+                files: vec![path.clone()],
+            };
+            check(&path, &args, &LoadOptions::default(), &Clock::system()).await
         };
-        assert!(checked(false).await.is_good);
-        assert_eq!(checked(false).await.notes.len(), 1);
+        assert!(checked(false).await.valid);
+        assert_eq!(checked(false).await.lines().len(), 1);
         assert_eq!(checked(true).await.result, "  FAILED: 1 warning(s), and --strict is given\n\n");
     }
 
@@ -215,8 +260,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("am.yml");
         fs::write(&path, "route: {}\nglobal: {smtp_smarthost: 'mail:no-number'}\n").unwrap();
-        let args = CheckConfigArgs { strict: false, nodes: 1, peer_timeout: Duration::ZERO, files: Vec::new() };
-        let notes = check(&path, &args, ParseMode::Fallback, &Clock::system()).await.notes;
+        let args = CheckConfigArgs {
+            strict: false,
+            ignore: Vec::new(),
+            nodes: 1,
+            peer_timeout: Duration::ZERO,
+            files: Vec::new(),
+        };
+        let notes = check(&path, &args, &LoadOptions::default(), &Clock::system()).await.lines();
         assert!(notes[1].contains("am.yml:2: global.smtp_smarthost: "), "{notes:?}");
     }
 
@@ -227,13 +278,39 @@ mod tests {
         let text = "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - api_url: http://x/\n    channel: c\n    \
                     title: '{{ template \"nowhere\" . }}'\n  webhook_configs: [{url: 'http://x/{{ .CommonLabel.x }}'}]\n";
         fs::write(&path, text).unwrap();
-        let args = CheckConfigArgs { strict: false, nodes: 1, peer_timeout: Duration::ZERO, files: vec![path.clone()] };
-        let notes = check(&path, &args, ParseMode::Fallback, &Clock::system()).await.notes;
+        let args = CheckConfigArgs {
+            strict: false,
+            ignore: Vec::new(),
+            nodes: 1,
+            peer_timeout: Duration::ZERO,
+            files: vec![path.clone()],
+        };
+        let notes = check(&path, &args, &LoadOptions::default(), &Clock::system()).await.lines();
         assert_eq!(notes.len(), 2, "{notes:?}");
         assert!(
             notes
                 .iter()
                 .any(|note| note.contains("am.yml:5: receivers[0].slack_configs[0]: ") && note.contains("nowhere"))
         );
+    }
+
+    #[tokio::test]
+    async fn strict_accepts_absent_secrets_and_what_is_ignored() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("am.yml");
+        fs::write(
+            &path,
+            GOOD.replace("{name: r}", "{name: r, webhook_configs: [{url_file: /absent}]}, {name: a}, {name: b}"),
+        )
+        .unwrap();
+        let checked = async |keys: &[&str]| {
+            let ignore = keys.iter().map(|key| (Kind::UnusedReceiver, (*key).to_owned())).collect();
+            let args =
+                CheckConfigArgs { strict: true, ignore, nodes: 1, peer_timeout: Duration::ZERO, files: Vec::new() };
+            serde_json::json!(check(&path, &args, &LoadOptions::default(), &Clock::system()).await)
+        };
+        let (all, one) = (checked(&[""]).await, checked(&["receivers[1]"]).await);
+        assert_eq!((&all["valid"], &all["notes"][0]["kind"]), (&true.into(), &"absent-file".into()));
+        assert_eq!((&one["valid"], &one["warnings"][0]["path"]), (&false.into(), &"receivers[2].name".into()));
     }
 }

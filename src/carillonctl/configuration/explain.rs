@@ -1,6 +1,8 @@
 //! Formats the faults of a configuration, each with its place and with what is allowed there.
 
+use super::lint::Kind;
 use crate::{
+    alert::timeinterval::TimeIntervalError,
     config::{
         ConfigError,
         places::{Place, line_of},
@@ -9,13 +11,18 @@ use crate::{
 };
 
 /// An error or warning about a file.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Note {
+    /// Of a warning.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<Kind>,
     pub line: Option<u32>,
     /// `route.routes[0].receiver`; empty if it concerns no single key.
     pub path: String,
+    #[serde(rename = "message")]
     pub what: String,
     /// What is allowed instead, or advice; may be empty.
+    #[serde(rename = "advice")]
     pub allowed: String,
 }
 
@@ -42,12 +49,28 @@ fn note(fault: &Fault, places: &[Place]) -> Note {
     let mut line = fault.line.or_else(|| line_of(places, &path));
     if !fault.allowed_keys.is_empty() {
         let allowed = of_keys(path.rsplit('.').next().unwrap_or_default(), &fault.allowed_keys);
-        return Note { line, path, what, allowed };
+        return Note { kind: None, line, path, what, allowed };
     }
     if let Some(key) = named_key(fault, places) {
         (line, path) = (Some(key.line), key.path.clone());
     }
-    Note { line, path, allowed: allowed(&what, places), what }
+    let is_of_hours = what == TimeIntervalError::TimesReversed.to_string();
+    let allowed = if is_of_hours { hours(&fault.path, places) } else { allowed(&what, places) };
+    Note { kind: None, line, path, allowed, what }
+}
+
+/// What to write for a range of hours that does not end after its start.
+fn hours(path: &str, places: &[Place]) -> String {
+    let value =
+        |key: &str| places.iter().find(|place| place.path == format!("{path}.{key}")).map(|place| &*place.value);
+    let range = |start: &str, end: &str| format!("{{start_time: '{start}', end_time: '{end}'}}");
+    match value("start_time").zip(value("end_time")) {
+        Some((start, "00:00")) => format!("the day ends at 24:00: {}", range(start, "24:00")),
+        Some((start, end)) if start != end => {
+            format!("over midnight it takes two ranges: [{}, {}]", range(start, "24:00"), range("00:00", end))
+        }
+        _ => "the day ends at 24:00, and over midnight it takes two ranges; for whole days leave out times".to_owned(),
+    }
 }
 
 /// For the fault of a block, such as "at most one of a & b": the block's first key that the reason names.

@@ -7,11 +7,40 @@ use std::{
 
 use super::explain::Note;
 use crate::{
-    alert::matcher::{Literals, MatchOp, Matcher},
+    alert::{
+        matcher::{Literals, MatchOp, Matcher},
+        timeinterval::Spec,
+    },
     config::{Config, Route, places::Place},
     go::text::format_prometheus_duration,
-    pipeline::on_call::RouteFault,
+    pipeline::{coordination::STEP_MAX, on_call::RouteFault},
 };
+
+/// What a warning is about, for `--ignore`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    UnreachableRoute,
+    UnusedReceiver,
+    UninheritedInterval,
+    EitherInterval,
+    RepeatInterval,
+    GroupInterval,
+    Matcher,
+    ExpectedAlert,
+    Ambiguous,
+    Port,
+    Template,
+    RetiredService,
+    /// No error with `--strict`: such files are absent wherever a configuration is only checked.
+    AbsentFile,
+}
+
+impl Kind {
+    pub fn name(self) -> String {
+        clap::ValueEnum::to_possible_value(&self).map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+}
 
 /// The cluster for which the file is meant.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +57,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
     lint.route(&config.route, None, "route", cluster);
     lint.receivers(config);
     lint.rules(config);
+    lint.time_intervals(config, places);
     lint.notes
 }
 
@@ -37,9 +67,9 @@ struct Lint<'a> {
 }
 
 impl Lint<'_> {
-    fn add(&mut self, path: &str, what: String, advice: &str) {
+    fn add(&mut self, kind: Kind, path: &str, what: String, advice: &str) {
         let line = self.lines.get(path).copied();
-        self.notes.push(Note { line, path: path.to_owned(), what, allowed: advice.to_owned() });
+        self.notes.push(Note { kind: Some(kind), line, path: path.to_owned(), what, allowed: advice.to_owned() });
     }
 
     /// The path of a key of the route if it is set, else that of the route.
@@ -52,7 +82,7 @@ impl Lint<'_> {
         self.intervals(route, parent, path, cluster);
         self.matchers(route.matchers.iter(), path);
         if let Some(fault) = RouteFault::of(route) {
-            self.add(&self.at(path, "matchers"), fault.to_string(), fault.advice());
+            self.add(Kind::ExpectedAlert, &self.at(path, "matchers"), fault.to_string(), fault.advice());
         }
         if let Some(parent) = parent {
             self.inheritance(route, parent, path);
@@ -62,6 +92,7 @@ impl Lint<'_> {
             let below = format!("{path}.routes[{index}]");
             if let Some(earlier) = earlier_routes.first_for(child) {
                 self.add(
+                    Kind::UnreachableRoute,
                     &below,
                     format!("no alert gets here: {path}.routes[{earlier}] takes all of them"),
                     "set continue: true there, put this route before it, or remove it",
@@ -84,25 +115,31 @@ impl Lint<'_> {
         let at = self.at(path, "repeat_interval");
         if repeat < group {
             let what = format!("repeat_interval {} is below group_interval {}", text(repeat), text(group));
-            self.add(&at, what, "a notification is repeated at the next group_interval, not earlier");
+            self.add(
+                Kind::RepeatInterval,
+                &at,
+                what,
+                "a notification is repeated at the next group_interval, not earlier",
+            );
         } else if !group.is_zero() && !repeat.as_millis().is_multiple_of(group.as_millis().max(1)) {
             let times = u32::try_from(repeat.as_millis() / group.as_millis().max(1)).unwrap_or(u32::MAX - 1) + 1;
             let what = format!("repeat_interval {} is no multiple of group_interval {}", text(repeat), text(group));
             let really = text(group.saturating_mul(times));
-            self.add(&at, what, &format!("notifications are repeated each {really}"));
+            self.add(Kind::RepeatInterval, &at, what, &format!("notifications are repeated each {really}"));
         }
-        let last_turn = cluster.peer_timeout.saturating_mul(cluster.nodes.saturating_sub(1));
+        let step = cluster.peer_timeout.min(STEP_MAX);
+        let last_turn = step.saturating_mul(cluster.nodes.saturating_sub(1));
         if group < last_turn && parent.is_none_or(|parent| parent.group_interval != group) {
             let what = format!(
-                "group_interval {} is below {}, the turn of the last of {} nodes ({} x --cluster.peer-timeout {})",
+                "group_interval {} is below {}, the turn of the last of {} nodes ({} x {})",
                 text(group),
                 text(last_turn),
                 cluster.nodes,
                 cluster.nodes.saturating_sub(1),
-                text(cluster.peer_timeout)
+                text(step)
             );
             let at = self.at(path, "group_interval");
-            self.add(&at, what, "make group_interval longer, or --cluster.peer-timeout shorter");
+            self.add(Kind::GroupInterval, &at, what, "make group_interval longer");
         }
     }
 
@@ -114,7 +151,12 @@ impl Lint<'_> {
             let missing: Vec<&str> = above.iter().filter(|name| !own.contains(name)).map(String::as_str).collect();
             if !missing.is_empty() {
                 let what = format!("{key} of the parent are not inherited: {} not here", are(&missing));
-                self.add(path, what, "repeat them in this route if its alerts shall be muted too");
+                self.add(
+                    Kind::UninheritedInterval,
+                    path,
+                    what,
+                    "repeat them in this route if its alerts shall be muted too",
+                );
             }
         }
     }
@@ -126,7 +168,7 @@ impl Lint<'_> {
                 let at = self.at(path, "matchers");
                 let with = if matcher.op() == MatchOp::Equal { "=~" } else { "!~" };
                 let what = format!("{matcher} compares the whole text: it is no regular expression");
-                self.add(&at, what, &format!("write {with} if alternatives or patterns are meant"));
+                self.add(Kind::Matcher, &at, what, &format!("write {with} if alternatives or patterns are meant"));
             }
             if !matches_everything(matcher) {
                 continue;
@@ -140,7 +182,7 @@ impl Lint<'_> {
                     "use .+ if the label must be there",
                 )
             };
-            self.add(&at, what, advice);
+            self.add(Kind::Matcher, &at, what, advice);
         }
     }
 
@@ -150,7 +192,26 @@ impl Lint<'_> {
         for (index, receiver) in config.receivers.iter().enumerate() {
             if !used.contains(&*receiver.name) {
                 let what = format!("no route uses the receiver {:?}", &*receiver.name);
-                self.add(&format!("receivers[{index}].name"), what, "");
+                self.add(Kind::UnusedReceiver, &format!("receivers[{index}].name"), what, "");
+            }
+        }
+    }
+
+    /// Hours in one item and working days in another. Nights beside weekends are meant that way.
+    fn time_intervals(&mut self, config: &Config, places: &[Place]) {
+        let has_dates = |spec: &Spec| spec.days_of_month.is_some() || spec.months.is_some() || spec.years.is_some();
+        let is_hours = |spec: &Spec| spec.times.is_some() && spec.weekdays.is_none() && !has_dates(spec);
+        let is_working_days = |spec: &Spec| {
+            let mut days = spec.weekdays.iter().flatten();
+            spec.times.is_none() && !has_dates(spec) && days.any(|days| (1..=4).any(|day| days.contains(day)))
+        };
+        for place in places.iter().filter(|place| place.key == "name" && place.path.contains("time_intervals[")) {
+            let Some(interval) = config.time_intervals.get(&place.value) else { continue };
+            if interval.specs.iter().any(is_hours) && interval.specs.iter().any(is_working_days) {
+                let what = "times and weekdays are two items, so it holds at either: at these times on every day, or all day on these days";
+                let advice =
+                    "for these times on these days, write both into one item: remove the dash before the second";
+                self.add(Kind::EitherInterval, &place.path, what.to_owned(), advice);
             }
         }
     }
@@ -235,6 +296,7 @@ pub fn unknown_ports(places: &[Place]) -> impl Iterator<Item = Note> {
     servers.filter_map(move |place| {
         let port = port_of(place).filter(|port| port.parse::<u16>().is_err() && !PORTS.contains(&port.as_str()))?;
         Some(Note {
+            kind: Some(Kind::Port),
             line: Some(place.line),
             path: place.path.clone(),
             what: format!("{port:?} is no port"),
@@ -313,10 +375,8 @@ mod tests {
             ["f:4: route.repeat_interval: repeat_interval 12m is no multiple of group_interval 5m"]
         );
         assert_eq!(
-            warnings(&route("  group_interval: 10s\n")),
-            [
-                "f:3: route.group_interval: group_interval 10s is below 30s, the turn of the last of 3 nodes (2 x --cluster.peer-timeout 15s)"
-            ]
+            warnings(&route("  group_interval: 3s\n")),
+            ["f:3: route.group_interval: group_interval 3s is below 4s, the turn of the last of 3 nodes (2 x 2s)"]
         );
     }
 
@@ -333,5 +393,18 @@ mod tests {
                 "f:11: receivers[1].name: no route uses the receiver \"q\"",
             ]
         );
+    }
+
+    #[test]
+    fn hours_and_working_days_in_two_items_are_reported() {
+        let with = |items: &str| {
+            let hours = "times: [{start_time: '09:00', end_time: '17:00'}]";
+            warnings(&format!(
+                "route: {{receiver: r}}\n{END}time_intervals: [{{name: n, time_intervals: [{{{hours}{items}}}]}}]"
+            ))
+        };
+        assert_eq!(with("}, {weekdays: ['monday:friday']").len(), 1);
+        assert_eq!(with(", weekdays: ['monday:friday']").len(), 0);
+        assert_eq!(with("}, {weekdays: [saturday, sunday]").len(), 0);
     }
 }

@@ -55,9 +55,10 @@ const FLAG_NOTES: [(&str, &str); 18] = [
 ];
 
 /// Flags that Alertmanager refuses.
-const OWN_FLAGS: [&str; 12] = [
+const OWN_FLAGS: [&str; 13] = [
     "config.auto-reload",
     "config.auto-reload-interval",
+    "config.expand-env",
     "alerts.max-memory",
     "decisions.max-size",
     "decisions.max-age",

@@ -2,7 +2,6 @@
 
 pub(super) mod check_config;
 pub(super) mod config_show;
-pub(super) mod diff;
 pub(super) mod explain;
 pub(super) mod lint;
 pub(super) mod migrate;

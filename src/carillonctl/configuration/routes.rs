@@ -13,7 +13,7 @@ use crate::{
         error::CtlError,
         parse, terminal,
     },
-    config::{self, LoadOptions, Route},
+    config::{self, Route},
 };
 
 /// # Errors
@@ -31,7 +31,7 @@ pub async fn run(args: &RoutesArgs, context: &Context, out: &mut dyn Write) -> R
 
 /// The routing tree of the file if there is one, else that of the server.
 async fn root(file: Option<&Path>, context: &Context) -> Result<Arc<Route>, CtlError> {
-    let options = LoadOptions { mode: context.mode };
+    let options = context.load_options();
     let loaded = match file {
         Some(file) => {
             if context.has_url() {
@@ -184,7 +184,9 @@ mod tests {
     }
 
     fn root(text: &str, mode: ParseMode) -> Option<std::sync::Arc<Route>> {
-        config::parse(text, Path::new("/"), &LoadOptions { mode }).ok().map(|loaded| loaded.config.route.clone())
+        config::parse(text, Path::new("/"), &config::LoadOptions { mode, environment: None })
+            .ok()
+            .map(|loaded| loaded.config.route.clone())
     }
 
     const FILE: &str = "\

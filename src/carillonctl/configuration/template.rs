@@ -3,7 +3,7 @@
 //! It knows the shipped templates and those of the given files, as the server does. `--template.data` takes the JSON
 //! that the template `{{ toJson . }}` prints.
 
-use std::{fs, io::Write, path::Path};
+use std::{io::Write, path::Path};
 
 use chrono::{SecondsFormat, TimeDelta};
 use serde_json::json;
@@ -38,7 +38,7 @@ fn render(args: &RenderArgs, clock: &Clock) -> Result<String, CtlError> {
 }
 
 fn read(path: &Path) -> Result<Data, CtlError> {
-    let text = fs::read_to_string(path).map_err(|source| CtlError::Read { path: path.to_owned(), source })?;
+    let text = crate::carillonctl::parse::file(path)?;
     Data::from_json(&text).map_err(|source| CtlError::Data { path: path.to_owned(), source })
 }
 
@@ -95,6 +95,8 @@ fn example(clock: &Clock) -> Data {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn args(text: &str, kind: TemplateKind) -> RenderArgs {

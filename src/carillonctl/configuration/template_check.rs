@@ -1,9 +1,9 @@
-//! Renders the notification of every integration for a sample alert, so that `check-config` finds failing templates.
+//! Renders the notification of every integration for a sample alert, firing and resolved, so that `check-config` finds failing templates.
 //! Nothing is sent.
 
 use std::{sync::Arc, time::Duration};
 
-use super::explain::Note;
+use super::{explain::Note, lint::Kind};
 use crate::{
     alert::Labels,
     base::{clock::Clock, random::Random},
@@ -24,9 +24,15 @@ pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, 
     let mut notes = Vec::new();
     for (at, receiver) in config.receivers.iter().enumerate() {
         for integration in &receiver.integrations {
-            let Some(fault) = fault(integration, &receiver.name, templates, clock).await else { continue };
+            let mut fault = self::fault(integration, &receiver.name, templates, clock, false).await;
+            if fault.is_none() && integration.send_resolved {
+                let resolved = self::fault(integration, &receiver.name, templates, clock, true).await;
+                fault = resolved.map(|fault| format!("when all alerts are resolved: {fault}"));
+            }
+            let Some(fault) = fault else { continue };
             let path = format!("receivers[{at}].{}_configs[{}]", integration.kind, integration.index);
             notes.push(Note {
+                kind: Some(Kind::Template),
                 line: places.iter().find(|place| place.path == path).map(|place| place.line),
                 path,
                 what: fault,
@@ -42,9 +48,10 @@ async fn fault(
     receiver: &str,
     templates: &Arc<Templates>,
     clock: &Clock,
+    is_resolved: bool,
 ) -> Option<String> {
-    let (random, dry_run) = (Random::seeded(0), Some(DryRun::default()));
-    // An error here is no template's: files with secrets and certificates may exist only on the server.
+    let (random, dry_run) = (Random::seeded(0), Some(DryRun::offline()));
+    // An error here is no template's: certificates may exist only on the server.
     let notifier =
         trial::integration(config, templates, (clock, &random), Pacers::default(), String::new(), dry_run).ok()?;
     let labels = [("alertname", "Sample"), ("instance", "host:9100"), ("job", "node"), ("severity", "warning")];
@@ -54,7 +61,7 @@ async fn fault(
         annotations: Labels::from_pairs([("summary", "A sample")]),
         generator_url: "http://prometheus.example.org/graph".into(),
         external_url: "http://alertmanager.example.org".into(),
-        is_resolved: false,
+        is_resolved,
     };
     let notification = trial.notification(clock.now());
     let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await.ok()?;

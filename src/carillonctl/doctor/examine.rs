@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{ALERTMANAGER, Asked, Member, Node};
+use super::{ALERTMANAGER, Asked, Delivery, Member, Node};
 
 /// A larger offset makes times in logs and notifications misleading.
 const CLOCK_OFFSET_MS_MAX: i64 = 1000;
@@ -57,7 +57,13 @@ impl Found {
 
     fn unreachable(&mut self, asked: &[Asked]) {
         for Asked { url, answer } in asked {
-            if let Err(why) = answer {
+            let Err(why) = answer else { continue };
+            if why.contains("answered 401") || why.contains("answered 403") {
+                self.add(
+                    format!("{url} refuses the request: it needs a login"),
+                    "Give one in the URL, or with --http.config.file.",
+                );
+            } else {
                 self.add(
                     format!("{url} does not answer: {}", why.lines().next().unwrap_or_default()),
                     "Check whether the process runs, and whether this is its --web.listen-address and prefix.",
@@ -85,6 +91,29 @@ impl Found {
                     format!("{} cannot write to its disk: what it holds would not survive a restart", named(url, node)),
                     "Check whether the disk of --storage.path is full or read-only; the log has the reason.",
                 );
+            }
+            if node.reload_failed {
+                self.add(
+                    format!(
+                        "the last reload failed on {}: it runs an older file, and may not start again",
+                        named(url, node)
+                    ),
+                    "Its log has the reason, as has carillonctl check-config. Mend the file, and reload.",
+                );
+            }
+            for Delivery { integration, error } in &node.deliveries {
+                let Some(error) = error else { continue };
+                if integration.is_empty() {
+                    self.add(
+                        format!("{} could not test the receiver: {error}", named(url, node)),
+                        "A test needs a login, or the server's flag --web.enable-receiver-test.",
+                    );
+                } else {
+                    self.add(
+                        format!("{} cannot deliver to {integration}: {error}", named(url, node)),
+                        "Check the secret files and the network of this node. It sends when the nodes before it fail.",
+                    );
+                }
             }
             if node.name.is_empty() {
                 continue;

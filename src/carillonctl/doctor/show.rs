@@ -5,7 +5,11 @@ use std::{collections::BTreeSet, io::Write};
 use serde_json::json;
 
 use super::{ALERTMANAGER, Asked, CARILLON, Member, Node, examine::Problem};
-use crate::carillonctl::{error::CtlError, table::Table, terminal::Paint};
+use crate::carillonctl::{
+    error::CtlError,
+    table::Table,
+    terminal::{Paint, wrapped},
+};
 
 pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -> Result<(), CtlError> {
     let nodes: Vec<_> = asked
@@ -25,6 +29,8 @@ pub(super) fn text(
     paint: Paint,
     out: &mut dyn Write,
 ) -> Result<(), CtlError> {
+    let names = Names::of(asked);
+    let asked = &asked.iter().map(|asked| names.shortened(asked)).collect::<Vec<_>>();
     write!(out, "{}", nodes(asked))?;
     let answers: Vec<&Node> = asked.iter().filter_map(|asked| asked.answer.as_ref().ok()).collect();
     if answers.iter().any(|node| node.members.len() > 1) {
@@ -37,18 +43,55 @@ pub(super) fn text(
     if !ours.is_empty() && !theirs.is_empty() {
         writeln!(out, "\nCarillon: {}. Alertmanager: {}.", ours.join(", "), theirs.join(", "))?;
     }
+    let delivers =
+        |node: &&&Node| !node.deliveries.is_empty() && node.deliveries.iter().all(|each| each.error.is_none());
+    for node in answers.iter().filter(delivers) {
+        let integrations: Vec<&str> = node.deliveries.iter().map(|each| each.integration.as_str()).collect();
+        let name = if node.name.is_empty() { "The node" } else { &node.name };
+        write!(out, "\n{}", wrapped(&format!("{name} delivers to {}.", integrations.join(", ")), ""))?;
+    }
+    // A URL that does not answer may be that of any of them.
     let unasked = unasked(&answers);
-    if !unasked.is_empty() {
-        writeln!(out, "\nNot asked: {}. Give their addresses to see their side.", unasked.join(", "))?;
+    if unasked.len() > asked.len() - answers.len() {
+        let text = format!("Not asked: {}. Give their addresses to see their side.", unasked.join(", "));
+        write!(out, "\n{}", wrapped(&text, ""))?;
     }
     if problems.is_empty() {
         return Ok(writeln!(out, "\n{}", paint.good("No problem found."))?);
     }
     writeln!(out, "\n{}", paint.bad(&format!("{} problem(s):", problems.len())))?;
     for Problem { what, advice } in problems {
-        writeln!(out, "- {}.\n  {advice}", paint.strong(what))?;
+        let what = wrapped(&format!("- {}.", names.shorten(what)), "  ");
+        write!(out, "{}\n  {}", paint.strong(what.trim_end()), wrapped(&names.shorten(advice), "  "))?;
     }
     Ok(())
+}
+
+/// Generated names, with their last characters. Those differ, while a ULID begins with the time.
+struct Names<'a>(Vec<(&'a str, String)>);
+
+impl<'a> Names<'a> {
+    fn of(asked: &'a [Asked]) -> Self {
+        let nodes = asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
+        let names: BTreeSet<&str> = nodes.flat_map(|node| &node.members).map(|member| member.name.as_str()).collect();
+        let is_ulid =
+            |name: &str| name.len() == 26 && name.bytes().all(|c| c.is_ascii_digit() || c.is_ascii_uppercase());
+        let generated = names.into_iter().filter(|name| is_ulid(name) || uuid::Uuid::try_parse(name).is_ok());
+        Names(generated.map(|name| (name, format!("…{}", &name[name.len() - 8..]))).collect())
+    }
+
+    fn shorten(&self, text: &str) -> String {
+        self.0.iter().fold(text.to_owned(), |text, (name, short)| text.replace(name, short))
+    }
+
+    fn shortened(&self, asked: &Asked) -> Asked {
+        let mut answer = asked.answer.clone();
+        if let Ok(node) = &mut answer {
+            node.name = self.shorten(&node.name);
+            node.members.iter_mut().for_each(|member| member.name = self.shorten(&member.name));
+        }
+        Asked { url: asked.url.clone(), answer }
+    }
 }
 
 fn nodes(asked: &[Asked]) -> String {
@@ -61,11 +104,13 @@ fn nodes(asked: &[Asked]) -> String {
         };
         let position = node.members.iter().find(|member| member.is_self).and_then(|own| own.position);
         let version = match node.revision.strip_prefix("carillon-") {
-            Some(own) => format!("{} (Carillon {own})", node.version),
-            None => format!("{} (Alertmanager)", node.version),
+            Some(own) => format!("Carillon {}", own.split(['+', ' ']).next().unwrap_or(own)),
+            None => format!("Alertmanager {}", node.version),
         };
-        let hash = node.config_hash.as_deref().unwrap_or("?");
-        let (position, members) = (shown(position), node.members.len().to_string());
+        let hash =
+            node.config_hash.as_deref().map_or("?", |hash| hash.get(hash.len().saturating_sub(6)..).unwrap_or(hash));
+        let (all, up) = (node.members.len(), node.members.iter().filter(|member| member.state != "down").count());
+        let (position, members) = (shown(position), if up == all { all.to_string() } else { format!("{up} of {all}") });
         table.row([&*node.name, url, &node.status, &position, &members, &version, hash]);
     }
     table.text()

@@ -9,12 +9,15 @@ use futures_util::{StreamExt as _, stream};
 use serde_json::Value;
 
 use super::update::posted;
-use crate::carillonctl::{
-    Context,
-    args::SilenceImportArgs,
-    error::{CtlError, ServerError},
-    server::Server,
-    terminal::{self, Progress},
+use crate::{
+    carillonctl::{
+        Context,
+        args::SilenceImportArgs,
+        error::{CtlError, ServerError},
+        server::Server,
+        terminal::{self, Progress},
+    },
+    net::settings::encoding::any_text,
 };
 
 pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -26,7 +29,7 @@ pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Writ
             text
         }
     };
-    let silences: Vec<Value> = serde_json::from_slice(&text).map_err(CtlError::NotJson)?;
+    let silences: Vec<Value> = serde_json::from_str(&any_text(&text)).map_err(CtlError::NotJson)?;
     let all = silences.len();
     let server = context.server().await?;
     let mut progress = Progress::new("silences", all, &context.clock);

@@ -20,7 +20,7 @@ use crate::{
 };
 
 structure! {
-    File "the configuration" {
+    File "config" {
         global: Option<Box<Global>>;
         route: Option<Box<Route>>;
         inhibit_rules: Vec<InhibitRule>;

@@ -38,6 +38,12 @@ pub(super) const FLAGS: &[Flag] = &[
         "Reload the configuration when its file or one of its templates has changed.",
     ),
     flag("config.auto-reload-interval", Duration, "30s", "Time between the checks of --config.auto-reload."),
+    flag(
+        "config.expand-env",
+        Bool("no-config.expand-env"),
+        "",
+        "Replace $(NAME) in the configuration's values by that environment variable.",
+    ),
     flag("storage.path", Text, "data/", "Directory for everything that outlives the process."),
     flag("data.retention", Duration, "120h", "How long expired silences and log entries are kept."),
     flag(
@@ -70,7 +76,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "64MB",
         "Size of the decision log on disk: which notifications were sent or not, and why. 0: none.",
     ),
-    flag("decisions.max-age", Duration, "120h", "How long decisions are kept. 0: none."),
+    flag("decisions.max-age", Duration, "360h", "How long decisions are kept. 0: none."),
     flag("web.systemd-socket", Bool("no-web.systemd-socket"), "", "Take listening sockets from systemd (Linux only)."),
     flag("web.listen-address", Repeated, ":9093", "Address to serve on, host:port. May be repeated."),
     flag("web.config.file", Text, "", "File that enables TLS, authentication, headers."),

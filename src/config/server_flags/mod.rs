@@ -42,6 +42,7 @@ pub struct Options {
     pub config_file: PathBuf,
     /// The time between checks for a changed configuration; `None`: there are none.
     pub config_auto_reload: Option<Duration>,
+    pub config_expand_env: bool,
     pub storage_path: PathBuf,
     pub retention: Duration,
     /// Never zero.
@@ -411,6 +412,7 @@ impl Options {
             config_file: values.text("config.file").into(),
             config_auto_reload: Some(values.positive("config.auto-reload-interval")?)
                 .filter(|_| values.bool("config.auto-reload")),
+            config_expand_env: values.bool("config.expand-env"),
             storage_path: values.text("storage.path").into(),
             retention: values.positive("data.retention")?,
             maintenance_interval: values.positive("data.maintenance-interval")?,

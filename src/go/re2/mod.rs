@@ -6,6 +6,7 @@
 //! Common simple patterns are matched without compiling them ([`shape`]).
 
 mod ast;
+mod example;
 mod parse;
 mod shape;
 
@@ -17,6 +18,7 @@ use std::{
 use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
+pub use self::example::examples;
 use self::shape::Shape;
 use crate::base::blocking;
 

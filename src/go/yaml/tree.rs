@@ -1,8 +1,13 @@
 //! The nodes of one document.
 
-use std::{borrow::Cow, collections::HashMap};
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+};
 
 use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError};
+
+use super::scalar::{self, Scalar};
 
 /// Collections within collections; 255 nested routes, far more than anyone reads.
 const DEPTH_MAX: usize = 512;
@@ -94,12 +99,32 @@ impl Tree {
         };
         let mut builder = Builder::default();
         for event in Parser::new_from_str_with_options(text, options) {
-            let (event, span) = event?;
+            let (event, span) = event.map_err(|error| Refusal::of(&error, text))?;
             if builder.take(event, line_of(span.start.line()))? == Next::Stop {
                 break;
             }
         }
         Ok(Tree { nodes: builder.nodes, root: builder.root })
+    }
+
+    /// Replaces the scalars that are no keys, where `replace` returns a text for them and their line. The new text stays one
+    /// scalar, and is never null.
+    pub fn replace_values(&mut self, mut replace: impl FnMut(&str, u32) -> Option<String>) {
+        let keys = self.nodes.iter().flat_map(|node| match &node.kind {
+            Kind::Map(entries) => entries.as_slice(),
+            _ => &[],
+        });
+        let behind_alias = |id: NodeId| if let Kind::Alias(target) = self.kind(id) { *target } else { id };
+        let keys: HashSet<NodeId> = keys.map(|(key, _)| behind_alias(*key)).collect();
+        for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
+            if let Kind::Scalar { text, plain, .. } = &mut node.kind
+                && !keys.contains(&id)
+                && let Some(new) = replace(text, node.line)
+            {
+                *plain &= scalar::untagged(&new) != Scalar::Null;
+                *text = new.into();
+            }
+        }
     }
 
     /// `None`: there is no document, or nothing in it.
@@ -131,12 +156,17 @@ enum Refusal {
     Syntax(SyntaxError),
 }
 
-impl From<ScanError> for Refusal {
-    fn from(error: ScanError) -> Self {
+impl Refusal {
+    fn of(error: &ScanError, text: &str) -> Self {
         let place = *error.marker();
         let said = SyntaxError { line: line_of(place.line()), reason: error.info() };
         match (error.kind(), place.byte_offset()) {
             (ErrorKind::CommentNotSeparated, Some(at)) => Refusal::GluedComment { at, error: said },
+            (ErrorKind::UnknownAnchor, Some(at)) => {
+                let alias = text.get(at..).unwrap_or_default().trim_start_matches('*');
+                let name = alias.split(|c: char| c.is_whitespace() || ",[]{}".contains(c)).next().unwrap_or_default();
+                Refusal::Syntax(SyntaxError { reason: format!("unknown anchor '{name}' referenced"), ..said })
+            }
             _ => Refusal::Syntax(said),
         }
     }

@@ -225,7 +225,7 @@ fn protobuf_has_the_field_numbers_of_each_schema() {
 
 fn load(section: &str, directory: &std::path::Path) -> Result<crate::config::Loaded, String> {
     let text = format!("route: {{receiver: r}}\nreceivers: [{{name: r}}]\nevent_recorder: {{{section}}}");
-    let options = crate::config::LoadOptions { mode: ParseMode::Fallback };
+    let options = crate::config::LoadOptions::default();
     crate::config::parse(&text, directory, &options).map_err(|error| error.to_string())
 }
 

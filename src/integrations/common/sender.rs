@@ -38,7 +38,7 @@ use crate::{
     },
     integrations::{BuildContext, BuildError, Form, Notification, NotifyError, Receipt},
     net::{
-        http_client::{Client, ErrorKind, Request, Response, read_secret, read_secret_now},
+        http_client::{Client, DryRun, ErrorKind, Request, Response, read_secret, read_secret_now},
         settings::{HttpConfig, SecretSource, client::http_config, http::Http},
     },
     template::{Data, TemplateError, Templates, html_escaped},
@@ -60,7 +60,7 @@ pub struct Sender {
     templates: Arc<Templates>,
     timeout: Option<Duration>,
     rules: Rules,
-    is_dry_run: bool,
+    dry_run: Option<DryRun>,
     /// Credentials that the HTTP client sent recently, including those from files and token servers.
     sent_secrets: Mutex<Vec<String>>,
 }
@@ -97,7 +97,7 @@ impl Sender {
             templates: Arc::clone(&context.templates),
             timeout: None,
             rules: Rules::default(),
-            is_dry_run: context.http.dry_run.is_some(),
+            dry_run: context.http.dry_run.clone(),
             sent_secrets: Mutex::default(),
         })
     }
@@ -149,7 +149,13 @@ impl Sender {
     /// Whether requests are only described.
     #[must_use]
     pub fn is_dry_run(&self) -> bool {
-        self.is_dry_run
+        self.dry_run.is_some()
+    }
+
+    /// See [`DryRun::offline`].
+    #[must_use]
+    pub fn is_offline(&self) -> bool {
+        self.dry_run.as_ref().is_some_and(DryRun::is_offline)
     }
 
     /// As [`Render::hide`], for a request that carries several notifications.
@@ -168,6 +174,7 @@ impl Sender {
             notification,
             data: OnceLock::new(),
             escaped_data: OnceLock::new(),
+            is_offline: self.is_offline(),
             secrets: Vec::new(),
             sent_secrets: &self.sent_secrets,
         }
@@ -249,7 +256,10 @@ fn forms_of(value: &HeaderValue) -> impl Iterator<Item = String> {
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn secret_at_build(field: &str, source: &SecretSource) -> Result<String, BuildError> {
+pub fn secret_at_build(field: &str, source: &SecretSource, context: &BuildContext) -> Result<String, BuildError> {
+    if context.http.dry_run.as_ref().is_some_and(DryRun::is_offline) {
+        return Ok(DryRun::STAND_IN.to_owned());
+    }
     read_secret_now(source).map_err(|error| BuildError::Settings(format!("failed to read {field}: {error}")))
 }
 
@@ -277,6 +287,7 @@ pub struct Render<'a> {
     data: OnceLock<Data>,
     /// For the default templates: with markup in labels escaped. `None`: the labels have no markup.
     escaped_data: OnceLock<Option<Data>>,
+    is_offline: bool,
     secrets: Vec<String>,
     sent_secrets: &'a Mutex<Vec<String>>,
 }
@@ -554,6 +565,9 @@ impl Render<'_> {
     }
 
     async fn read(&self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
+        if self.is_offline && matches!(source, SecretSource::File(_)) {
+            return Ok(DryRun::STAND_IN.to_owned());
+        }
         read_secret(source).await.map_err(|error| http_status::unsendable(format!("read {field}: {error}")))
     }
 

@@ -80,7 +80,7 @@ impl Settings for IncidentIoConfig {
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let source = self.alert_source_token.or_file(&self.alert_source_token_file);
-        let token = source.map(|source| secret_at_build("alert_source_token_file", &source)).transpose()?;
+        let token = source.map(|source| secret_at_build("alert_source_token_file", &source, context)).transpose()?;
         let header = |token: &String| secret_header("alert_source_token", &format!("Bearer {token}"));
         let sender = Sender::new("incidentio", self.http_config.as_deref(), context)?
             .with_timeout(self.timeout())

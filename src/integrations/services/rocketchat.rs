@@ -132,8 +132,8 @@ impl Settings for RocketChatConfig {
     }
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-        let token = secret_at_build("token_file", &self.token.source(&self.token_file))?;
-        let token_id = secret_at_build("token_id_file", &self.token_id.source(&self.token_id_file))?;
+        let token = secret_at_build("token_file", &self.token.source(&self.token_file), context)?;
+        let token_id = secret_at_build("token_id_file", &self.token_id.source(&self.token_id_file), context)?;
         let sender =
             Sender::new("rocketchat", self.http_config.as_deref(), context)?.escaping_markup().requiring(&["channel"]);
         Ok(Box::new(RocketChat {

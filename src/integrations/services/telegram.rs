@@ -199,7 +199,7 @@ impl Telegram {
     }
 
     async fn chat(&self) -> Result<i64, NotifyError> {
-        if self.config.chat_id_file.is_empty() {
+        if self.config.chat_id_file.is_empty() || self.sender.is_offline() {
             return Ok(self.config.chat_id);
         }
         let file = SecretSource::File(self.config.chat_id_file.clone().into());

@@ -18,18 +18,35 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// Puts clients into dry-run mode. Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub struct DryRun(Arc<AtomicBool>);
+pub struct DryRun {
+    happened: Arc<AtomicBool>,
+    is_offline: bool,
+}
 
 impl DryRun {
+    /// Stands for a secret in an offline run. It is valid as a URL and as a token.
+    pub const STAND_IN: &str = "https://secret.invalid/from-a-file";
+
+    /// For another machine than the server: secret files are not read, and no credentials are looked for.
+    #[must_use]
+    pub fn offline() -> Self {
+        DryRun { is_offline: true, ..DryRun::default() }
+    }
+
+    #[must_use]
+    pub fn is_offline(&self) -> bool {
+        self.is_offline
+    }
+
     /// Whether anything would have been sent.
     #[must_use]
     pub fn happened(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.happened.load(Ordering::Relaxed)
     }
 
     /// Records that a request would have been sent.
     pub fn note(&self) {
-        self.0.store(true, Ordering::Relaxed);
+        self.happened.store(true, Ordering::Relaxed);
     }
 }
 

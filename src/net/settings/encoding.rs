@@ -12,6 +12,17 @@ pub fn text_of(bytes: Vec<u8>) -> Result<String, usize> {
     }
 }
 
+/// As [`text_of`] without a byte order mark, and with bytes that are no UTF-8 read as Windows-1252.
+#[must_use]
+pub fn any_text(bytes: &[u8]) -> String {
+    /// Bytes 0x80 to 0x9f. The others are Latin-1.
+    const WINDOWS: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+    let letter = |byte: &u8| WINDOWS.chars().nth(usize::from(byte.wrapping_sub(0x80))).unwrap_or(char::from(*byte));
+    let chunks = bytes.utf8_chunks().flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().map(letter)));
+    let text = text_of(bytes.to_vec()).unwrap_or_else(|_| chunks.collect());
+    text.trim_start_matches('\u{feff}').to_owned()
+}
+
 /// Skips the byte order mark.
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
     let (units, rest) = bytes.as_chunks();

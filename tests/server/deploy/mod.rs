@@ -43,7 +43,7 @@ fn yaml(path: &str) -> Value {
 
 /// The configuration loads, without a warning.
 fn loads(path: &Path) {
-    let loaded = load(path, &LoadOptions { mode: ParseMode::Fallback }).unwrap_or_else(|e| panic!("{path:?}: {e}"));
+    let loaded = load(path, &LoadOptions::default()).unwrap_or_else(|e| panic!("{path:?}: {e}"));
     assert_eq!(loaded.warnings, Vec::<String>::new(), "{path:?}");
 }
 

@@ -19,5 +19,6 @@ mod karma;
 mod orphaned_requests;
 mod pages;
 mod recurring;
+mod rehearsals;
 mod silence_ends;
 mod site;

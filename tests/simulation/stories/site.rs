@@ -120,7 +120,7 @@ impl Notifier for Receivers {
 }
 
 impl Sent {
-    fn of(n: &Notification) -> Sent {
+    pub fn of(n: &Notification) -> Sent {
         let text = |alert: &Alert| {
             let instance = alert.labels.get("instance").or(alert.labels.get("from_site")).unwrap();
             format!("{}/{instance}{}", alert.name(), if alert.resolved_at(n.now) { " resolved" } else { "" })

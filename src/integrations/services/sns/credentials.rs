@@ -74,6 +74,12 @@ impl Credentials {
         })
     }
 
+    /// For a request that is not sent.
+    pub(super) fn stand_in() -> Self {
+        let key = || "stand-in".to_owned();
+        Credentials { access_key: key(), secret_key: key(), session_token: String::new(), expires: None }
+    }
+
     /// From JSON.
     pub(super) fn read(json: &[u8]) -> Option<Self> {
         let written: CredentialsJson = serde_json::from_slice(json).ok()?;

@@ -174,7 +174,8 @@ impl Sns {
         let form = self.form(render, notification).map_err(template_error)?;
         let endpoint = render.text("api_url", &self.config.api_url).map_err(template_error)?;
         let profiles = Profiles::load(&self.environment).await;
-        let region = self.region(&profiles).ok_or_else(|| {
+        let is_offline = self.sender.is_offline();
+        let region = self.region(&profiles).or_else(|| is_offline.then(|| "region".to_owned())).ok_or_else(|| {
             unavailable("missing region: set sigv4.region, AWS_REGION, or a region in the shared config profile")
         })?;
         let endpoint = match endpoint.as_str() {
@@ -190,7 +191,7 @@ impl Sns {
             profiles: &profiles,
             region: &region,
         };
-        let credentials = self.cache.or_from(&provider).await?;
+        let credentials = if is_offline { Credentials::stand_in() } else { self.cache.or_from(&provider).await? };
         render.add_secrets([credentials.secret_key.clone(), credentials.session_token.clone()]);
         let with = |subject: &str| {
             if subject.is_empty() { form.clone() } else { format!("{form}&{}", pair("Subject", subject)) }

@@ -1,0 +1,352 @@
+//! Runs a configuration in virtual time: alerts and silences go in, notifications come out.
+//!
+//! This is the server's own [`Node`], alone, on a disk in memory, with receivers that accept everything. Its runtime has no
+//! I/O, so nothing can be sent.
+
+use std::{
+    collections::HashMap,
+    ops::ControlFlow,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+        mpsc::{self, SyncSender},
+    },
+};
+
+use chrono::TimeDelta;
+use parking_lot::Mutex;
+
+use super::{Machine, Node, StartError};
+use crate::{
+    alert::{
+        Alert, Entry, Labels, Posted, Zones,
+        matcher::{Matcher, ParseMode},
+    },
+    base::{
+        clock::{Clock, Time},
+        storage::MemoryDisk,
+    },
+    config::{Config, Loaded, server_flags::Options},
+    history::decision_log::Decision,
+    integrations::{IntegrationConfig, Notification, Notifier, NotifyFuture, Receipt},
+    pipeline::inhibit::Inhibitor,
+    state::silence::{ACK_PREFIX, Draft, MatcherText, Schedule, SilenceId, User},
+};
+
+pub const EXTERNAL_URL: &str = "http://alertmanager.example.org";
+const GENERATOR_URL: &str = "http://prometheus.example.org/graph";
+/// Silences are changed this much before their moment, so that they come before its alerts and flushes.
+const AHEAD: TimeDelta = TimeDelta::milliseconds(1);
+/// The longest time without a look whether the listener has had enough.
+const STRIDE: TimeDelta = TimeDelta::minutes(10);
+
+/// What happens, and when.
+#[derive(Clone, Debug, Default)]
+pub struct Script {
+    pub start: Time,
+    /// What happens at this moment is included.
+    pub end: Time,
+    pub firings: Vec<Firing>,
+    pub silences: Vec<ScriptedSilence>,
+    /// Another configuration from this moment on.
+    pub reload: Option<(Time, Loaded)>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Firing {
+    pub labels: Labels,
+    pub annotations: Labels,
+    pub from: Time,
+    /// When its sender resolves it.
+    pub until: Option<Time>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ScriptedSilence {
+    pub matchers: Vec<Matcher>,
+    pub comment: String,
+    pub from: Time,
+    pub until: Option<Time>,
+}
+
+pub enum Event {
+    Sent(Box<Sent>),
+    Decided(Box<Decision>),
+}
+
+/// A notification that an integration got.
+#[derive(Clone, Debug)]
+pub struct Sent {
+    pub integration: IntegrationConfig,
+    pub notification: Notification,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum RehearsalError {
+    #[error(transparent)]
+    Start(#[from] StartError),
+    #[error("silences[{index}]: {reason}")]
+    Silence { index: usize, reason: String },
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Firing {
+    #[must_use]
+    pub fn fires_at(&self, at: Time) -> bool {
+        self.from <= at && self.until.is_none_or(|until| at < until)
+    }
+}
+
+/// Plays `script`, and passes what happens to `listen` in order, until that breaks.
+///
+/// # Errors
+/// The server would refuse the configuration or a silence.
+pub fn rehearse(
+    loaded: &Loaded,
+    mode: ParseMode,
+    script: &Script,
+    mut listen: impl FnMut(Event) -> ControlFlow<()>,
+) -> Result<(), RehearsalError> {
+    let (sender, events) = mpsc::sync_channel(256);
+    let outlet = Outlet { sender, is_closed: Arc::default() };
+    let failed = |error: std::io::Error| RehearsalError::Other(format!("the rehearsal cannot start: {error}"));
+    // A thread of its own, because the caller may be inside a runtime.
+    std::thread::scope(|scope| {
+        let player = std::thread::Builder::new().name("rehearsal".to_owned()).spawn_scoped(scope, move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+            let ending = Ending(outlet);
+            runtime.map_err(failed)?.block_on(play(loaded, mode, script, &ending.0))
+        });
+        let player = player.map_err(failed)?;
+        let _ = events.into_iter().map_while(|event| event).try_for_each(&mut listen);
+        player.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// The inhibition rules of `config`, while these alerts fire at `now`.
+pub fn inhibitor<'l>(config: &Config, firing: impl IntoIterator<Item = &'l Labels>, now: Time) -> Inhibitor {
+    let inhibitor = Inhibitor::new(&config.inhibit_rules);
+    for labels in firing {
+        inhibitor.observe(&Arc::new(Entry::new(Alert {
+            labels: labels.clone(),
+            annotations: Labels::default(),
+            generator_url: "".into(),
+            starts_at: now,
+            ends_at: Some(now + STRIDE),
+            updated_at: now,
+            timeout: false,
+            period: 1,
+            accepted_at: now,
+            explicit: false,
+            zones: Zones::default(),
+            bounds: None,
+        })));
+    }
+    inhibitor
+}
+
+/// The same configuration without what mutes: inhibition and time intervals.
+#[must_use]
+pub fn unmuted(loaded: &Loaded) -> Loaded {
+    fn always(route: &crate::config::Route) -> Arc<crate::config::Route> {
+        Arc::new(crate::config::Route {
+            mute_time_intervals: Vec::new(),
+            active_time_intervals: Vec::new(),
+            routes: route.routes.iter().map(|child| always(child)).collect(),
+            ..route.clone()
+        })
+    }
+    let config = Config { route: always(&loaded.config.route), inhibit_rules: Vec::new(), ..(*loaded.config).clone() };
+    Loaded { config: Arc::new(config), ..loaded.clone() }
+}
+
+/// Firings of equal labels that overlap or touch become one. The result is sorted by start.
+#[must_use]
+pub fn joined(firings: &[Firing]) -> Vec<Firing> {
+    let mut sorted: Vec<&Firing> = firings.iter().collect();
+    sorted.sort_by_key(|firing| firing.from);
+    let (mut all, mut last) = (Vec::<Firing>::new(), HashMap::new());
+    for firing in sorted {
+        let before = last.get(&firing.labels.fingerprint()).and_then(|index: &usize| all.get_mut(*index));
+        match before.filter(|before| before.until.is_none_or(|until| firing.from <= until)) {
+            Some(before) => before.until = before.until.zip(firing.until).map(|(a, b)| a.max(b)),
+            None => {
+                last.insert(firing.labels.fingerprint(), all.len());
+                all.push(firing.clone());
+            }
+        }
+    }
+    all
+}
+
+/// Where events go. `None` ends them, since parts of a node may outlive its runtime.
+#[derive(Clone)]
+struct Outlet {
+    sender: SyncSender<Option<Event>>,
+    is_closed: Arc<AtomicBool>,
+}
+
+impl Outlet {
+    fn send(&self, event: Option<Event>) {
+        if self.sender.send(event).is_err() {
+            self.is_closed.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+struct Ending(Outlet);
+
+impl Drop for Ending {
+    fn drop(&mut self) {
+        self.0.send(None);
+    }
+}
+
+struct Recorder {
+    integration: IntegrationConfig,
+    outlet: Outlet,
+}
+
+impl Notifier for Recorder {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        let sent = Sent { integration: self.integration.clone(), notification: notification.clone() };
+        self.outlet.send(Some(Event::Sent(Box::new(sent))));
+        Box::pin(std::future::ready(Ok(Receipt::default())))
+    }
+}
+
+/// Steps of one moment happen in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Silence(usize),
+    EndSilence(usize),
+    Fire(usize),
+    Resolve(usize),
+    Reload,
+    End,
+}
+
+fn steps(script: &Script, firings: &[Firing]) -> Vec<(Time, Step)> {
+    let mut steps = vec![(script.end + AHEAD, Step::End)];
+    for (index, silence) in script.silences.iter().enumerate() {
+        steps.push((silence.from.max(script.start) - AHEAD, Step::Silence(index)));
+        steps.extend(silence.until.filter(|_| renews(silence)).map(|until| (until - AHEAD, Step::EndSilence(index))));
+    }
+    for (index, firing) in firings.iter().enumerate() {
+        steps.push((firing.from.max(script.start), Step::Fire(index)));
+        steps.extend(firing.until.map(|until| (until.max(script.start), Step::Resolve(index))));
+    }
+    steps.extend(script.reload.iter().map(|(at, _)| (*at, Step::Reload)));
+    steps.retain(|(at, step)| *at <= script.end || *step == Step::End);
+    steps.sort_unstable();
+    steps
+}
+
+fn renews(silence: &ScriptedSilence) -> bool {
+    silence.comment.starts_with(ACK_PREFIX) || Schedule::parse(&silence.comment).is_ok_and(|found| found.is_some())
+}
+
+async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet) -> Result<(), RehearsalError> {
+    let clock = Clock::simulated(script.start - AHEAD);
+    let file = Arc::new(Mutex::new(isolated(loaded)));
+    let node = open(&clock, mode, &file, outlet)?.start().await?;
+    let firings = joined(&script.firings);
+    let mut ids: HashMap<usize, SilenceId> = HashMap::new();
+    for (at, step) in steps(script, &firings) {
+        // A runtime polls this future before its tasks, so a step comes before the flushes of its moment.
+        while clock.now() < at {
+            if outlet.is_closed.load(Ordering::Relaxed) {
+                return Ok(());
+            }
+            tokio::time::sleep_until(clock.instant_of(at.min(clock.now() + STRIDE))).await;
+        }
+        match step {
+            Step::Silence(index) => {
+                let set = node.api.silences.set(draft(&script.silences[index], script), &User::default()).await;
+                ids.insert(index, set.map_err(|error| RehearsalError::Silence { index, reason: error.to_string() })?);
+            }
+            Step::EndSilence(index) => end_silence(&node, ids.get(&index), &script.silences[index]).await,
+            Step::Fire(index) => post(&node, &firings[index], script.end + TimeDelta::days(1)),
+            Step::Resolve(index) => post(&node, &firings[index], at),
+            Step::Reload => {
+                *file.lock() = isolated(script.reload.as_ref().map_or(loaded, |(_, other)| other));
+                node.reload().await.map_err(|error| RehearsalError::Other(error.to_string()))?;
+            }
+            Step::End => {}
+        }
+    }
+    Ok(())
+}
+
+/// Without the outputs that are no receivers.
+fn isolated(loaded: &Loaded) -> Loaded {
+    let config = Config { tracing: None, event_recorder: None, ..(*loaded.config).clone() };
+    Loaded { config: Arc::new(config), ..loaded.clone() }
+}
+
+fn open(clock: &Clock, mode: ParseMode, file: &Arc<Mutex<Loaded>>, outlet: &Outlet) -> Result<Node, RehearsalError> {
+    let feature = match mode {
+        ParseMode::Classic => "classic-mode",
+        ParseMode::Utf8 => "utf8-strict-mode",
+        ParseMode::Fallback => "",
+    };
+    let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
+    let options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
+    let (file, sent, decided) = (Arc::clone(file), outlet.clone(), outlet.clone());
+    let machine = Machine {
+        config: Arc::new(move |_, _| Ok(file.lock().clone())),
+        notifiers: Arc::new(move |_, config, _| {
+            Ok(Arc::new(Recorder { integration: config.clone(), outlet: sent.clone() }))
+        }),
+        ..Machine::in_memory(clock.clone(), 0, MemoryDisk::new(), String::new)
+    };
+    let node = Node::open(options, machine, EXTERNAL_URL)?;
+    node.opened.decisions.divert(Box::new(move |decision| decided.send(Some(Event::Decided(decision)))));
+    Ok(node)
+}
+
+fn post(node: &Node, firing: &Firing, ends_at: Time) {
+    let posted = Posted {
+        fingerprint: firing.labels.fingerprint(),
+        labels: firing.labels.iter().map(|(name, value)| (name.into(), value.into())).collect(),
+        annotations: firing.annotations.iter().map(|(name, value)| (name.into(), value.into())).collect(),
+        generator_url: GENERATOR_URL.into(),
+        starts_at: firing.from,
+        ends_at,
+        timeout: false,
+        start_given: true,
+        zones: Zones::default(),
+    };
+    node.api.alerts.note_post();
+    node.api.intake.accept(&[posted], node.api.clock.now());
+}
+
+fn draft(silence: &ScriptedSilence, script: &Script) -> Draft {
+    let text = |matcher: &Matcher| MatcherText {
+        op: matcher.op(),
+        name: matcher.name().to_owned(),
+        value: matcher.value().to_owned(),
+    };
+    let (matchers, from) = (silence.matchers.iter().map(text).collect(), silence.from.max(script.start));
+    let acknowledgement = Draft::acknowledgement(matchers, "rehearsal".to_owned(), "", from);
+    let ends_at = match silence.until {
+        _ if silence.comment.starts_with(ACK_PREFIX) => acknowledgement.ends_at,
+        Some(until) => Some(until),
+        None => Some(script.end + TimeDelta::days(1)),
+    };
+    Draft { starts_at: Some(from), ends_at, comment: silence.comment.clone(), ..acknowledgement }
+}
+
+/// Hands an acknowledgement back, or ends all windows of a recurring silence.
+async fn end_silence(node: &Node, id: Option<&SilenceId>, scripted: &ScriptedSilence) {
+    let schedule = scripted.comment.strip_prefix("EVERY!").map(str::trim);
+    for silence in node.api.silences.all() {
+        let is_window = silence.matchers() == Some(&scripted.matchers)
+            && schedule.is_some_and(|schedule| silence.comment.trim_end().ends_with(schedule));
+        if is_window || Some(&silence.id) == id {
+            // It may have run out already.
+            let _ = node.api.silences.expire(silence.id.as_str(), &User::default()).await;
+        }
+    }
+}

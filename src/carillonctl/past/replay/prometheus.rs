@@ -1,0 +1,196 @@
+//! Reads firings from the series `ALERTS` of a Prometheus. It asks only for the moments at which they begin and end.
+
+use std::collections::BTreeMap;
+
+use chrono::TimeDelta;
+use serde::{Deserialize, de::DeserializeOwned};
+
+use super::relabel::{LabelMap, Relabeling};
+use crate::{
+    alert::Labels,
+    app::rehearsal::Firing,
+    base::clock::Time,
+    carillonctl::{
+        args::Globals,
+        error::CtlError,
+        server::{Pair, Server},
+        terminal::Progress,
+    },
+};
+
+const FIRING: &str = r#"ALERTS{alertstate="firing"}"#;
+/// Steps of one request. Prometheus allows 11,000.
+const STEPS_MAX: i32 = 5760;
+/// A request that was too large for Prometheus is halved down to this.
+const STEPS_MIN: i32 = 45;
+pub const FIRINGS_MAX: usize = 250_000;
+
+pub struct Source<'s> {
+    pub url: &'s str,
+    pub globals: &'s Globals,
+    pub step: TimeDelta,
+    /// What may be missing or wrong.
+    pub warnings: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Envelope<T> {
+    data: Option<T>,
+    #[serde(default)]
+    error: String,
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Data {
+    result: Vec<Series>,
+}
+
+#[derive(Deserialize)]
+struct Series {
+    metric: LabelMap,
+    #[serde(default)]
+    values: Vec<(f64, serde::de::IgnoredAny)>,
+}
+
+struct Refusal {
+    status: u16,
+    error: CtlError,
+}
+
+impl Source<'_> {
+    /// Each request has the whole `--timeout`.
+    async fn get<T: DeserializeOwned>(&mut self, path: &str, query: &[Pair]) -> Result<T, Refusal> {
+        let server = Server::at(self.url, self.globals).map_err(|error| Refusal { status: 0, error })?;
+        let response = server.fetch(path, query).await.map_err(|error| Refusal { status: 0, error: error.into() })?;
+        let refusal = |why: &str| Refusal {
+            status: response.status,
+            error: CtlError::Text(format!("{}{path} answered {}: {why}", server.shown(), response.status)),
+        };
+        let envelope: Envelope<T> =
+            serde_json::from_slice(&response.body).map_err(|_| refusal("this is no answer of a Prometheus"))?;
+        for warning in envelope.warnings.iter().map(|warning| format!("{} warns: {warning}", server.shown())) {
+            self.warnings.extend(Some(warning).filter(|warning| !self.warnings.contains(warning)));
+        }
+        envelope.data.filter(|_| response.status == 200).ok_or_else(|| refusal(&envelope.error))
+    }
+
+    async fn relabeling(&mut self) -> Result<Relabeling, CtlError> {
+        #[derive(Deserialize)]
+        struct Config {
+            yaml: String,
+        }
+        match self.get::<Config>("/api/v1/status/config", &[]).await {
+            Ok(config) => Relabeling::of(&config.yaml)
+                .map_err(|why| CtlError::Text(format!("the configuration of Prometheus cannot be applied: {why}"))),
+            Err(Refusal { status: 0 | 401, error }) => Err(error),
+            Err(Refusal { error, .. }) => {
+                self.warnings
+                    .push(format!("External labels and relabelling are not known; --label adds labels ({error})."));
+                Ok(Relabeling::default())
+            }
+        }
+    }
+
+    /// The firings between `from` and `until`, with the labels that Alertmanager would get. `progress` counts hours.
+    ///
+    /// # Errors
+    /// A request fails, or there are more than `room` firings.
+    pub async fn firings(
+        &mut self,
+        (from, until): (Time, Time),
+        labels: &LabelMap,
+        room: usize,
+        progress: &mut Progress,
+    ) -> Result<Vec<Firing>, CtlError> {
+        let mut relabeling = self.relabeling().await?;
+        relabeling.external.extend(labels.clone());
+        let first: Data = self
+            .get("/api/v1/query", &[("query", FIRING.to_owned()), ("time", from.timestamp().to_string())])
+            .await
+            .map_err(|it| it.error)?;
+        let mut edges: BTreeMap<Labels, Vec<(Time, bool)>> =
+            first.result.into_iter().map(|series| (own(series.metric), vec![(from, true)])).collect();
+        let (mut start, mut steps, mut count) = (from + self.step, STEPS_MAX, edges.len());
+        while start <= until {
+            let end = (start + self.step * (steps - 1)).min(until);
+            match self.edges(start, end).await {
+                // 422 is also the answer to more samples than --query.max-samples, and 503 to a timeout.
+                Err(Refusal { status: 422 | 503, .. }) if steps > STEPS_MIN => steps /= 2,
+                Err(Refusal { error, .. }) => return Err(error),
+                Ok(found) => {
+                    for (series, begins) in found {
+                        let times = series.values.iter().filter_map(|(at, _)| Time::from_timestamp(*at as i64, 0));
+                        count += if begins { series.values.len() } else { 0 };
+                        edges.entry(own(series.metric)).or_default().extend(times.map(|at| (at, begins)));
+                    }
+                    ((start - from).num_hours()..(end - from).num_hours()).for_each(|_| progress.step());
+                    start += self.step * steps;
+                }
+            }
+            if count > room {
+                return Err(CtlError::Text(format!(
+                    "there are more than {FIRINGS_MAX} firings: choose a shorter period"
+                )));
+            }
+        }
+        self.note_holes(from, until).await;
+        Ok(edges.into_iter().flat_map(|(labels, edges)| firings(&relabeling, &labels, edges)).collect())
+    }
+
+    /// Each series with whether these are the starts of its firings.
+    async fn edges(&mut self, start: Time, end: Time) -> Result<Vec<(Series, bool)>, Refusal> {
+        let before = format!("{FIRING} offset {}s", self.step.num_seconds());
+        let mut found = Vec::new();
+        for (query, begins) in
+            [(format!("{FIRING} unless {before}"), true), (format!("{before} unless {FIRING}"), false)]
+        {
+            let data = self.range(query, start, end, self.step).await?;
+            found.extend(data.result.into_iter().map(|series| (series, begins)));
+        }
+        Ok(found)
+    }
+
+    async fn range(&mut self, query: String, start: Time, end: Time, step: TimeDelta) -> Result<Data, Refusal> {
+        let [start, end, step] =
+            [start.timestamp(), end.timestamp(), step.num_seconds()].map(|seconds| seconds.to_string());
+        self.get("/api/v1/query_range", &[("query", query), ("start", start), ("end", end), ("step", step)]).await
+    }
+
+    /// Without a word, Prometheus answers for a time beyond its retention as if nothing had fired.
+    async fn note_holes(&mut self, from: Time, until: Time) {
+        let step = TimeDelta::seconds(((until - from).num_seconds() / 200).max(1));
+        let Ok(data) = self.range("group(up) or group(ALERTS)".to_owned(), from, until, step).await else { return };
+        let first =
+            data.result.iter().filter_map(|series| Time::from_timestamp(series.values.first()?.0 as i64, 0)).min();
+        match first {
+            None => self.warnings.push("Prometheus has no data of this period.".to_owned()),
+            Some(first) if first > from => self
+                .warnings
+                .push(format!("Prometheus has data only from about {}.", first.format("%Y-%m-%d %H:%M UTC"))),
+            Some(_) => {}
+        }
+    }
+}
+
+fn own(metric: LabelMap) -> Labels {
+    metric.iter().filter(|(name, _)| !matches!(name.as_str(), "__name__" | "alertstate")).collect()
+}
+
+fn firings(relabeling: &Relabeling, labels: &Labels, mut edges: Vec<(Time, bool)>) -> Vec<Firing> {
+    let labels = relabeling.apply(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect());
+    let Some(labels) = labels.map(Labels::from_pairs).filter(|labels| !labels.is_empty()) else { return Vec::new() };
+    edges.sort_unstable();
+    let (mut firings, annotations) = (Vec::<Firing>::new(), Labels::default());
+    for (at, begins) in edges {
+        match firings.last_mut().filter(|last| last.until.is_none()) {
+            Some(open) if !begins => open.until = Some(at),
+            None if begins => {
+                firings.push(Firing { labels: labels.clone(), annotations: annotations.clone(), from: at, until: None })
+            }
+            _ => {}
+        }
+    }
+    firings
+}

@@ -1,0 +1,164 @@
+//! What Prometheus does to the labels of an alert before it posts it: external labels, then `alert_relabel_configs`.
+
+use std::collections::BTreeMap;
+
+use md5::{Digest as _, Md5};
+use regex::Regex;
+use serde::Deserialize;
+
+use crate::go::re2;
+
+pub type LabelMap = BTreeMap<String, String>;
+
+#[derive(Default)]
+pub struct Relabeling {
+    pub external: LabelMap,
+    rules: Vec<(Rule, Regex)>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct File {
+    global: Global,
+    alerting: Alerting,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Global {
+    external_labels: LabelMap,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Alerting {
+    alert_relabel_configs: Vec<Rule>,
+    /// Each may have rules of its own.
+    alertmanagers: Vec<Alerting>,
+}
+
+/// As `/api/v1/status/config` writes it: defaults are filled in, but for `regex`, and empty texts are left out.
+#[derive(Clone, Default, PartialEq, Deserialize)]
+#[serde(default)]
+struct Rule {
+    source_labels: Vec<String>,
+    separator: String,
+    regex: Option<String>,
+    modulus: u64,
+    target_label: String,
+    replacement: String,
+    action: Action,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    #[default]
+    Replace,
+    Keep,
+    Drop,
+    KeepEqual,
+    DropEqual,
+    HashMod,
+    LabelMap,
+    LabelDrop,
+    LabelKeep,
+    Lowercase,
+    Uppercase,
+}
+
+impl Relabeling {
+    /// # Errors
+    /// The configuration has something that cannot be applied here.
+    pub fn of(yaml: &str) -> Result<Self, String> {
+        let File { global, alerting } = serde_saphyr::from_str(yaml).map_err(|error| error.to_string())?;
+        let mut own = alerting.alertmanagers.iter().map(|alertmanager| &alertmanager.alert_relabel_configs);
+        let first = own.next();
+        if own.any(|other| Some(other) != first) {
+            return Err("its alertmanagers have different alert_relabel_configs".to_owned());
+        }
+        let compiled = |rule: &Rule| {
+            let pattern = format!("^(?s:{})$", rule.regex.as_deref().unwrap_or("(.*)"));
+            re2::compile(&pattern).map(|regex| (rule.clone(), regex)).map_err(|error| error.to_string())
+        };
+        let rules = alerting.alert_relabel_configs.iter().chain(first.into_iter().flatten()).map(compiled);
+        Ok(Relabeling { external: global.external_labels, rules: rules.collect::<Result<_, _>>()? })
+    }
+
+    /// `None` if the alert is dropped.
+    pub fn apply(&self, mut labels: LabelMap) -> Option<LabelMap> {
+        for (name, value) in &self.external {
+            labels.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+        for (rule, regex) in &self.rules {
+            let get = |name: &String| labels.get(name).map_or("", String::as_str);
+            let source = rule.source_labels.iter().map(get).collect::<Vec<_>>().join(&rule.separator);
+            let expand = |text: &str, template: &str| {
+                let mut expanded = String::new();
+                regex.captures(text).map(|found| found.expand(template, &mut expanded)).map(|()| expanded)
+            };
+            let to_target = |value: String| vec![(rule.target_label.clone(), value)];
+            let (matches, is_equal) = (regex.is_match(&source), get(&rule.target_label) == source);
+            let changes = match rule.action {
+                Action::Keep => matches.then(Vec::new)?,
+                Action::Drop => (!matches).then(Vec::new)?,
+                Action::KeepEqual => is_equal.then(Vec::new)?,
+                Action::DropEqual => (!is_equal).then(Vec::new)?,
+                Action::Replace => {
+                    Vec::from_iter(expand(&source, &rule.target_label).zip(expand(&source, &rule.replacement)))
+                }
+                Action::Lowercase => to_target(source.to_lowercase()),
+                Action::Uppercase => to_target(source.to_uppercase()),
+                Action::HashMod => {
+                    let hash = Md5::digest(&source).iter().skip(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
+                    to_target((hash % rule.modulus.max(1)).to_string())
+                }
+                Action::LabelMap => labels
+                    .iter()
+                    .filter_map(|(name, value)| Some((expand(name, &rule.replacement)?, value.clone())))
+                    .collect(),
+                Action::LabelDrop | Action::LabelKeep => {
+                    let gone = labels.keys().filter(|name| regex.is_match(name) == (rule.action == Action::LabelDrop));
+                    gone.map(|name| (name.clone(), String::new())).collect()
+                }
+            };
+            labels.extend(changes);
+            labels.retain(|name, value| !name.is_empty() && !value.is_empty());
+        }
+        Some(labels)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn apply(rule: &str) -> Option<String> {
+        let yaml = format!(
+            "global: {{external_labels: {{replica: a, pod: other}}}}\nalerting: {{alert_relabel_configs: [{rule}]}}"
+        );
+        let labels = Relabeling::of(&yaml).unwrap().apply([("pod".to_owned(), "Web-1".to_owned())].into())?;
+        Some(labels.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn each_action_is_applied_after_the_external_labels() {
+        for (rule, expected) in [
+            ("{action: labeldrop, regex: replica}", Some("pod=Web-1")),
+            ("{action: labelkeep, regex: r.*}", Some("replica=a")),
+            ("{action: labelmap, regex: 'p(.*)', replacement: 'g$1'}", Some("god=Web-1 pod=Web-1 replica=a")),
+            (
+                "{source_labels: [pod, replica], separator: ;, regex: '(.*)-1;a', target_label: pod, replacement: '${1}s'}",
+                Some("pod=Webs replica=a"),
+            ),
+            ("{target_label: replica}", Some("pod=Web-1")),
+            ("{action: lowercase, source_labels: [pod], target_label: pod}", Some("pod=web-1 replica=a")),
+            ("{action: keep, source_labels: [pod], regex: Web}", None),
+            ("{action: drop, source_labels: [pod], regex: Web.*}", None),
+            ("{action: dropequal, source_labels: [pod], target_label: pod}", None),
+        ] {
+            assert_eq!(apply(rule).as_deref(), expected, "{rule}");
+        }
+        assert!(Relabeling::of("alerting: {alert_relabel_configs: [{action: other}]}").is_err());
+    }
+}

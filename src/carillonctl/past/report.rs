@@ -1,0 +1,142 @@
+//! `report`: asks the server who was notified of what, and prints it. `replay` prints the same tables.
+
+use std::{io::Write, time::Duration};
+
+use super::{PeriodArgs, moment, zone};
+use crate::{
+    carillonctl::{Context, args::Output, error::CtlError, parse, rehearsing::length, server::Pair, table::Table},
+    history::account::report::{Report, Row, Terms},
+};
+
+/// Rows of the second table, without `-o extended`.
+const SUBJECTS_MAX: usize = 20;
+
+#[derive(Debug, clap::Args)]
+pub struct ReportArgs {
+    #[command(flatten)]
+    period: PeriodArgs,
+    /// Count only receivers whose names match.
+    #[arg(short, long, value_name = "REGEX")]
+    receiver: Option<String>,
+    /// Print the shift as text to hand over: the last 12 hours, or those of --since.
+    #[arg(long, conflicts_with_all = ["csv", "until"])]
+    shift: bool,
+    /// Count only alerts that match, as in `alert query`.
+    #[arg(value_name = "MATCHER")]
+    matchers: Vec<String>,
+}
+
+/// # Errors
+/// A flag is wrong, or the server has no report.
+pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let (period, terms, now) = (&args.period, args.period.terms()?, context.clock.now());
+    let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
+    let mut query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
+    query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
+    query.extend([("by", terms.by.clone()), ("night", period.night.clone()), ("tz", terms.zone.name().to_owned())]);
+    let server = context.server().await?;
+    if args.shift {
+        let from = period.since.as_ref().map(|text| moment("since", text, now)).transpose()?;
+        query
+            .extend(from.map(|from| ("from", from.with_timezone(&terms.zone).format("%Y-%m-%dT%H:%M:%S").to_string())));
+        query.push(("format", "shift".to_owned()));
+        return Ok(write!(out, "{}", server.own("/report", &query).await?)?);
+    }
+    for (flag, text) in [("since", &period.since), ("until", &period.until)] {
+        text.as_ref().map(|text| moment(flag, text, now)).transpose()?;
+        query.extend(text.clone().map(|text| (flag, text)));
+    }
+    let text = server.own("/api/v2/carillon/report", &query).await?;
+    let report = serde_json::from_str(&text)
+        .map_err(|error| CtlError::Text(format!("the server's report cannot be read: {error}")))?;
+    print(&report, period, context.globals.output, out)
+}
+
+impl PeriodArgs {
+    pub(super) fn terms(&self) -> Result<Terms, CtlError> {
+        let terms = Terms::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
+        terms.map_err(|(name, why)| CtlError::Text(format!("--{}: {why}", name.replace(' ', "-"))))
+    }
+}
+
+pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) -> Result<(), CtlError> {
+    writeln!(
+        out,
+        "{} to {} ({}). Night is {}.",
+        terms.time(report.from),
+        terms.time(report.until),
+        report.time_zone,
+        report.night
+    )?;
+    Ok(report.gaps.iter().try_for_each(|gap| writeln!(out, "Incomplete: {gap}"))?)
+}
+
+pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
+    if period.csv {
+        return Ok(write!(out, "{}", report.csv())?);
+    }
+    if form == Output::Json {
+        return Ok(writeln!(out, "{}", serde_json::json!(report))?);
+    }
+    let terms = period.terms()?;
+    print_period(report, &terms, out)?;
+    if report.receivers.is_empty() {
+        return Ok(writeln!(out, "\nNobody was notified.")?);
+    }
+    let mut table = Table::default();
+    table.open_row(&[
+        "Receiver",
+        "Integration",
+        "Firing",
+        "At night",
+        "Repeats",
+        "Resolved",
+        "Failed attempts",
+        "Undelivered",
+    ]);
+    for row in &report.receivers {
+        let [firing, night, repeats, resolved, undelivered] =
+            [row.firing, row.at_night, row.repeats, row.resolved, row.undelivered].map(|n| n.to_string());
+        table.open_row(&[
+            &row.receiver,
+            &row.integration,
+            &firing,
+            &night,
+            &repeats,
+            &resolved,
+            &row.failed_attempts.to_string(),
+            &undelivered,
+        ]);
+    }
+    table.open_row(&[]);
+    table.open_row(&[
+        &report.by,
+        "Receiver",
+        "Firing",
+        "At night",
+        "Repeats",
+        "Firings",
+        "Over within 10m",
+        "Flapping",
+        "To acknowledge",
+    ]);
+    let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
+    for row @ Row { firing, at_night, repeats, firings, short_firings, .. } in report.subjects.iter().take(shown) {
+        let [firing, night, repeats, firings, short] =
+            [firing, at_night, repeats, firings, short_firings].map(ToString::to_string);
+        let flapping = if row.flapping > 0 { format!("{}x", row.most_firings) } else { "-".to_owned() };
+        let wait = row
+            .seconds_to_acknowledge
+            .map_or_else(|| "-".to_owned(), |seconds| length(Duration::from_secs(seconds.unsigned_abs())));
+        let value = row.value.as_deref().filter(|value| !value.is_empty()).unwrap_or("(none)");
+        table.open_row(&[value, &row.receiver, &firing, &night, &repeats, &firings, &short, &flapping, &wait]);
+    }
+    write!(out, "\n{}", table.text())?;
+    if report.subjects.len() > shown {
+        writeln!(out, "and {} more: -o extended has all", report.subjects.len() - shown)?;
+    }
+    Ok(report
+        .acknowledgements_from
+        .iter()
+        .try_for_each(|from| writeln!(out, "Acknowledgements are kept since {}.", terms.time(*from)))?)
+}

@@ -1,0 +1,172 @@
+//! `why`: prints the Why page of an alert.
+
+use std::{collections::BTreeMap, io::Write};
+
+use serde::Deserialize;
+
+use super::zone;
+use crate::{
+    alert::{Labels, label_set},
+    carillonctl::{
+        Context,
+        args::Output,
+        error::CtlError,
+        parse,
+        server::{AlertFilter, Pair, Server},
+        table::Table,
+        terminal::{Paint, wrapped},
+    },
+};
+
+/// More alerts are only listed.
+const EXPLAINED_MAX: usize = 3;
+const LISTED_MAX: usize = 20;
+/// Without `-o extended`.
+const EVENTS_MAX: usize = 10;
+
+#[derive(Debug, clap::Args)]
+pub struct WhyArgs {
+    /// The zone of times, such as Europe/Berlin. By default this machine's.
+    #[arg(long = "time-zone", value_name = "ZONE")]
+    zone: Option<String>,
+    /// A fingerprint, or name=value, name!=value, name=~regex or name!~regex; the first may be an alertname instead.
+    #[arg(value_name = "MATCHER", required = true)]
+    matchers: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Answer {
+    labels: BTreeMap<String, String>,
+    state: Option<String>,
+    verdict: String,
+    texts: Vec<String>,
+    steps: Vec<Step>,
+    events: Vec<Event>,
+    gaps: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Step {
+    title: String,
+    texts: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Event {
+    at: String,
+    text: String,
+    detail: String,
+}
+
+/// # Errors
+/// No alert or too many match, or the server cannot explain them.
+pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let (server, zone) = (context.server().await?, zone(args.zone.as_ref()));
+    if zone.parse::<chrono_tz::Tz>().is_err() {
+        return Err(CtlError::Text(format!("--time-zone: {zone:?} is no name like Europe/Berlin")));
+    }
+    let alerts = match args.matchers.as_slice() {
+        [one] if one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
+            BTreeMap::from([(one.clone(), Labels::default())])
+        }
+        matchers => {
+            find(&server, &parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?).await?
+        }
+    };
+    if alerts.is_empty() {
+        return Err(CtlError::Text("no alert matches, now or in the decision log".to_owned()));
+    }
+    if alerts.len() > EXPLAINED_MAX {
+        alerts
+            .iter()
+            .take(LISTED_MAX)
+            .try_for_each(|(fingerprint, labels)| writeln!(out, "{fingerprint}  {}", label_set(labels)))?;
+        return Err(CtlError::Text(format!("{} alerts match: add a matcher, or give a fingerprint", alerts.len())));
+    }
+    let mut texts = Vec::new();
+    for fingerprint in alerts.keys() {
+        texts.push(
+            server.own(&format!("/why/{fingerprint}"), &[("format", "json".to_owned()), ("tz", zone.clone())]).await?,
+        );
+    }
+    for (index, text) in texts.iter().enumerate() {
+        let answer =
+            serde_json::from_str(text).map_err(|_| CtlError::Text("the server is too old for this".to_owned()))?;
+        if context.globals.output != Output::Json {
+            write!(out, "{}{}", if index > 0 { "\n" } else { "" }, describe(&answer, context.globals.output))?;
+        }
+    }
+    if context.globals.output == Output::Json {
+        writeln!(out, "[{}]", texts.iter().map(|text| text.trim()).collect::<Vec<_>>().join(","))?;
+    }
+    Ok(())
+}
+
+/// By fingerprint: the alerts that match now, or else those of the newest decisions.
+async fn find(
+    server: &Server,
+    matchers: &[crate::alert::matcher::Matcher],
+) -> Result<BTreeMap<String, Labels>, CtlError> {
+    #[derive(Deserialize)]
+    struct Page {
+        decisions: Vec<Decision>,
+    }
+    #[derive(Deserialize)]
+    struct Decision {
+        alerts: Vec<Listed>,
+    }
+    #[derive(Deserialize)]
+    struct Listed {
+        fingerprint: String,
+        #[serde(default)]
+        labels: BTreeMap<String, String>,
+    }
+    let texts: Vec<String> = matchers.iter().map(ToString::to_string).collect();
+    let filter = AlertFilter {
+        active: true,
+        inhibited: true,
+        silenced: true,
+        unprocessed: true,
+        receiver: String::new(),
+        matchers: texts.clone(),
+    };
+    let alerts = server.alerts(&filter).await?;
+    if !alerts.is_empty() {
+        return Ok(alerts
+            .into_iter()
+            .map(|alert| (alert.value.fingerprint, parse::labels(&alert.value.labels)))
+            .collect());
+    }
+    let query: Vec<Pair> =
+        texts.into_iter().map(|text| ("filter", text)).chain([("limit", "500".to_owned())]).collect();
+    let page: Page =
+        serde_json::from_str(&server.own("/api/v2/carillon/decisions", &query).await?).map_err(CtlError::NotJson)?;
+    let listed = page
+        .decisions
+        .into_iter()
+        .flat_map(|decision| decision.alerts)
+        .map(|alert| (alert.fingerprint, parse::labels(&alert.labels)));
+    Ok(listed.filter(|(_, labels)| matchers.iter().all(|matcher| matcher.matches(labels))).collect())
+}
+
+fn describe(answer: &Answer, form: Output) -> String {
+    let mut text = format!("{}\n", label_set(&parse::labels(&answer.labels)));
+    text.extend(answer.state.iter().map(|state| wrapped(state, "")));
+    text += &format!("\n{}\n", Paint::of_output().strong(wrapped(&answer.verdict, "").trim_end()));
+    text.extend(answer.texts.iter().map(|line| wrapped(line, "")));
+    let mut table = Table::default();
+    table.open_row(&[]);
+    for Step { title, texts } in &answer.steps {
+        texts.iter().enumerate().for_each(|(index, line)| table.open_row(&[if index == 0 { title } else { "" }, line]));
+    }
+    table.open_row(&[]);
+    let shown = if form == Output::Extended { usize::MAX } else { EVENTS_MAX };
+    for Event { at, text, detail } in answer.events.iter().take(shown) {
+        table.open_row(&[at, &if detail.is_empty() { text.clone() } else { format!("{text}: {detail}") }]);
+    }
+    text += &table.text();
+    text.extend((answer.events.len() > shown).then_some("-o extended has older events.\n"));
+    text.extend(answer.gaps.iter().map(|gap| wrapped(&format!("Incomplete: {gap}"), "")));
+    text
+}

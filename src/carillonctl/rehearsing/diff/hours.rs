@@ -1,0 +1,64 @@
+//! When time intervals let a route notify: for each minute of the coming week, and each quarter hour of the year after it.
+
+use std::{collections::HashMap, rc::Rc};
+
+use chrono::{DurationRound as _, TimeDelta};
+
+use crate::{
+    base::clock::Time,
+    config::{Config, Route},
+    pipeline::notify::mute::Intervals,
+};
+
+const WEEK: usize = 7 * 24 * 60;
+const MOMENTS: usize = WEEK + 366 * 24 * 4;
+
+/// For each moment, whether a route may notify.
+type Open = Rc<[bool]>;
+
+pub struct Hours<'c> {
+    config: &'c Config,
+    start: Time,
+    known: HashMap<(&'c [String], &'c [String]), Open>,
+}
+
+/// The time in which one configuration notifies and the other does not.
+pub struct Gap {
+    pub first: Time,
+    pub minutes_in_week: usize,
+    pub is_total: bool,
+}
+
+impl<'c> Hours<'c> {
+    pub fn new(config: &'c Config, now: Time) -> Self {
+        Hours { config, start: now.duration_trunc(TimeDelta::hours(1)).unwrap_or(now), known: HashMap::new() }
+    }
+
+    /// `None` if one of the routes may always notify.
+    pub fn open(&mut self, routes: &[&'c Route]) -> Option<Vec<Open>> {
+        let of_route = |route: &&'c Route| {
+            let names = (route.mute_time_intervals.as_slice(), route.active_time_intervals.as_slice());
+            let (intervals, start) = (Intervals::of(route, &self.config.time_intervals), self.start);
+            let all = || (0..MOMENTS).map(|index| intervals.muting(moment(start, index)).is_none()).collect();
+            (names.0.len() + names.1.len() > 0).then(|| Rc::clone(self.known.entry(names).or_insert_with(all)))
+        };
+        routes.iter().map(of_route).collect()
+    }
+
+    /// Where `before` is open and `after` is not.
+    pub fn gap(&self, before: Option<&[Open]>, after: Option<&[Open]>) -> Option<Gap> {
+        let is_open = |routes: Option<&[Open]>, at: usize| routes.is_none_or(|all| all.iter().any(|open| open[at]));
+        after?;
+        let lost = || (0..MOMENTS).filter(|at| is_open(before, *at) && !is_open(after, *at));
+        Some(Gap {
+            first: moment(self.start, lost().next()?),
+            minutes_in_week: lost().take_while(|at| *at < WEEK).count(),
+            is_total: (0..MOMENTS).all(|at| !is_open(after, at)),
+        })
+    }
+}
+
+fn moment(start: Time, index: usize) -> Time {
+    let minutes = index.min(WEEK) + index.saturating_sub(WEEK) * 15;
+    start + TimeDelta::minutes(i64::try_from(minutes).unwrap_or_default())
+}

@@ -1,0 +1,132 @@
+//! `preview`: what each integration of a file would send for one alert.
+
+use std::{
+    fs,
+    io::Write,
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use chrono::{SubsecRound as _, TimeDelta};
+use serde_json::json;
+
+use super::{name_of, rendered::Rendered};
+use crate::{
+    alert::Labels,
+    app::rehearsal::{self, Event, Firing, Script, Sent},
+    base::clock::{Time, delta},
+    carillonctl::{
+        Context,
+        args::{Output, existing_file},
+        configuration::routes::targets,
+        error::CtlError,
+        parse,
+        terminal::Paint,
+    },
+    config::{Config, Loaded, Route},
+};
+
+#[derive(Debug, clap::Args)]
+pub struct PreviewArgs {
+    /// The configuration.
+    #[arg(long = "config.file", value_name = "FILE", value_parser = existing_file)]
+    config_file: PathBuf,
+    /// This receiver, wherever the routes lead.
+    #[arg(long, value_name = "NAME")]
+    receiver: Option<String>,
+    /// An annotation: name=value. May be repeated.
+    #[arg(long, value_name = "ANNOTATION")]
+    annotation: Vec<String>,
+    /// Write each mail as an HTML file into this directory.
+    #[arg(long, value_name = "DIRECTORY")]
+    html: Option<PathBuf>,
+    /// name=value; the first may be an alertname instead.
+    #[arg(value_name = "LABEL", required = true)]
+    labels: Vec<String>,
+}
+
+/// # Errors
+/// The file is invalid, or an integration would fail.
+pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let mut loaded = rehearsal::unmuted(&context.load(&args.config_file)?);
+    if let Some(name) = &args.receiver {
+        loaded = only_to(name, loaded)?;
+    }
+    let labels = parse::labels(&parse::pairs(context.mode, &parse::with_alertname(context.mode, &args.labels))?);
+    let annotations = Labels::from_pairs(parse::pairs(context.mode, &args.annotation)?);
+    let routes = targets(&loaded.config.route, &labels);
+    let mut all = Vec::new();
+    let script = script(&routes, labels.clone(), annotations, context.clock.now());
+    rehearsal::rehearse(&loaded, context.mode, &script, |event| {
+        all.extend(if let Event::Sent(sent) = event { Some(sent) } else { None });
+        ControlFlow::Continue(())
+    })?;
+    all.retain(|sent| sent.notification.log_count == 0 || !sent.notification.is_firing());
+    all.sort_by_key(|sent| (Arc::clone(&sent.notification.receiver), name_of(&sent.integration)));
+    let (as_json, paint) = (context.globals.output == Output::Json, Paint::of_output());
+    let (mut list, mut failed) = (Vec::new(), 0);
+    for sent in &all {
+        let (receiver, integration, status) =
+            (&sent.notification.receiver, name_of(&sent.integration), sent.notification.status());
+        let rendered = Rendered::of(sent, &loaded).await;
+        failed += usize::from(rendered.as_ref().map_or(true, |rendered| rendered.fault.is_some()));
+        let html = rendered.as_ref().ok().and_then(|rendered| rendered.html.as_ref());
+        let file = args.html.as_ref().zip(html).map(|(directory, html)| save(directory, sent, html)).transpose()?;
+        if as_json {
+            let (message, error) = (rendered.as_ref().ok(), rendered.as_ref().err());
+            list.push(json!({ "receiver": receiver, "integration": integration, "status": status, "message": message, "error": error }));
+            continue;
+        }
+        writeln!(out, "{}", paint.strong(&format!("== {receiver}, {integration}, {status}")))?;
+        match &rendered {
+            Ok(rendered) => {
+                writeln!(out, "{}", rendered.text.trim_end())?;
+                rendered
+                    .fault
+                    .iter()
+                    .try_for_each(|fault| writeln!(out, "{} {fault}", paint.bad("A template fails:")))?;
+            }
+            Err(error) => writeln!(out, "{} {error}", paint.bad("It would fail:"))?,
+        }
+        match file {
+            Some(file) => writeln!(out, "\nAs HTML: {}\n", file.display())?,
+            None if html.is_some() => writeln!(out, "\n--html=DIRECTORY writes this mail as HTML.\n")?,
+            None => writeln!(out)?,
+        }
+    }
+    if as_json {
+        writeln!(out, "{}", json!(list))?;
+    } else if all.is_empty() {
+        let names: Vec<&str> = routes.iter().map(|route| &*route.receiver).collect();
+        writeln!(out, "Nothing is sent: the alert goes to {}, without an integration.", names.join(" and "))?;
+    }
+    if failed > 0 { Err(CtlError::AlreadyPrinted) } else { Ok(()) }
+}
+
+fn only_to(name: &str, loaded: Loaded) -> Result<Loaded, CtlError> {
+    let receiver =
+        loaded.config.receiver(name).ok_or_else(|| CtlError::Text(format!("there is no receiver {name:?}")))?;
+    let route = Route { receiver: Arc::clone(&receiver.name), routes: Vec::new(), ..(*loaded.config.route).clone() };
+    Ok(Loaded { config: Arc::new(Config { route: Arc::new(route), ..(*loaded.config).clone() }), ..loaded })
+}
+
+/// The alert fires until every route has notified of it.
+fn script(routes: &[&Route], labels: Labels, annotations: Labels, now: Time) -> Script {
+    let longest = |of: fn(&Route) -> std::time::Duration| {
+        routes.iter().map(|route| delta(of(route)).min(TimeDelta::days(31))).max().unwrap_or_default()
+    };
+    let start = now.trunc_subsecs(0);
+    let until = start + longest(|route| route.group_wait) + TimeDelta::seconds(1);
+    let firings = vec![Firing { labels, annotations, from: start, until: Some(until) }];
+    Script { start, end: until + longest(|route| route.group_interval), firings, ..Script::default() }
+}
+
+fn save(directory: &Path, sent: &Sent, html: &str) -> Result<PathBuf, CtlError> {
+    let receiver = sent.notification.receiver.replace(|c: char| !c.is_alphanumeric() && c != '-', "_");
+    let path = directory.join(format!("{receiver}-{}-{}.html", sent.integration.index, sent.notification.status()));
+    // The byte order mark tells a browser the encoding, as the mail's header would.
+    let written = fs::create_dir_all(directory).and_then(|()| fs::write(&path, format!("\u{feff}{html}")));
+    written.map_err(|source| CtlError::Read { path: path.clone(), source })?;
+    Ok(path)
+}

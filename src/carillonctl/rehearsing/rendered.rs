@@ -1,0 +1,128 @@
+//! What an integration would send, as people read it: without the encodings of JSON, forms and mail.
+
+use std::{sync::Arc, time::Duration};
+
+use mail_parser::MessageParser;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::{
+    app::{BUILD, rehearsal::Sent},
+    base::{clock::Clock, random::Random},
+    config::Loaded,
+    integrations::{Pacers, trial},
+    net::http_client::DryRun,
+    template::Templates,
+};
+
+/// Limit for one integration, in case that it waits for something.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default, Serialize)]
+pub struct Rendered {
+    pub text: String,
+    /// Of a mail.
+    pub html: Option<String>,
+    /// Why a template was replaced by a fallback text.
+    pub fault: Option<String>,
+    /// As it would go over the wire.
+    #[serde(skip)]
+    raw: String,
+}
+
+impl Rendered {
+    /// # Errors
+    /// The integration would fail before it sends.
+    pub async fn of(sent: &Sent, loaded: &Loaded) -> Result<Self, String> {
+        let (clock, random) = (Clock::simulated(sent.notification.now), Random::seeded(0));
+        let templates = Templates::load(&loaded.config.templates).map_err(|error| error.to_string())?;
+        let (templates, dry_run) = (Arc::new(templates.with_clock(clock.clone())), DryRun::offline());
+        let (agent, pacers) = (format!("Alertmanager/{}", BUILD.version), Pacers::default());
+        let built =
+            trial::integration(&sent.integration, &templates, (&clock, &random), pacers, agent, Some(dry_run.clone()));
+        let hide = |text: &str| loaded.expansion.hide(text);
+        let notifier = built.map_err(|error| hide(&error))?;
+        let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&sent.notification)).await;
+        let raw = match outcome.map_err(|_| "it does not finish")? {
+            Err(error) if dry_run.happened() => error.message,
+            Err(error) => return Err(hide(&error.message)),
+            Ok(_) => "nothing: there is no request for this".to_owned(),
+        };
+        let (text, html) = readable(&raw);
+        let fault = sent.notification.faults.text().as_deref().map(hide);
+        Ok(Rendered { text: hide(&text), html: html.as_deref().map(hide), fault, raw: hide(&raw) })
+    }
+
+    pub fn contains(&self, wanted: &str) -> bool {
+        [&self.text, &self.raw].into_iter().chain(&self.html).any(|text| text.contains(wanted))
+    }
+}
+
+/// The text of a dry run, and the HTML part if it is a mail.
+fn readable(raw: &str) -> (String, Option<String>) {
+    let (head, body) = raw.split_once("\n\n").unwrap_or((raw, ""));
+    let first = head.lines().next().unwrap_or_default();
+    if let Some(mail) =
+        Some(body).filter(|_| first.starts_with("SMTP ")).and_then(|body| MessageParser::new().parse(body))
+    {
+        let to = head.lines().filter_map(|line| line.strip_prefix("RCPT TO:")).collect::<Vec<_>>().join(", ");
+        let text = mail.body_text(0).unwrap_or_default();
+        let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.trim().is_empty()).collect();
+        let text =
+            format!("{first}\nTo: {to}\nSubject: {}\n\n{}\n", mail.subject().unwrap_or_default(), lines.join("\n"));
+        let html = mail.html_part(0).filter(|part| part.is_text_html()).and_then(|part| part.text_contents());
+        return (text, html.map(str::to_owned));
+    }
+    let mut text = format!("{first}\n");
+    if let Ok(value) = serde_json::from_str(body) {
+        push_fields(&mut text, "", &value);
+    } else if head.contains("x-www-form-urlencoded") {
+        url::form_urlencoded::parse(body.as_bytes()).for_each(|(name, value)| push_field(&mut text, &name, &value));
+    } else {
+        text += body;
+    }
+    (text, None)
+}
+
+/// A line for each value that is not empty.
+fn push_fields(out: &mut String, path: &str, value: &Value) {
+    match value {
+        Value::Object(fields) => {
+            let dot = if path.is_empty() { "" } else { "." };
+            fields.iter().for_each(|(name, value)| push_fields(out, &format!("{path}{dot}{name}"), value));
+        }
+        Value::Array(items) => {
+            items.iter().enumerate().for_each(|(index, item)| push_fields(out, &format!("{path}[{index}]"), item));
+        }
+        Value::String(text) => push_field(out, path, text),
+        Value::Null => {}
+        other => push_field(out, path, &other.to_string()),
+    }
+}
+
+fn push_field(out: &mut String, name: &str, text: &str) {
+    match text.trim_end() {
+        "" => {}
+        text if text.contains('\n') => *out += &format!("{name}:\n    {}\n", text.replace('\n', "\n    ")),
+        text => *out += &format!("{name}: {text}\n"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn encodings_are_undone() {
+        let json = "POST http://x/\na: b\n\n{\"a\":[{\"text\":\"1 \\u003c 2\\nok\"}],\"empty\":\"\",\"n\":1}";
+        assert_eq!(readable(json).0, "POST http://x/\na[0].text:\n    1 < 2\n    ok\nn: 1\n");
+        let form = "POST http://x/\ncontent-type: application/x-www-form-urlencoded\n\ntitle=B%C3%BCro+1";
+        assert_eq!(readable(form).0, "POST http://x/\ntitle: Büro 1\n");
+        let mail = "SMTP m:25\nRCPT TO:<a@b>\n\nSubject: =?utf-8?q?B=C3=BCro?=\nContent-Type: text/html\n\
+                    Content-Transfer-Encoding: quoted-printable\n\n<p>lo=\nng</p>";
+        assert_eq!(
+            readable(mail),
+            ("SMTP m:25\nTo: <a@b>\nSubject: Büro\n\nlong\n".into(), Some("<p>long</p>".into()))
+        );
+    }
+}

@@ -1,0 +1,309 @@
+//! Reads a test file (docs/test-a-configuration.md). Each mistake is reported with its line and key.
+
+use std::{collections::BTreeMap, path::Path, time::Duration};
+
+use crate::{
+    alert::matcher::{ParseMode, valid_label_name},
+    base::clock::Time,
+    carillonctl::configuration::explain::{Note, explain},
+    config::{
+        Config, ConfigError,
+        places::{Place, line_of, places},
+    },
+    go::{
+        text::{parse_prometheus_duration, parse_time},
+        yaml::{
+            NodeId, Tree,
+            decode::{Context, Decode, Decoder, Dump, Stop, View},
+            emit::Doc,
+            structure::structure,
+        },
+    },
+    net::settings::values::{MatcherList, PromDuration},
+};
+
+/// Monday, 3 January 2000, 12:00 UTC.
+const START: i64 = 946_900_800;
+const DURATION: Duration = Duration::from_secs(3600);
+const DURATION_MAX: Duration = Duration::from_secs(31 * 86_400);
+
+pub type Pairs = BTreeMap<String, String>;
+
+structure! {
+    File "test file" checked {
+        config_file: String;
+        tests: Vec<Test>;
+    }
+}
+
+structure! {
+    Test "tests" checked {
+        name: String;
+        start: Start;
+        duration: Option<PromDuration>;
+        alerts: Vec<Alert>;
+        silences: Vec<Silence>;
+        expected_notifications: Option<Vec<Expected>>;
+    }
+}
+
+structure! {
+    Alert "alerts" checked {
+        labels: Pairs;
+        annotations: Pairs;
+        from: PromDuration;
+        until: Option<PromDuration>;
+        expected_receivers: Option<Vec<String>>;
+        expected_inhibited: Option<bool>;
+    }
+}
+
+structure! {
+    Silence "silences" checked {
+        matchers: MatcherList;
+        from: PromDuration;
+        until: Option<PromDuration>;
+        comment: String;
+    }
+}
+
+structure! {
+    Expected "expected_notifications" checked {
+        at: Option<Span>;
+        receiver: String;
+        integration: Option<String>;
+        firing: Alerts;
+        resolved: Alerts;
+        contains: Texts;
+    }
+}
+
+fn require(holds: bool, key: &str, reason: &str) -> Result<(), Stop> {
+    if holds { Ok(()) } else { Err(Stop::because(reason).at_key(key)) }
+}
+
+impl File {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        require(!self.tests.is_empty(), "tests", "there is no test")
+    }
+}
+
+impl Test {
+    fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
+        let duration = self.duration();
+        decoder.check_key("duration", require(duration <= DURATION_MAX, "", "a test lasts at most 31d"));
+        let late = "this is after the end of the test: set a longer duration";
+        for (index, alert) in self.alerts.iter().enumerate() {
+            decoder.check_key(&format!("alerts[{index}].from"), require(alert.from.0 <= duration, "", late));
+        }
+        for (index, expected) in self.expected_notifications.iter().flatten().enumerate() {
+            let is_inside = expected.at.is_none_or(|at| at.first <= duration);
+            decoder.check_key(&format!("expected_notifications[{index}].at"), require(is_inside, "", late));
+        }
+        require(!self.alerts.is_empty(), "alerts", "a test needs an alert")
+    }
+
+    pub fn start(&self) -> Time {
+        self.start.0.or(Time::from_timestamp(START, 0)).unwrap_or_default()
+    }
+
+    pub fn duration(&self) -> Duration {
+        self.duration.map_or(DURATION, |duration| duration.0)
+    }
+
+    pub fn expects_anything(&self) -> bool {
+        let expects = |alert: &Alert| alert.expected_receivers.is_some() || alert.expected_inhibited.is_some();
+        self.expected_notifications.is_some() || self.alerts.iter().any(expects)
+    }
+
+    /// Names that `config` does not have, each with its key below the test.
+    pub fn unknown_names(&self, config: &Config) -> Vec<(String, String)> {
+        let mut found = Vec::new();
+        for (index, expected) in self.expected_notifications.iter().flatten().enumerate() {
+            let Some(receiver) = config.receiver(&expected.receiver) else {
+                found.push((format!("[{index}].receiver"), format!("there is no receiver {:?}", expected.receiver)));
+                continue;
+            };
+            let names: Vec<String> = receiver.integrations.iter().map(super::super::name_of).collect();
+            if let Some(name) = expected.integration.as_ref().filter(|name| !names.contains(name)) {
+                found.push((format!("[{index}].integration"), format!("{name:?} is none of [{}]", names.join(", "))));
+            }
+        }
+        found.into_iter().map(|(key, what)| (format!("expected_notifications{key}"), what)).collect()
+    }
+}
+
+fn check_order(from: PromDuration, until: Option<PromDuration>) -> Result<(), Stop> {
+    require(until.is_none_or(|until| from.0 < until.0), "until", "until must be later than from")
+}
+
+impl Alert {
+    fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
+        let mode: ParseMode = decoder.context.option();
+        for (key, pairs) in [("labels", &self.labels), ("annotations", &self.annotations)] {
+            let wrong = pairs.keys().find(|name| !valid_label_name(mode, name));
+            decoder.check_key(key, wrong.map_or(Ok(()), |name| Err(Stop::because(format!("invalid name {name:?}")))));
+        }
+        require(self.labels.values().any(|value| !value.is_empty()), "labels", "an alert needs a label")?;
+        check_order(self.from, self.until)
+    }
+}
+
+impl Silence {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        require(!self.matchers.0.is_empty(), "matchers", "a silence needs a matcher")?;
+        check_order(self.from, self.until)
+    }
+}
+
+impl Expected {
+    fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
+        require(!self.receiver.is_empty(), "receiver", "a notification needs a receiver")?;
+        require(self.at.is_some(), "at", "a notification needs a time, such as 30s or 0s..1m")?;
+        require(self.firing.count() + self.resolved.count() > 0, "firing", "give firing or resolved: both default to 0")
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Start(Option<Time>);
+
+/// `30s`, or `0s..1m` with both ends included.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Span {
+    pub first: Duration,
+    pub last: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub enum Alerts {
+    Count(u64),
+    /// Each is a part of the labels of another alert.
+    Sets(Vec<Pairs>),
+}
+
+/// A list, or one text.
+#[derive(Clone, Debug, Default)]
+pub struct Texts(pub Vec<String>);
+
+impl Default for Alerts {
+    fn default() -> Self {
+        Alerts::Count(0)
+    }
+}
+
+impl Alerts {
+    pub fn count(&self) -> usize {
+        match self {
+            Alerts::Count(count) => usize::try_from(*count).unwrap_or(usize::MAX / 2).min(usize::MAX / 2),
+            Alerts::Sets(sets) => sets.len(),
+        }
+    }
+}
+
+fn decode_text<T>(
+    into: &mut T,
+    decoder: &mut Decoder<'_>,
+    id: NodeId,
+    read: impl Fn(&str) -> Result<T, String>,
+) -> Result<bool, Stop> {
+    let mut text = String::new();
+    if !text.decode(decoder, id)? {
+        return Ok(false);
+    }
+    *into = read(&text).map_err(|reason| decoder.at(Stop::because(reason), id))?;
+    Ok(true)
+}
+
+fn is_list(decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+    decoder.enter(id, |_, view, _| Ok(matches!(view, View::List(_))))
+}
+
+impl Decode for Start {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        decode_text(self, decoder, id, |text| {
+            let time = parse_time(text).ok().filter(|time| (86_400..7_000_000_000).contains(&time.timestamp()));
+            time.map(|time| Start(Some(time)))
+                .ok_or_else(|| format!("{text:?} is no time like 2027-01-09T03:00:00+01:00"))
+        })
+    }
+}
+
+impl Decode for Span {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        decode_text(self, decoder, id, |text| {
+            let read = |text: &str| parse_prometheus_duration(text.trim()).map_err(|error| error.to_string());
+            let (first, last) = text.split_once("..").unwrap_or((text, text));
+            let span = Span { first: read(first)?, last: read(last)? };
+            if span.first <= span.last { Ok(span) } else { Err("the range ends before it begins".to_owned()) }
+        })
+    }
+}
+
+impl Decode for Alerts {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        let (mut sets, mut count) = (Vec::new(), 0);
+        let is_list = is_list(decoder, id)?;
+        let is_read = if is_list { sets.decode(decoder, id)? } else { u64::decode(&mut count, decoder, id)? };
+        *self = if is_list { Alerts::Sets(sets) } else { Alerts::Count(count) };
+        Ok(is_read)
+    }
+}
+
+impl Decode for Texts {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        if is_list(decoder, id)? {
+            return self.0.decode(decoder, id);
+        }
+        decode_text(self, decoder, id, |text| Ok(Texts(vec![text.to_owned()])))
+    }
+}
+
+/// `structure!` wants it, but a test file is never written back.
+macro_rules! no_dump {
+    ($($type:ty),*) => {$(
+        impl Dump for $type {
+            fn dump(&self) -> Doc {
+                Doc::Null
+            }
+
+            fn is_zero(&self) -> bool {
+                true
+            }
+        }
+    )*};
+}
+
+no_dump!(Start, Span, Alerts, Texts);
+
+/// A file, with the lines of its keys.
+pub struct Read {
+    pub file: File,
+    places: Vec<Place>,
+}
+
+impl Read {
+    /// # Errors
+    /// All mistakes, in the order of their lines.
+    pub fn of(text: &str, mode: ParseMode) -> Result<Self, Vec<Note>> {
+        let tree = Tree::parse(text).map_err(|error| explain(&error.into(), &[]))?;
+        let mut decoder = Decoder::new(&tree, Context { dir: Path::new(""), option: &mode });
+        let mut file = File::default();
+        if let Some(Err(stop)) = tree.root().map(|root| file.decode(&mut decoder, root)) {
+            decoder.fail(stop);
+        }
+        if decoder.faults.is_empty() && file.tests.is_empty() {
+            decoder.fail(Stop::because("there is no test"));
+        }
+        let places = places(text);
+        if decoder.faults.is_empty() {
+            return Ok(Read { file, places });
+        }
+        Err(explain(&ConfigError::Invalid { message: String::new(), faults: decoder.faults }, &places))
+    }
+
+    /// A mistake at `key` of the test with this index; with an empty key, of the test itself.
+    pub fn note(&self, test: usize, key: &str, what: String) -> Note {
+        let path = format!("tests[{test}]{}{key}", if key.is_empty() { "" } else { "." });
+        Note { line: line_of(&self.places, &path), path, what, ..Note::default() }
+    }
+}

@@ -1,0 +1,301 @@
+//! `test`: rehearses the tests of a file, and compares what is sent with what they expect.
+
+mod file;
+mod junit;
+#[cfg(test)]
+mod tests;
+mod timeline;
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::Write,
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+};
+
+use self::{
+    file::{Read, Test},
+    timeline::{Got, Item, Line, Mark},
+};
+use super::{length, rendered::Rendered};
+use crate::{
+    alert::{Labels, label_set},
+    app::rehearsal::{self, Event, Firing, RehearsalError, Script, ScriptedSilence},
+    base::clock::delta,
+    carillonctl::{
+        Context,
+        args::existing_file,
+        configuration::{explain::Note, routes::targets},
+        error::CtlError,
+        parse,
+        table::Table,
+        terminal::Paint,
+    },
+    config::Loaded,
+    go::re2,
+    net::settings::values::PromDuration,
+};
+
+const NOTIFICATIONS_MAX: usize = 20_000;
+/// A longer timeline shows only the lines around the differences.
+const LINES_MAX: usize = 40;
+
+#[derive(Debug, clap::Args)]
+pub struct TestArgs {
+    /// The configuration, instead of the config_file of each test file.
+    #[arg(long = "config.file", value_name = "FILE", value_parser = existing_file)]
+    config_file: Option<PathBuf>,
+    /// Run only the tests whose names contain a match. May be repeated.
+    #[arg(long, value_name = "REGEX", value_parser = re2::compile)]
+    run: Vec<regex::Regex>,
+    /// Print what is sent as expected_notifications, and compare nothing.
+    #[arg(long)]
+    print: bool,
+    /// Write the results as JUnit XML into this file.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// The test files.
+    #[arg(value_name = "FILE", value_parser = existing_file, required = true)]
+    files: Vec<PathBuf>,
+}
+
+struct Suite {
+    file: String,
+    cases: Vec<Case>,
+}
+
+struct Case {
+    name: String,
+    line: Option<u32>,
+    verdict: Verdict,
+}
+
+enum Verdict {
+    Passed,
+    Failed(String),
+    /// The test or its configuration is wrong.
+    Error(String),
+}
+
+/// What a test's rehearsal led to.
+struct Played {
+    got: Vec<Got>,
+    reasons: BTreeSet<Line>,
+}
+
+/// # Errors
+/// A test fails, or cannot be run.
+pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let (mut suites, paint) = (Vec::new(), Paint::of_output());
+    for path in &args.files {
+        let file = path.display().to_string();
+        let cases = match open(path, args, context) {
+            Ok((read, loaded)) => run_file(&read, &loaded, &file, args, context, out).await?,
+            Err(text) => vec![Case { name: file.clone(), line: None, verdict: Verdict::Error(text) }],
+        };
+        for Case { name, line, verdict } in &cases {
+            let place = line.map(|line| format!(" ({file}:{line})")).unwrap_or_default();
+            match verdict {
+                Verdict::Passed if args.print => {}
+                Verdict::Passed => writeln!(out, "{} {name}", paint.good("PASS"))?,
+                Verdict::Failed(text) => writeln!(out, "{} {name}{place}\n{}", paint.bad("FAIL"), text.trim_end())?,
+                Verdict::Error(text) => {
+                    writeln!(out, "{} {name}\n  {}", paint.bad("ERROR"), text.replace('\n', "\n  "))?
+                }
+            }
+        }
+        suites.push(Suite { file, cases });
+    }
+    if let Some(path) = &args.junit {
+        let written = fs::write(path, junit::text(&suites, context.clock.now()));
+        written.map_err(|source| CtlError::Read { path: path.clone(), source })?;
+    }
+    let cases = || suites.iter().flat_map(|suite| &suite.cases);
+    match (cases().filter(|case| !matches!(case.verdict, Verdict::Passed)).count(), cases().count()) {
+        (_, 0) => Err(CtlError::Text("no test matches --run".to_owned())),
+        (0, _) if args.print => Ok(()),
+        (0, all) => Ok(writeln!(out, "{all} of {all} tests passed.")?),
+        (failed, all) => {
+            writeln!(out, "{failed} of {all} tests failed.")?;
+            Err(CtlError::AlreadyPrinted)
+        }
+    }
+}
+
+fn text_of(notes: &[Note], file: &str) -> String {
+    notes.iter().map(|note| note.text(file)).collect::<Vec<_>>().join("\n")
+}
+
+fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<(Read, Loaded), String> {
+    let text = parse::file(path).map_err(|error| error.to_string())?;
+    let read = Read::of(&text, context.mode).map_err(|notes| text_of(&notes, &path.display().to_string()))?;
+    let named = Some(&read.file.config_file).filter(|name| !name.is_empty());
+    let beside = named.map(|name| path.parent().unwrap_or(Path::new("")).join(name));
+    let config = args.config_file.clone().or(beside).ok_or("give config_file in the test file, or --config.file")?;
+    Ok((read, context.load(&config).map_err(|error| error.to_string())?))
+}
+
+async fn run_file(
+    read: &Read,
+    loaded: &Loaded,
+    file: &str,
+    args: &TestArgs,
+    context: &Context,
+    out: &mut dyn Write,
+) -> Result<Vec<Case>, CtlError> {
+    let mut cases = Vec::new();
+    for (index, test) in read.file.tests.iter().enumerate() {
+        let name = if test.name.is_empty() { format!("unnamed#{index}") } else { test.name.clone() };
+        if !args.run.is_empty() && !args.run.iter().any(|pattern| pattern.is_match(&name)) {
+            continue;
+        }
+        let verdict = if args.print {
+            let played = play(test, loaded, context).await;
+            played.map(|played| print(&name, test, &played, out)).map(|printed| printed.map(|()| Verdict::Passed))
+        } else {
+            judge(test, loaded, context).await.map(Ok)
+        };
+        let verdict = verdict.unwrap_or_else(|mistakes| {
+            let notes: Vec<Note> = mistakes.into_iter().map(|(key, what)| read.note(index, &key, what)).collect();
+            Ok(Verdict::Error(text_of(&notes, file)))
+        })?;
+        cases.push(Case { name, line: read.note(index, "", String::new()).line, verdict });
+    }
+    Ok(cases)
+}
+
+/// Keys below the test, and what is wrong there.
+type Mistakes = Vec<(String, String)>;
+
+async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Verdict, Mistakes> {
+    let mut mistakes = test.unknown_names(&loaded.config);
+    if !test.expects_anything() {
+        mistakes
+            .push((String::new(), "the test expects nothing; --print writes its expected_notifications".to_owned()));
+    }
+    if !mistakes.is_empty() {
+        return Err(mistakes);
+    }
+    let mut text = routing(test, loaded);
+    if let Some(expected) = &test.expected_notifications {
+        let Played { got, reasons } = play(test, loaded, context).await?;
+        let mut lines = timeline::compare(test.start(), expected, &got);
+        if lines.iter().any(|line| line.mark != Mark::Agrees) {
+            lines.extend(reasons);
+            lines.sort();
+            text += &table(&lines);
+        }
+    }
+    Ok(if text.is_empty() { Verdict::Passed } else { Verdict::Failed(text) })
+}
+
+fn script(test: &Test) -> Script {
+    let (start, end) = (test.start(), test.start() + delta(test.duration()));
+    // What lies after the end does not happen, and may be too far away for a time.
+    let at =
+        |offset: PromDuration| start + delta(offset.0.min(test.duration() * 2 + std::time::Duration::from_secs(2)));
+    let firing = |alert: &file::Alert| Firing {
+        labels: parse::labels(&alert.labels),
+        annotations: Labels::from_pairs(&alert.annotations),
+        from: at(alert.from),
+        until: alert.until.map(at),
+    };
+    let silence = |silence: &file::Silence| ScriptedSilence {
+        matchers: silence.matchers.0.clone(),
+        comment: silence.comment.clone(),
+        from: at(silence.from),
+        until: silence.until.map(at),
+    };
+    let (firings, silences) = (test.alerts.iter().map(firing).collect(), test.silences.iter().map(silence).collect());
+    Script { start, end, firings, silences, reload: None }
+}
+
+/// A line for each `expected_receivers` and `expected_inhibited` that does not hold.
+fn routing(test: &Test, loaded: &Loaded) -> String {
+    let (firings, mut text) = (script(test).firings, String::new());
+    for (alert, Firing { labels, from, .. }) in test.alerts.iter().zip(&firings) {
+        if alert.expected_receivers.is_none() && alert.expected_inhibited.is_none() {
+            continue;
+        }
+        let firing = || firings.iter().filter(|other| other.fires_at(*from)).map(|other| &other.labels);
+        let inhibited = rehearsal::inhibitor(&loaded.config, firing(), *from).inhibited_by(labels, *from);
+        let name = label_set(labels);
+        match (inhibited, alert.expected_inhibited.unwrap_or(false)) {
+            (None, true) => text += &format!("    {name} is not inhibited\n"),
+            (Some((source, rule)), false) => {
+                let source = firing().find(|other| other.fingerprint() == source).map(label_set).unwrap_or_default();
+                text += &format!("    {name} is inhibited by {source} (inhibit_rules[{rule}])\n");
+            }
+            _ => {}
+        }
+        let receivers: Vec<&str> = targets(&loaded.config.route, labels).iter().map(|route| &*route.receiver).collect();
+        if let Some(expected) = alert.expected_receivers.as_ref().filter(|expected| **expected != receivers) {
+            text += &format!("    {name} goes to [{}], not to [{}]\n", receivers.join(", "), expected.join(", "));
+        }
+    }
+    text
+}
+
+async fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, Mistakes> {
+    let mut played = Played { got: Vec::new(), reasons: BTreeSet::new() };
+    let rehearsed = rehearsal::rehearse(loaded, context.mode, &script(test), |event| {
+        match event {
+            Event::Sent(sent) => played.got.push(Got { sent: *sent, rendered: None }),
+            Event::Decided(decision) => played.reasons.extend(timeline::reasons(test.start(), &decision)),
+        }
+        if played.got.len() > NOTIFICATIONS_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    match rehearsed {
+        Err(RehearsalError::Silence { index, reason }) => return Err(vec![(format!("silences[{index}]"), reason)]),
+        Err(error) => return Err(vec![(String::new(), error.to_string())]),
+        Ok(()) if played.got.len() > NOTIFICATIONS_MAX => {
+            return Err(vec![("duration".to_owned(), format!("more than {NOTIFICATIONS_MAX} notifications are sent"))]);
+        }
+        Ok(()) => {}
+    }
+    let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
+    for got in &mut played.got {
+        if about_text().any(|expected| expected.receiver == *got.sent.notification.receiver) {
+            got.rendered = Some(Rendered::of(&got.sent, loaded).await);
+        }
+    }
+    Ok(played)
+}
+
+fn table(lines: &[Line]) -> String {
+    let differs = |line: &Line| matches!(line.mark, Mark::Missing | Mark::Unexpected);
+    let is_near = |index: usize| lines.iter().take(index + 3).skip(index.saturating_sub(2)).any(differs);
+    let shown = lines.iter().enumerate().filter(|(index, _)| lines.len() <= LINES_MAX || is_near(*index));
+    let (mut table, mut left_out) = (Table::default(), lines.len());
+    for (_, line) in shown.take(LINES_MAX) {
+        let sign = match line.mark {
+            Mark::Missing => '-',
+            Mark::Unexpected => '+',
+            Mark::Agrees | Mark::Reason => ' ',
+        };
+        table.open_row(&[&format!("  {sign} {}", line.when), &line.receiver, &line.alerts, &line.remark]);
+        left_out -= 1;
+    }
+    table.text() + &if left_out > 0 { format!("    and {left_out} more lines\n") } else { String::new() }
+}
+
+fn print(name: &str, test: &Test, played: &Played, out: &mut dyn Write) -> std::io::Result<()> {
+    let flushes = Item::flushes(test.start(), &played.got);
+    let none = if flushes.is_empty() { " []" } else { "" };
+    writeln!(out, "    # {}\n    expected_notifications:{none}", name.replace(['\n', '\r'], " "))?;
+    for flush in flushes {
+        let is_word = flush.receiver.starts_with(char::is_alphabetic)
+            && flush.receiver.chars().all(|c| c.is_alphanumeric() || "-_./".contains(c))
+            && !flush.receiver.eq_ignore_ascii_case("null");
+        let receiver = if is_word { flush.receiver.to_owned() } else { serde_json::json!(flush.receiver).to_string() };
+        write!(out, "      - {{at: {}, receiver: {receiver}", length(flush.at))?;
+        for (key, count) in [("firing", flush.firing.len()), ("resolved", flush.resolved.len())] {
+            if count > 0 {
+                write!(out, ", {key}: {count}")?;
+            }
+        }
+        writeln!(out, "}}")?;
+    }
+    Ok(())
+}

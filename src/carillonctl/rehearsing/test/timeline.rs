@@ -1,0 +1,251 @@
+//! Compares what was sent with what was expected, and writes both as lines in the order of time.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
+
+use super::file::{Alerts, Expected, Pairs};
+use crate::{
+    alert::{Labels, label_set},
+    app::rehearsal::Sent,
+    base::clock::Time,
+    carillonctl::rehearsing::{length, name_of, offset, rendered::Rendered},
+    history::decision_log::{Decision, Muted, Status},
+};
+
+/// A notification, rendered if an expectation is about its text.
+pub struct Got {
+    pub sent: Sent,
+    pub rendered: Option<Result<Rendered, String>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mark {
+    Missing,
+    Unexpected,
+    Agrees,
+    /// Why something was not sent.
+    Reason,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Line {
+    pub at: Duration,
+    pub mark: Mark,
+    pub when: String,
+    pub receiver: String,
+    pub alerts: String,
+    pub remark: String,
+}
+
+/// One notification, or those of one flush to all integrations of a receiver.
+pub struct Item<'g> {
+    pub at: Duration,
+    pub receiver: &'g str,
+    pub firing: BTreeSet<&'g Labels>,
+    pub resolved: BTreeSet<&'g Labels>,
+    got: Vec<&'g Got>,
+}
+
+impl<'g> Item<'g> {
+    fn of(start: Time, got: Vec<&'g Got>) -> Option<Self> {
+        let first = &got.first()?.sent.notification;
+        let alerts = || got.iter().flat_map(|got| &got.sent.notification.alerts);
+        let with = |resolved: bool| {
+            alerts().filter(|alert| alert.resolved_at(first.now) == resolved).map(|alert| &alert.labels).collect()
+        };
+        let (firing, resolved) = (with(false), with(true));
+        Some(Item { at: offset(start, first.now), receiver: &first.receiver, firing, resolved, got })
+    }
+
+    /// The flushes, in the order of time.
+    pub fn flushes(start: Time, all: impl IntoIterator<Item = &'g Got>) -> Vec<Self> {
+        let mut flushes: BTreeMap<_, Vec<&Got>> = BTreeMap::new();
+        for got in all {
+            let sent = &got.sent.notification;
+            flushes.entry((offset(start, sent.now), &sent.receiver, &sent.group_key)).or_default().push(got);
+        }
+        flushes.into_values().filter_map(|got| Item::of(start, got)).collect()
+    }
+
+    fn fits_but_for_text(&self, expected: &Expected) -> bool {
+        let integration = |name: &String| self.got.iter().all(|got| name_of(&got.sent.integration) == *name);
+        expected.at.is_some_and(|at| (at.first.as_secs()..=at.last.as_secs()).contains(&self.at.as_secs()))
+            && self.receiver == expected.receiver
+            && expected.integration.as_ref().is_none_or(integration)
+            && has(&self.firing, &expected.firing)
+            && has(&self.resolved, &expected.resolved)
+    }
+
+    /// Why the texts are not as expected.
+    fn lacks(&self, expected: &Expected) -> Option<String> {
+        let rendered = || self.got.iter().filter_map(|got| got.rendered.as_ref());
+        let lacking = expected.contains.0.iter().find(|text| !rendered().flatten().any(|each| each.contains(text)))?;
+        let error = rendered().find_map(|each| each.as_ref().err());
+        Some(
+            error.map_or_else(
+                || format!("its text lacks {lacking:?}"),
+                |error| format!("it cannot be rendered: {error}"),
+            ),
+        )
+    }
+
+    fn line(&self, mark: Mark, with_integration: bool) -> Line {
+        let first = self.got.first().map(|got| &got.sent);
+        let integration = first.filter(|_| with_integration).map(|sent| name_of(&sent.integration));
+        let reason = first.map_or("", |sent| sent.notification.reason.as_str());
+        let remark = match mark {
+            Mark::Unexpected => {
+                format!("sent, not expected: {reason}, {}", some(self.firing.union(&self.resolved).copied()))
+            }
+            _ => reason.to_owned(),
+        };
+        let alerts = counts(self.firing.len(), self.resolved.len());
+        Line {
+            at: self.at,
+            mark,
+            when: length(self.at),
+            receiver: target(self.receiver, integration.as_deref()),
+            alerts,
+            remark,
+        }
+    }
+}
+
+fn target(receiver: &str, integration: Option<&str>) -> String {
+    integration.map_or_else(|| receiver.to_owned(), |integration| format!("{receiver} {integration}"))
+}
+
+fn counts(firing: usize, resolved: usize) -> String {
+    let parts = [("firing", firing), ("resolved", resolved)].into_iter().filter(|(_, count)| *count > 0);
+    parts.map(|(word, count)| format!("{word} {count}")).collect::<Vec<_>>().join(", ")
+}
+
+/// The first label set, and how many others there are.
+fn some<'l>(mut all: impl Iterator<Item = &'l Labels>) -> String {
+    let first = all.next().map(label_set).unwrap_or_default();
+    match all.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+fn has(alerts: &BTreeSet<&Labels>, expected: &Alerts) -> bool {
+    let fits = |set: &Pairs, labels: &&Labels| set.iter().all(|(name, value)| labels.get(name).unwrap_or("") == value);
+    alerts.len() == expected.count()
+        && match expected {
+            Alerts::Count(_) => true,
+            Alerts::Sets(sets) => pair(sets, &Vec::from_iter(alerts.iter().copied()), fits).iter().all(Option::is_some),
+        }
+}
+
+/// For each of `left` another one of `right` that fits it, for as many as possible.
+fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Option<usize>> {
+    let choices: Vec<Vec<usize>> =
+        left.iter().map(|l| (0..right.len()).filter(|r| fits(l, &right[*r])).collect()).collect();
+    let (mut of_left, mut of_right) = (vec![None; left.len()], vec![None; right.len()]);
+    for start in 0..left.len() {
+        // Looks for a chain of changes of partner that ends at a free one.
+        let (mut queue, mut reached_from, mut free) = (VecDeque::from([start]), BTreeMap::new(), None);
+        while let Some(l) = queue.pop_front().filter(|_| free.is_none()) {
+            for &r in &choices[l] {
+                if *reached_from.entry(r).or_insert(l) == l {
+                    free = free.or(Some(r).filter(|r| of_right[*r].is_none()));
+                    queue.extend(of_right[r]);
+                }
+            }
+        }
+        while let Some((r, &l)) = free.and_then(|r| Some((r, reached_from.get(&r)?))) {
+            free = of_left[l].replace(r);
+            of_right[r] = Some(l);
+        }
+    }
+    of_left
+}
+
+/// A line for each expectation and for each notification without one.
+pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
+    let (of_integrations, of_flushes): (Vec<_>, Vec<_>) = expected.iter().partition(|each| each.integration.is_some());
+    let mut lines = Vec::new();
+    let singles = got.iter().filter_map(|got| Item::of(start, vec![got])).collect();
+    let rest = take(&of_integrations, singles, &mut lines);
+    let rest = take(&of_flushes, Item::flushes(start, rest.into_iter().flat_map(|item| item.got)), &mut lines);
+    let is_named =
+        |item: &Item<'_>| item.got.len() == 1 && of_integrations.iter().any(|each| each.receiver == item.receiver);
+    lines.extend(rest.iter().map(|item| item.line(Mark::Unexpected, is_named(item))));
+    lines
+}
+
+/// Adds a line for each expectation, and returns the items that none has taken.
+fn take<'g>(expected: &[&Expected], items: Vec<Item<'g>>, lines: &mut Vec<Line>) -> Vec<Item<'g>> {
+    let partners =
+        pair(expected, &items, |expected, item| item.fits_but_for_text(expected) && item.lacks(expected).is_none());
+    for (expected, partner) in expected.iter().zip(&partners) {
+        lines.push(match partner {
+            Some(index) => items[*index].line(Mark::Agrees, expected.integration.is_some()),
+            None => missing(
+                expected,
+                items.iter().filter(|item| item.fits_but_for_text(expected)).find_map(|item| item.lacks(expected)),
+            ),
+        });
+    }
+    let taken: BTreeSet<usize> = partners.into_iter().flatten().collect();
+    items.into_iter().enumerate().filter(|(index, _)| !taken.contains(index)).map(|(_, item)| item).collect()
+}
+
+fn missing(expected: &Expected, lack: Option<String>) -> Line {
+    let at = expected.at.unwrap_or_default();
+    let sets = [&expected.firing, &expected.resolved].into_iter().flat_map(|alerts| match alerts {
+        Alerts::Sets(sets) => sets.as_slice(),
+        Alerts::Count(_) => &[],
+    });
+    let named = some(sets.map(Labels::from_pairs).collect::<Vec<_>>().iter());
+    let not_sent = || format!("expected, not sent{}{named}", if named.is_empty() { "" } else { ": " });
+    Line {
+        at: at.first,
+        mark: Mark::Missing,
+        when: if at.first == at.last { length(at.first) } else { format!("{}..{}", length(at.first), length(at.last)) },
+        receiver: target(&expected.receiver, expected.integration.as_deref()),
+        alerts: counts(expected.firing.count(), expected.resolved.count()),
+        remark: lack.map_or_else(not_sent, |lack| format!("expected, but {lack}")),
+    }
+}
+
+/// A line for each reason for which firing alerts were left out.
+pub fn reasons(start: Time, decision: &Decision) -> Vec<Line> {
+    let mut reasons: BTreeMap<String, Vec<&Labels>> = BTreeMap::new();
+    for alert in decision.alerts.iter().filter(|alert| alert.status == Status::Firing && !alert.notified) {
+        let reason = match alert.muted.as_deref() {
+            None => continue,
+            Some(Muted::Silences(_)) => "silenced".to_owned(),
+            Some(Muted::Inhibited { labels, rule, .. }) => {
+                format!("inhibited by {} (inhibit_rules[{rule}])", some(labels.iter()))
+            }
+            Some(Muted::MuteIntervals(names)) => format!("muted by {}", names.join(", ")),
+            Some(Muted::OutsideActiveIntervals(names)) => format!("outside of {}", names.join(", ")),
+        };
+        reasons.entry(reason).or_default().extend(&alert.labels);
+    }
+    let at = offset(start, decision.at);
+    let line = |(reason, alerts): (String, Vec<&Labels>)| Line {
+        at,
+        mark: Mark::Reason,
+        when: length(at),
+        receiver: decision.receiver.to_string(),
+        alerts: format!("muted {}", alerts.len()),
+        remark: format!("{} {reason}", some(alerts.into_iter())),
+    };
+    reasons.into_iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_early_choice_is_given_up_for_a_later_one() {
+        let pairs = pair(&[0..=2, 0..=1, 0..=0, 0..=0], &[0, 1, 2], |range, value| range.contains(value));
+        assert_eq!(pairs, [Some(2), Some(1), Some(0), None]);
+    }
+}

@@ -1,0 +1,219 @@
+//! `--config.expand-env`: replaces `$(NAME)` in values, and takes what came from the environment out of what is shown.
+
+use std::sync::{Arc, LazyLock};
+
+use futures_util::future::BoxFuture;
+use regex::{Captures, Regex};
+use tokio::time::Instant;
+
+use super::{
+    ConfigError,
+    places::{Place, places},
+};
+use crate::{
+    go::{
+        text::quote,
+        yaml::{Fault, Tree, emit::Doc},
+    },
+    integrations::{Notification, Notifier, NotifyError, NotifyFuture},
+};
+
+/// Looks up a variable.
+pub type Environment = fn(&str) -> Option<String>;
+
+/// The environment of this process.
+pub const PROCESS: Environment = |name| std::env::var(name).ok();
+
+/// Shorter values are hidden only where they stand alone: they would be found in any text.
+const PART_BYTES_MIN: usize = 4;
+
+#[allow(clippy::expect_used, reason = "a constant")]
+static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\(([A-Za-z0-9_]+)\)").expect("valid"));
+
+/// What was replaced in one file.
+#[derive(Clone, Default)]
+pub struct Expansion {
+    /// Whole values of the file: as expanded, and as written.
+    scalars: Vec<(String, String)>,
+    /// Values of variables and their `$(NAME)`, the longest first.
+    variables: Vec<(String, String)>,
+}
+
+impl std::fmt::Debug for Expansion {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.variables.iter().map(|(_, name)| name)).finish()
+    }
+}
+
+impl Expansion {
+    /// # Errors
+    /// Variables are not set.
+    pub(super) fn apply(tree: &mut Tree, environment: Environment) -> Result<Self, ConfigError> {
+        let (mut expansion, mut faults) = (Expansion::default(), Vec::new());
+        tree.replace_values(|text, line| {
+            let expanded = VARIABLE.is_match(text).then(|| {
+                VARIABLE.replace_all(text, |found: &Captures<'_>| {
+                    let value = environment(&found[1]).unwrap_or_else(|| {
+                        let reason = format!("the environment variable {} is not set", &found[1]);
+                        faults.push(Fault { line: Some(line), reason, ..Fault::default() });
+                        String::new()
+                    });
+                    expansion.variables.push((value.clone(), found[0].to_owned()));
+                    value
+                })
+            })?;
+            expansion.scalars.push((expanded.to_string(), text.to_owned()));
+            Some(expanded.into_owned())
+        });
+        if let Some(first) = faults.first() {
+            return Err(ConfigError::Invalid { message: message(first), faults });
+        }
+        expansion.variables.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then_with(|| a.cmp(b)));
+        expansion.variables.dedup();
+        Ok(expansion)
+    }
+
+    /// The values, for the hash of the configuration.
+    pub(super) fn values(&self) -> impl Iterator<Item = &str> {
+        self.scalars.iter().map(|(expanded, _)| expanded.as_str())
+    }
+
+    /// The text with `$(NAME)` in place of each value.
+    #[must_use]
+    pub fn hide(&self, text: &str) -> String {
+        let mut text = text.to_owned();
+        for (value, name) in self.variables.iter().filter(|(value, _)| !value.is_empty()) {
+            let quoted = quote(value);
+            text = text.replace(&quoted, &quote(name));
+            if value.len() >= PART_BYTES_MIN {
+                let json = serde_json::Value::from(value.as_str()).to_string();
+                for form in [value, &quoted[1..quoted.len() - 1], &json[1..json.len() - 1]] {
+                    text = text.replace(form, name);
+                }
+            }
+        }
+        text
+    }
+
+    pub(super) fn hide_in(&self, doc: &mut Doc) {
+        let written = |text: &str| self.scalars.iter().find(|(expanded, _)| !text.is_empty() && expanded == text);
+        match doc {
+            _ if self.scalars.is_empty() => {}
+            Doc::Text(text) => *text = written(text).map_or_else(|| self.hide(text), |(_, written)| written.clone()),
+            Doc::Int(number) => {
+                let number = Some(number.to_string()).filter(|text| text.len() >= PART_BYTES_MIN);
+                if let Some((_, written)) = number.and_then(|number| written(&number)) {
+                    *doc = Doc::Text(written.clone());
+                }
+            }
+            Doc::List(items) | Doc::FlowList(items) => items.iter_mut().for_each(|item| self.hide_in(item)),
+            Doc::Map(entries) => entries.iter_mut().for_each(|(_, value)| self.hide_in(value)),
+            _ => {}
+        }
+    }
+
+    /// The fault of a value may quote any part of it, so it gets another text. `file` is the text of the file.
+    pub(super) fn hide_from(&self, error: ConfigError, file: &str) -> ConfigError {
+        let ConfigError::Invalid { message: said, mut faults } = error else { return error };
+        let mut expanded = if self.scalars.is_empty() { Vec::new() } else { places(file) };
+        expanded.retain(|place| VARIABLE.is_match(&place.value));
+        let mut is_reworded = false;
+        for fault in &mut faults {
+            let is_it = |place: &&Place| {
+                place.path == fault.path || (fault.line == Some(place.line) && fault.path.ends_with(&place.key))
+            };
+            let place = expanded.iter().find(is_it).filter(|_| fault.allowed_keys.is_empty());
+            is_reworded |= place.is_some();
+            fault.line = fault.line.or(place.map(|place| place.line));
+            fault.reason = match place {
+                Some(place) => {
+                    let names: Vec<&str> = VARIABLE.find_iter(&place.value).map(|found| found.as_str()).collect();
+                    format!("{} is not valid with the value of {}", fault.path, names.join(" and "))
+                }
+                None => self.hide(&fault.reason),
+            };
+        }
+        let message = faults.first().filter(|_| is_reworded).map_or_else(|| self.hide(&said), message);
+        ConfigError::Invalid { message, faults }
+    }
+
+    /// The same integration, with errors that show no value.
+    #[must_use]
+    pub fn around(self: &Arc<Self>, notifier: Arc<dyn Notifier>) -> Arc<dyn Notifier> {
+        if self.variables.is_empty() { notifier } else { Arc::new(Hiding(notifier, Arc::clone(self))) }
+    }
+}
+
+fn message(fault: &Fault) -> String {
+    fault.line.map_or_else(|| fault.reason.clone(), |line| format!("{} (line {line})", fault.reason))
+}
+
+struct Hiding(Arc<dyn Notifier>, Arc<Expansion>);
+
+impl Notifier for Hiding {
+    fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
+        let hide = |error: NotifyError| NotifyError { message: self.1.hide(&error.message), ..error };
+        Box::pin(async move { self.0.notify(notification).await.map_err(hide) })
+    }
+
+    fn has_forms(&self) -> bool {
+        self.0.has_forms()
+    }
+
+    fn is_paced(&self) -> bool {
+        self.0.is_paced()
+    }
+
+    fn admit<'a>(&'a self, n: &'a Notification, nodes: usize, is_retry: bool) -> BoxFuture<'a, Result<(), Instant>> {
+        self.0.admit(n, nodes, is_retry)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::config::{LoadOptions, Loaded, parse};
+
+    fn load(text: &str, environment: Environment) -> Result<Loaded, ConfigError> {
+        parse(text, Path::new("/"), &LoadOptions { environment: Some(environment), ..LoadOptions::default() })
+    }
+
+    const SLACK: &str = "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - api_url: http://x/$(A)\n    \
+                         channel: $(A)\n    text: '{{ $labels := 1 }} ${1} to $(A)'\n    send_resolved: $(B)\n";
+
+    #[test]
+    fn a_value_is_used_and_not_shown() {
+        let loaded = load(SLACK, |name| Some(if name == "A" { "hush-hush" } else { "true" }.to_owned())).unwrap();
+        let integration = &loaded.config.receivers[0].integrations[0];
+        assert!(integration.send_resolved && format!("{:?}", integration.settings).contains("${1} to hush-hush"));
+        assert!(!loaded.original.contains("hush") && loaded.original.contains("to $(A)"), "{}", loaded.original);
+        let other = load(SLACK, |name| Some(if name == "A" { "other" } else { "true" }.to_owned())).unwrap();
+        assert_ne!(loaded.hash, other.hash);
+    }
+
+    #[test]
+    fn a_value_cannot_change_the_structure() {
+        let text =
+            "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - {api_url: 'http://x/', text: $(A)}\n";
+        let loaded = load(text, |_| Some("a}\n- name: other\n#".to_owned())).unwrap();
+        assert_eq!(loaded.config.receivers.len(), 1);
+        for empty in [(|_| Some(String::new())) as Environment, |_| Some("null".to_owned()), |_| Some("[]".to_owned())]
+        {
+            assert!(load("route: {receiver: r}\nreceivers: [{name: r, slack_configs: $(A)}]", empty).is_err());
+        }
+        let error = load("route: {receiver: r, $(A): []}\nreceivers: [{name: r}]", |_| Some("routes".to_owned()));
+        assert!(error.unwrap_err().to_string().contains("field $(A) not found"));
+    }
+
+    #[test]
+    fn errors_name_the_variable_and_its_line_only() {
+        assert_eq!(load(SLACK, |_| None).unwrap_err().to_string(), "the environment variable A is not set (line 5)");
+        for route in ["group_wait: $(A)", "continue: $(A)", "routes: [{receiver: $(A)}]", "group_by: [$(A), $(A)]"] {
+            let text = format!("route:\n  receiver: r\n  {route}\nreceivers: [{{name: r}}]");
+            let error = load(&text, |_| Some("1hush\"hush-hush".to_owned())).unwrap_err();
+            assert!(!format!("{error:?}").contains("hush") && error.to_string().contains("$(A)"), "{error:?}");
+        }
+    }
+}
