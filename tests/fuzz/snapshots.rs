@@ -84,12 +84,12 @@ struct Starter {
 
 impl Starter {
     fn new() -> Self {
-        Starter {
-            runtime: runtime(),
-            // So early that few records have expired.
-            ground: Ground::with(Clock::simulated(Time::UNIX_EPOCH)),
-            labels: Labels::from_pairs([("alertname", "a"), ("a", "team-a")]),
-        }
+        // Paused, or a record could expire between two starts.
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
+        // So early that few records have expired.
+        let ground = runtime.block_on(async { Ground::with(Clock::simulated(Time::UNIX_EPOCH)) });
+        Starter { runtime, ground, labels: Labels::from_pairs([("alertname", "a"), ("a", "team-a")]) }
     }
 
     /// Starts, reads everything, runs maintenance, and starts again.

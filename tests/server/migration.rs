@@ -189,12 +189,12 @@ fn replace_node_by_node(order: [usize; 3], host: &str, more_flags: &[&str]) {
     let mut nodes: Vec<Node> = (0..3).map(|i| start(&theirs, i)).collect();
     cluster::wait_formed(&nodes);
     let id = nodes[0].post_silence(&silence("Quiet")).unwrap();
-    post(&nodes, "Before");
-    post(&nodes, "Quiet");
-    wait_notified(&hook, "Before", "firing");
     wait_for("the silence is everywhere", Duration::from_secs(20), || {
         nodes.iter().all(|node| node.silences().is_some_and(|s| s.contains(&id))).then_some(())
     });
+    post(&nodes, "Before");
+    post(&nodes, "Quiet");
+    wait_notified(&hook, "Before", "firing");
     pass(SOME_FLUSHES);
 
     for (step, i) in order.into_iter().enumerate() {
