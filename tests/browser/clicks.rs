@@ -119,7 +119,7 @@ fn find_why_nobody_was_paged(night: &Night<'_>) {
     w.type_into("#q", &format!("Redis crash{ENTER}"));
     w.see_text("#totals", "0 alerts notified, 1 alert suppressed");
     night.click(".finding summary", "silenced");
-    w.see_text(".ev", "silenced by “migration” (jonas)");
+    w.see_text(".ev", "Silenced by “migration” (jonas)");
     assert_eq!((night.clicks(), night.silences("active").len()), (2, 1));
     night.click(".finding .btn", "Full history");
     w.see_text(".history", "Fired once");

@@ -295,6 +295,21 @@ impl Window<'_> {
         self.try_click(element).unwrap_or_else(|error| panic!("click: {}", error["message"]));
     }
 
+    /// Moves the mouse onto an element.
+    pub fn point_at(&self, css: &str) {
+        let script = "arguments[0].scrollIntoView({block: 'center'}); const {x, y} = arguments[0].getBoundingClientRect(); return [x, y]";
+        let corner = self.run(script, &[self.see(css).argument()]);
+        let [x, y] = [0, 1].map(|axis| corner[axis].as_f64().unwrap() + 5.0);
+        self.devtools("Input.dispatchMouseEvent", &json!({"type": "mouseMoved", "x": x, "y": y}));
+    }
+
+    /// Shows the views and the choice of a receiver, which a phone keeps behind a button.
+    pub fn open_options(&self) {
+        if self.device.is_phone() {
+            self.click_on(".options");
+        }
+    }
+
     fn try_click(&self, element: &Element) -> Result<Value, Value> {
         let scroll = json!({"script": "arguments[0].scrollIntoView({block: 'center'})", "args": [element.argument()]});
         self.try_call("POST", "/execute/sync", &scroll)?;

@@ -178,17 +178,16 @@ impl ListPage<'_> {
         w.click_on("#wall");
         w.click_on("#alarm");
         wait_for("the test sound", LIMIT, || (self.eval("spied.tones") == 3).then_some(()));
-        w.click_on(".a summary");
         hook.answer(500);
         fire(self.server, "FewMore", "warning", 1);
         fire(self.server, "FilteredOut", "critical", 1);
         fire(self.server, "FewReplicas", "critical", 1);
-        w.see_text(".g:first-child h2", "FewReplicas");
+        w.see_text(".tile:first-child", "FewReplicas");
         w.see_text(".pill.critical", "1 new critical: FewReplicas");
         w.see_text("#failing", "Not delivered to 1 receiver");
         w.see_text(".top", "1 receiver fails");
         assert_eq!(self.eval("spied"), json!({"tones": 6, "notifications": ["1 new critical: FewReplicas"]}));
-        assert_eq!(self.eval("document.activeElement.matches('.a [open] summary')"), true);
+        assert_eq!(self.eval("document.querySelectorAll('#results :is(a, button, input)').length"), 0);
         w.screenshot("wall");
     }
 }

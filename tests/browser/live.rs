@@ -98,6 +98,7 @@ impl User<'_> {
     pub fn finds_a_receiver(&self, checker: Option<&str>) {
         let w = self.window;
         self.go("/alerts");
+        w.open_options();
         w.type_into("#rcv", "oncall");
         w.see_text("#rsugg li", "oncall-db");
         w.screenshot("receivers");
@@ -108,6 +109,7 @@ impl User<'_> {
         self.wait_for_url("receiver=oncall-db");
         w.see_text("h1", "1 firing");
         // Special characters in a name are escaped.
+        w.open_options();
         w.clear("#rcv");
         w.type_into("#rcv", "team 7 ");
         let team = w.see_text("#rsugg li", "team 7 (on call)");

@@ -7,6 +7,7 @@
 mod clicks;
 mod cross_origin;
 mod driver;
+mod history;
 mod list;
 mod live;
 mod night;
@@ -15,6 +16,7 @@ mod silencing;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;
+mod week;
 
 use std::time::Duration;
 

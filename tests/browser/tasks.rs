@@ -47,6 +47,7 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
         ("alerts-nothing", "/alerts?filter=team%3D%22wbe%22".to_owned()),
         ("alerts-mistake", "/alerts?filter=team%3D~%22(%22".to_owned()),
         ("alerts-silenced", "/alerts?state=silenced&state=inhibited".to_owned()),
+        ("report", "/report".to_owned()),
         ("silences", "/silences".to_owned()),
         ("silences-none", "/silences?state=pending".to_owned()),
         ("silence", format!("/silences/{silence}?done=created&id={silence}")),
@@ -141,6 +142,7 @@ impl User<'_> {
         w.screenshot("matcher-mistake");
         // The table.
         self.go("/alerts");
+        w.open_options();
         let flat = w.see_text(".seg a", "Flat");
         w.click(&flat);
         w.see(".flat tbody tr");
@@ -252,7 +254,12 @@ impl User<'_> {
     pub fn silences_a_group_in_two_clicks(&self) {
         let w = self.window;
         self.go("/alerts?filter=alertname%3D%22PostgresDown%22");
-        w.click_on(".g-acts a[href*='silences/new']");
+        if self.is_phone() {
+            w.click_on(".one summary");
+        } else {
+            w.point_at(".one");
+        }
+        w.click(&w.see_text(".one .btn", "Silence"));
         w.see_text("#pn", "Silences 1 alert now");
         // The last author is filled in. The last comment is only offered.
         let author = w.see("#au");
@@ -357,8 +364,7 @@ impl User<'_> {
     pub fn asks_why(&self) {
         let w = self.window;
         self.go("/alerts?filter=alertname%3D%22PostgresDown%22");
-        let row = w.see(".a summary");
-        w.click(&row);
+        w.click_on(".one summary");
         let why = w.see_text(".a-body .btn", "Why");
         w.click(&why);
         w.see_text("h1", "Notified at");

@@ -24,7 +24,7 @@ use crate::{
     base::{blocking, clock::Time},
 };
 
-/// From this many firings of one alert on, it flaps.
+/// From this many firings of one alert in a day on, it flaps.
 pub const FLAPPING_FROM: usize = 3;
 
 #[derive(Debug, Default)]

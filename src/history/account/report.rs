@@ -78,7 +78,7 @@ pub struct Row {
     /// The firings that were notified, and those of them that were over within 10 minutes.
     pub firings: usize,
     pub short_firings: usize,
-    /// Alerts that were notified of at least three firings, and the most firings of one alert.
+    /// Alerts that were notified of three firings within a day, and the most firings of one alert.
     pub flapping: usize,
     pub most_firings: usize,
     pub acknowledged: usize,
@@ -165,9 +165,9 @@ impl Tally {
 
     /// `acknowledgements` are sorted by start.
     fn row(self, account: &Account, acknowledgements: &[&Silence]) -> Row {
-        let (mut row, mut by_alert, mut waits) = (self.row, HashMap::<Fingerprint, usize>::new(), Vec::new());
+        let (mut row, mut by_alert, mut waits) = (self.row, HashMap::<Fingerprint, Vec<Time>>::new(), Vec::new());
         for (&(alert, start), &notified_at) in &self.firings {
-            *by_alert.entry(alert).or_default() += 1;
+            by_alert.entry(alert).or_default().push(start);
             let Some((past, firing)) = account.alerts.get(&alert).and_then(|past| Some((past, past.firing_at(start)?)))
             else {
                 continue;
@@ -180,10 +180,14 @@ impl Tally {
             waits.extend(first.map(|first| (first.starts_at - notified_at).num_seconds()));
         }
         waits.sort_unstable();
+        by_alert.values_mut().for_each(|starts| starts.sort_unstable());
+        let flaps = |starts: &&Vec<Time>| {
+            starts.windows(FLAPPING_FROM).any(|some| some[FLAPPING_FROM - 1] - some[0] < TimeDelta::days(1))
+        };
         Row {
             firings: self.firings.len(),
-            flapping: by_alert.values().filter(|count| **count >= FLAPPING_FROM).count(),
-            most_firings: by_alert.into_values().max().unwrap_or_default(),
+            flapping: by_alert.values().filter(flaps).count(),
+            most_firings: by_alert.values().map(Vec::len).max().unwrap_or_default(),
             acknowledged: waits.len(),
             seconds_to_acknowledge: waits.get(waits.len() / 2).copied(),
             ..row

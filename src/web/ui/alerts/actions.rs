@@ -37,34 +37,23 @@ struct Actions {
 
 /// `None` if the user may silence nothing of it.
 pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
-    Some(Html(Actions { actions: for_alert(writer, member)? }.to_string()))
-}
-
-fn for_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Vec<Action>> {
-    actions(writer, &[member], None, writer.request.to("silences/new").with("from", &member.id().to_string()))
+    render(writer, &[member], None, writer.request.to("silences/new").with("from", &member.id().to_string()))
 }
 
 /// `None` if the user may silence nothing of it.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>) -> Option<Html> {
+    if let [only] = *group.members {
+        return of_alert(writer, only);
+    }
     let to = |path| writer.query.fragment(writer.request, path).with("from", &format!("g-{}", group.id));
-    let actions = match *group.members {
-        // The others are inside of its row.
-        [only] => for_alert(writer, only)?.into_iter().take(1).collect(),
-        _ => actions(writer, &group.members, Some(to("silences/acknowledge")), to("silences/new"))?,
-    };
-    Some(Html(Actions { actions }.to_string()))
+    render(writer, &group.members, Some(to("silences/acknowledge")), to("silences/new"))
 }
 
 /// `question` is the page that lists the alerts, for when they are too many for one click.
-fn actions(
-    writer: &RowWriter<'_>,
-    members: &[Member<'_>],
-    question: Option<Address>,
-    silence: Address,
-) -> Option<Vec<Action>> {
+fn render(writer: &RowWriter<'_>, members: &[Member<'_>], question: Option<Address>, silence: Address) -> Option<Html> {
     let is_own = |member: &&Member<'_>| writer.request.user.rights.cover(member.alert.labels());
     members.iter().find(is_own)?;
-    Some(if members.iter().all(|member| !member.alert.silenced_by.is_empty()) {
+    let actions = if members.iter().all(|member| !member.alert.silenced_by.is_empty()) {
         for_silenced(writer, members)
     } else {
         let active = members.iter().filter(|member| member.is_active()).filter(is_own);
@@ -77,7 +66,8 @@ fn actions(
             Action { text: "Acknowledge", url: question.unwrap_or_else(named).done(), is_post, covers: None };
         let silence = Action { text: "Silence", url: silence.done(), is_post: false, covers: None };
         (!ids.is_empty()).then_some(acknowledge).into_iter().chain([silence]).collect()
-    })
+    };
+    Some(Html(Actions { actions }.to_string()))
 }
 
 fn for_silenced(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Vec<Action> {

@@ -149,10 +149,7 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
         "{reasons:?}"
     );
     assert!(!reasons[0].contains('·') && reasons[2].starts_with("silenced by"), "{reasons:?}");
-    assert_eq!(
-        texts(&page, "actions", "</span>"),
-        [&["Hand back"; 4][..], &["Extend 2 hEnd silence", "Extend 2 h"]].concat()
-    );
+    assert_eq!(texts(&page, "actions", "</span>"), [&["Hand back"; 4][..], &["Extend 2 hEnd silence"; 2]].concat());
     assert!(browser.page("/alerts?state=acknowledged").await.contains("<h1>2 acknowledged</h1>"));
 }
 
@@ -215,9 +212,9 @@ async fn a_group_without_severities_counts_alerts() {
 }
 
 #[tokio::test]
-async fn a_group_of_one_is_one_row_with_one_button() {
+async fn a_group_of_one_is_one_row() {
     let page = with_alerts(&["A dc=x job=j pod=p"]).await.page("/alerts").await;
-    assert_eq!(texts(&page, "g-acts", "</div>"), ["Acknowledge"]);
+    assert_eq!(texts(&page, "g-acts", "</div>"), ["AcknowledgeSilenceWhy"]);
     assert!(page.contains("class=\"g one\"") && !page.contains("<li class=\"a\""), "{page}");
 }
 

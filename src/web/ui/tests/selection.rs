@@ -131,15 +131,7 @@ async fn a_selected_alert_that_resolves_is_reported_before_saving() {
 /// The editor behind the Silence button of the list's first group.
 async fn group_editor(browser: &Browser, list: &str) -> String {
     let page = browser.page(list).await;
-    resolved(
-        list,
-        links(
-            page.split_once(if page.contains("\"g one\"") { "class=\"acts\"" } else { "class=\"g-acts\"" }).unwrap().1,
-        )
-        .iter()
-        .find(|to| to.contains("/new"))
-        .unwrap(),
-    )
+    resolved(list, links(page.split("class=\"g-acts\"").nth(1).unwrap()).iter().find(|to| to.contains("/new")).unwrap())
 }
 
 #[tokio::test]
