@@ -335,6 +335,10 @@ impl Line<'_> {
     /// Adds defaults for flags that were not given. Those that this command does not have are for other commands.
     fn add_defaults(&mut self, defaults: &BTreeMap<String, String>) -> Result<(), LineError> {
         for (name, value) in defaults.iter().filter(|(name, _)| !self.given.contains(name)) {
+            // Scripts read this command's text, which amtool prints whatever its settings say.
+            if name == "output" && self.command.get_name() == "check-config" {
+                continue;
+            }
             let Some(flag) = self.command.get_arguments().find(|arg| arg.get_long() == Some(name)) else { continue };
             let value = match value.to_lowercase().as_str() {
                 _ if !is_boolean(flag) => value,
@@ -452,6 +456,7 @@ mod tests {
         assert!(query.quiet);
         let parsed = with(&["silence", "--no-quiet", "-o", "simple"], &defaults).unwrap();
         assert_eq!(parsed.globals.output, Output::Simple);
+        assert_eq!(with(&["check-config"], &defaults).unwrap().globals.output, Output::Simple);
         let Command::Silence(SilenceCommand::Query(query)) = parsed.command else { panic!() };
         assert!(!query.quiet);
         let required = [("template.glob", "x"), ("template.text", "y")];

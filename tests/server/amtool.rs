@@ -152,6 +152,8 @@ const MISTAKES: &[&str] = &[
 const DIFFERENT: &[(&str, &str)] = &[
     ("extended config", "amtool prints addresses of its memory in place of the values"),
     ("extended config show", "the same"),
+    ("json check-config alertmanager.yml", "amtool ignores the form"),
+    ("json check-config alertmanager.yml bad.yml", "the same"),
     ("silence import bad.yml", "each JSON parser has its own words"),
 ];
 

@@ -2,12 +2,9 @@
 
 use std::path::Path;
 
-use carillon::{
-    alert::matcher::ParseMode,
-    config::{
-        LoadOptions, load,
-        server_flags::{self, Command},
-    },
+use carillon::config::{
+    LoadOptions, load,
+    server_flags::{self, Command},
 };
 
 #[test]

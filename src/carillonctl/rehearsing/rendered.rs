@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mail_parser::MessageParser;
+use mail_parser::{MessageParser, decoders::html::html_to_text};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -58,6 +58,12 @@ impl Rendered {
     }
 }
 
+fn without_markup(html: &str) -> String {
+    // The library ends a line only at `</p>`, and at a `<br>` without attributes.
+    let breaks = ["<br ", "</tr>", "</div>", "</li>"];
+    html_to_text(&breaks.iter().fold(html.to_owned(), |html, tag| html.replace(tag, &format!("<br>{tag}"))))
+}
+
 /// The text of a dry run, and the HTML part if it is a mail.
 fn readable(raw: &str) -> (String, Option<String>) {
     let (head, body) = raw.split_once("\n\n").unwrap_or((raw, ""));
@@ -66,7 +72,10 @@ fn readable(raw: &str) -> (String, Option<String>) {
         Some(body).filter(|_| first.starts_with("SMTP ")).and_then(|body| MessageParser::new().parse(body))
     {
         let to = head.lines().filter_map(|line| line.strip_prefix("RCPT TO:")).collect::<Vec<_>>().join(", ");
-        let text = mail.body_text(0).unwrap_or_default();
+        let text = match mail.text_part(0) {
+            Some(part) if part.is_text_html() => without_markup(part.text_contents().unwrap_or_default()),
+            _ => mail.body_text(0).unwrap_or_default().into_owned(),
+        };
         let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.trim().is_empty()).collect();
         let text =
             format!("{first}\nTo: {to}\nSubject: {}\n\n{}\n", mail.subject().unwrap_or_default(), lines.join("\n"));
@@ -124,5 +133,6 @@ mod tests {
             readable(mail),
             ("SMTP m:25\nTo: <a@b>\nSubject: Büro\n\nlong\n".into(), Some("<p>long</p>".into()))
         );
+        assert_eq!(without_markup("<tr>a<br style=\"margin: 0\">b</tr>c"), "a\nb\nc");
     }
 }

@@ -16,10 +16,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use carillon::{
-    alert::matcher::ParseMode,
-    config::{LoadOptions, load, server_flags},
-};
+use carillon::config::{LoadOptions, load, server_flags};
 use serde_json::Value;
 
 use crate::support;
