@@ -2,7 +2,7 @@
 //! it had notified of an alert that fires and of one that was over by then, while its receiver refused a third one, and
 //! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered;
 //! `format-2` also has the zones of its alerts' times; `format-3` is of a cluster's node, with its peer's address.
-//! In `format-4` the silence names who extended it.
+//! In `format-4` the silence names who extended it. `format-5` and `format-1-88cf9f5` also have their decision logs.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -29,12 +29,21 @@ struct Opened {
     peers: Vec<String>,
 }
 
-fn open(recorded: &str, at: i64) -> Opened {
-    let home = TempDir::new().unwrap();
+fn copy(recorded: &str, to: &Path) {
+    fs::create_dir_all(to).unwrap();
     for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored").join(recorded)).unwrap() {
         let file = file.unwrap();
-        fs::copy(file.path(), home.path().join(file.file_name())).unwrap();
+        if file.path().is_dir() {
+            copy(&format!("{recorded}/{}", file.file_name().display()), &to.join(file.file_name()));
+        } else {
+            fs::copy(file.path(), to.join(file.file_name())).unwrap();
+        }
     }
+}
+
+fn open(recorded: &str, at: i64) -> Opened {
+    let home = TempDir::new().unwrap();
+    copy(recorded, home.path());
     let clock = Clock::simulated(Time::from_timestamp(at, 0).unwrap());
     let options = Options { storage_path: home.path().into(), ..Options::of_line("").unwrap() };
     let opened = app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap();
@@ -63,6 +72,8 @@ async fn what_earlier_releases_stored_opens_whole() {
         ("format-2", 1_798_272_300, 330),
         ("format-3", 1_798_290_800, 330),
         ("format-4", 1_798_297_276, 330),
+        ("format-1-88cf9f5", 1_798_305_232, 0),
+        ("format-5", 1_798_305_240, 330),
     ] {
         let opened = open(recorded, at);
         assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
@@ -72,12 +83,26 @@ async fn what_earlier_releases_stored_opens_whole() {
         let (silence, _) = silences.first().unwrap_or_else(|| panic!("{recorded}: the silence is lost"));
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
         let user = silence.last_update().map(|update| (update.act.as_str(), &*update.by));
-        assert_eq!(user, (recorded == "format-4").then_some(("extended", "on-call")), "{recorded}");
+        assert_eq!(user, matches!(recorded, "format-4" | "format-5").then_some(("extended", "on-call")), "{recorded}");
         assert_eq!(opened.alerts, ["Firing", "Over", "Refused"], "{recorded}");
         let status = |name| opened.history(name).unwrap_or_default();
         assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
         assert!(matches!(status("Over").last_status(), LastStatus::Resolved(_)), "{recorded}");
         let missed = opened.history("Refused").and_then(|history| history.missed);
         assert_eq!(missed.is_some(), recorded != "format-1", "{recorded}");
+    }
+}
+
+#[test]
+fn recorded_decisions_are_counted() {
+    for recorded in ["format-1-88cf9f5", "format-5"] {
+        let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+        copy(recorded, &dir.path().join("data"));
+        let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
+        let period = "since=2026-12-26T00:00:00Z&until=2026-12-27T00:00:00Z";
+        let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
+        assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
+        let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=told"));
+        assert_eq!(decisions.to_string().contains("endsAt"), recorded == "format-5", "{decisions}");
     }
 }

@@ -1,7 +1,12 @@
 //! A node of an earlier release and one of this build form one cluster. `CARILLON_PREVIOUS` names the earlier program, which
 //! takes too long to build in CI. `coordination::tests::upgrade` checks the same from recorded traffic.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+    time::Duration,
+};
 
 use serde_json::json;
 
@@ -72,4 +77,75 @@ fn the_earlier_release_notifies_and_this_build_does_not_repeat_it() {
 #[ignore = "needs an earlier release in CARILLON_PREVIOUS"]
 fn this_build_notifies_and_the_earlier_release_does_not_repeat_it() {
     mixed_cluster(1);
+}
+
+#[test]
+#[ignore = "needs an earlier release in CARILLON_PREVIOUS"]
+fn a_rolling_upgrade_and_the_way_back_under_load_lose_and_repeat_nothing() {
+    let previous = std::env::var("CARILLON_PREVIOUS").expect("CARILLON_PREVIOUS names the earlier program");
+    let hook = Hook::start();
+    let config = json!({
+        "route": {"receiver": "team", "group_by": ["alertname"], "group_wait": "1s", "group_interval": "1s"},
+        "receivers": [{"name": "team", "webhook_configs": [{"url": hook.url()}]}],
+    });
+    let mut cluster = LocalCluster::new(3, &config.to_string(), &[]);
+    cluster.nodes.iter_mut().for_each(|node| node.set_program(&previous));
+    cluster.start();
+    let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.web.to_string()).collect();
+    let (is_over, mut silences) = (AtomicBool::new(false), BTreeSet::new());
+    let count = thread::scope(|scope| {
+        let sender = scope.spawn(|| send_until(&is_over, &addresses));
+        for program in [env!("CARGO_BIN_EXE_carillon"), &previous] {
+            for index in 0..3 {
+                pass(Duration::from_secs(4));
+                silences.insert(silence(&cluster.nodes[index]));
+                assert_eq!(cluster.nodes[index].stop(), Some(0));
+                cluster.nodes[index].set_program(program);
+                cluster.nodes[index].start();
+                cluster.wait_formed();
+            }
+        }
+        is_over.store(true, Ordering::Relaxed);
+        sender.join().unwrap()
+    });
+    pass(DUPLICATE_WINDOW * 2);
+
+    let mut got = BTreeMap::<String, Vec<String>>::new();
+    for notification in hook.notifications() {
+        got.entry(notification.alerts("alertname").concat()).or_default().push(notification.status().to_owned());
+    }
+    assert_eq!(got.len(), count);
+    got.retain(|_, statuses| statuses != &["firing", "resolved"]);
+    assert_eq!(got, BTreeMap::new(), "of {count} alerts");
+    assert!(cluster.nodes.iter().all(|node| node.silences().as_ref() == Some(&silences)));
+    println!("{count} alerts were notified and resolved once");
+}
+
+/// Posts to all nodes as Prometheus does, ten times a second: a new alert, those that fire, and the latest resolutions.
+/// Returns their number.
+fn send_until(is_over: &AtomicBool, addresses: &[String]) -> usize {
+    const FIRING_STEPS: usize = 80;
+    let (mut starts, mut ends) = (Vec::new(), Vec::new());
+    // The limit ends it if the test has failed.
+    for step in 0..2_000 {
+        let now = chrono::Utc::now();
+        starts.extend((!is_over.load(Ordering::Relaxed)).then_some(now));
+        if step >= FIRING_STEPS {
+            ends.push(now);
+        }
+        let alert = |index: usize| {
+            let end = ends.get(index).copied().unwrap_or(now + chrono::TimeDelta::minutes(4));
+            json!({"labels": {"alertname": format!("Load{index}")}, "startsAt": starts[index], "endsAt": end})
+        };
+        let alerts: serde_json::Value = (ends.len().saturating_sub(FIRING_STEPS)..starts.len()).map(alert).collect();
+        for address in addresses {
+            // One node may be down.
+            let _ = crate::support::http::request(address, "POST", "/api/v2/alerts", Some(&alerts.to_string()));
+        }
+        if ends.len() == starts.len() {
+            break;
+        }
+        pass(Duration::from_millis(100));
+    }
+    starts.len()
 }

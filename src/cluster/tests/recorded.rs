@@ -1,4 +1,4 @@
-//! Traffic of the first release, recorded by `tests/stored/record-traffic`. A message that decodes and encodes to the
+//! Traffic of released commits, recorded by `tests/stored/record-traffic`. A message that decodes and encodes to the
 //! same bytes shows that each release reads what the other writes.
 
 use std::collections::BTreeSet;
@@ -14,8 +14,21 @@ use super::super::{
 };
 use crate::base::random::Random;
 
-const PLAIN: &str = include_str!("../../../tests/stored/traffic-1/plain.txt");
-const SEALED: &str = include_str!("../../../tests/stored/traffic-1/sealed.txt");
+pub struct Recording {
+    plain: &'static str,
+    sealed: &'static str,
+}
+
+/// Of ebb53bc.
+pub const FIRST: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-1/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-1/sealed.txt"),
+};
+/// Of 88cf9f5.
+pub const SECOND: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-88cf9f5/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-88cf9f5/sealed.txt"),
+};
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
@@ -44,28 +57,36 @@ fn parse(recording: &'static str) -> Vec<Sent> {
     recording.lines().map(line).collect()
 }
 
-pub fn traffic() -> Vec<Sent> {
-    parse(PLAIN)
-}
+impl Recording {
+    pub fn traffic(&self) -> Vec<Sent> {
+        parse(self.plain)
+    }
 
-fn messages() -> impl Iterator<Item = (Bytes, Message)> {
-    traffic()
-        .into_iter()
-        .filter_map(|sent| sent.message())
-        .map(|bytes| (bytes.clone(), Message::decode(&bytes).unwrap()))
-}
+    fn messages(&self) -> impl Iterator<Item = (Bytes, Message)> {
+        let messages = self.traffic().into_iter().filter_map(|sent| sent.message());
+        messages.map(|bytes| (bytes.clone(), Message::decode(&bytes).unwrap()))
+    }
 
-/// When the recording was made, in Unix seconds.
-pub fn time() -> i64 {
-    let wall =
-        messages().find_map(|(_, message)| if let Message::Hello(hello) = message { Some(hello.wall) } else { None });
-    wall.unwrap() / 1_000_000_000
+    /// When it was made, in Unix seconds.
+    pub fn time(&self) -> i64 {
+        let wall = |(_, message)| if let Message::Hello(hello) = message { Some(hello.wall) } else { None };
+        self.messages().find_map(wall).unwrap() / 1_000_000_000
+    }
 }
 
 #[test]
-fn messages_of_the_first_release_are_read_and_written_unchanged() {
+fn released_messages_are_read_and_written_unchanged() {
+    [FIRST, SECOND].iter().for_each(read_and_write);
+}
+
+#[test]
+fn released_sealed_datagrams_and_frames_are_opened() {
+    [FIRST, SECOND].iter().for_each(open_sealed);
+}
+
+fn read_and_write(recording: &Recording) {
     let (mut kinds, mut identities) = (BTreeSet::new(), BTreeSet::new());
-    for (bytes, message) in messages() {
+    for (bytes, message) in recording.messages() {
         // The addressee was appended since.
         let appended: &[u8] = if matches!(message, Message::Hello(_)) { &[0] } else { &[] };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
@@ -80,10 +101,9 @@ fn messages_of_the_first_release_are_read_and_written_unchanged() {
     assert_eq!(kinds, (1..=17).filter(|kind| *kind != 12).collect(), "all kinds but Refused were recorded");
 }
 
-#[test]
-fn sealed_datagrams_and_frames_of_the_first_release_are_opened() {
+fn open_sealed(recording: &Recording) {
     let seal = Seal::new(vec![SecretKey::new(b"0123456789abcdef").unwrap()], Random::seeded(1));
-    let traffic = parse(SEALED);
+    let traffic = parse(recording.sealed);
     let sent = |channel, sender| -> Vec<&[u8]> {
         traffic
             .iter()

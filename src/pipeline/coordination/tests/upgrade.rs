@@ -1,4 +1,4 @@
-//! A node of the first release, replayed from recorded traffic, among current nodes.
+//! Nodes of earlier releases, replayed from recorded traffic, among current nodes.
 
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,7 +12,7 @@ use crate::cluster::{
     tests::recorded,
 };
 
-// Message kinds, as in docs/cluster-protocol.md.
+// Message kinds, as in docs/developing/cluster-protocol.md.
 const CALL: u8 = 3;
 const ANSWER: u8 = 4;
 const NOTICE: u8 = 5;
@@ -24,14 +24,18 @@ fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
 }
 
 #[test]
-fn questions_answers_and_claims_of_the_first_release_are_read_and_written_unchanged() {
+fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
+    [recorded::FIRST, recorded::SECOND].iter().for_each(read_and_write);
+}
+
+fn read_and_write(recording: &recorded::Recording) {
     fn round_trip<T: Serialize + DeserializeOwned + std::fmt::Debug>(Blob(bytes): Blob) -> String {
         let decoded: T = message::decode(&bytes).unwrap();
         assert_eq!(message::encode(&decoded), bytes, "{decoded:?}");
         format!("{decoded:?}")
     }
     let mut seen = Vec::new();
-    for message in recorded::traffic().iter().filter_map(recorded::Sent::message) {
+    for message in recording.traffic().iter().filter_map(recorded::Sent::message) {
         match message[0] {
             CALL => seen.push(round_trip::<Request>(payload(&message))),
             ANSWER => seen.extend(payload::<Option<Blob>>(&message).map(round_trip::<Response>)),
@@ -45,12 +49,21 @@ fn questions_answers_and_claims_of_the_first_release_are_read_and_written_unchan
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_of_the_first_release_joins_shares_its_state_and_is_not_repeated() {
-    let world = World::new([recorded::time() - START; 3]).await;
+async fn a_node_of_ebb53bc_joins_shares_its_state_and_is_not_repeated() {
+    replay(&recorded::FIRST).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_of_88cf9f5_joins_shares_its_state_and_is_not_repeated() {
+    replay(&recorded::SECOND).await;
+}
+
+async fn replay(recording: &recorded::Recording) {
+    let world = World::new([recording.time() - START; 3]).await;
     let (old, to) = (world.net.host(ip(9)), SocketAddr::new(ip(0), PORT));
     let udp = old.bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
     let mut streams = BTreeMap::new();
-    for sent in recorded::traffic().iter().filter(|sent| sent.section == "notify") {
+    for sent in recording.traffic().iter().filter(|sent| sent.section == "notify") {
         match sent.sender {
             "a" => udp.send(to, &sent.bytes).unwrap(),
             "client-a" if sent.is_preface => {
