@@ -12,10 +12,13 @@ pub const FILES: &[&str] = &[
     "packages/build",
     "packages/carillon.spec",
     "packages/debian/carillon-takeover",
+    "packages/debian/carillon-takeover.8",
+    "packages/debian/copyright",
     "packages/debian/postinst",
     "packages/debian/postrm",
     "packages/debian/prerm",
     "packages/image/wget",
+    "packages/libraries",
     "packages/musl/cc",
     "packages/musl/find_object.c",
     "packages/release",
@@ -27,7 +30,11 @@ fn binaries() -> &'static str {
 
 #[test]
 fn the_scripts_are_executable_and_pass_shellcheck() {
-    let scripts: Vec<_> = FILES.iter().map(|file| deploy(file)).filter(|path| path.extension().is_none()).collect();
+    let starts = |file: &&&str, text| {
+        read(file).lines().next().is_some_and(|line| line.starts_with("#!") && line.ends_with(text))
+    };
+    let scripts: Vec<_> = FILES.iter().filter(|file| starts(file, "sh")).map(|file| deploy(file)).collect();
+    assert_eq!(scripts.len(), 8);
     for script in &scripts {
         assert_ne!(fs::metadata(script).unwrap().permissions().mode() & 0o100, 0, "{script:?}");
     }
@@ -49,6 +56,10 @@ fn the_deb_has_the_unit_man_pages_and_completions() {
     let text = |path: &str| fs::read_to_string(root.join(path)).unwrap();
     assert!(text("DEBIAN/control").contains(concat!("\nVersion: ", env!("CARGO_PKG_VERSION"))));
     assert!(text("usr/lib/systemd/system/carillon.service").contains("\nExecStart=/usr/bin/carillon "));
+    let mut notices = Command::new("zcat");
+    notices.arg(root.join("usr/share/doc/carillon/NOTICES.gz"));
+    let notices = output(notices);
+    assert!(notices.contains("\nfoca 2.0.0  MPL-2.0") && notices.contains("Mozilla Public License Version 2.0"));
     for name in ["carillon", "carillonctl"] {
         assert!(root.join("usr/bin").join(name).is_file());
         assert!(root.join(format!("usr/share/man/man1/{name}.1.gz")).is_file());
