@@ -55,15 +55,15 @@ class Receiver(http.server.BaseHTTPRequestHandler):
 
 
 class System:
-    def __init__(self, init, packages, notified):
-        self.init, self.packages, self.notified = init, packages, notified
+    def __init__(self, init, root, packages, notified):
+        self.init, self.root, self.packages, self.notified = init, root, packages, notified
         self.alerts, self.silences = [], set()
         # The web port of each node.
         self.ports = [9093]
 
     def attempt(self, script, stdin=""):
         """Runs a script as root, in the directory of the packages."""
-        return subprocess.run(["nsenter", "-t", self.init, "-m", "-p", "-u", "-i", "bash", "-ec", f"cd /mnt\n{script}"],
+        return subprocess.run(["nsenter", "-t", self.init, "-m", "-n", "-p", "-u", "-i", "bash", "-ec", f"cd /mnt\n{script}"],
                               input=stdin, env=ENVIRONMENT, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               timeout=300, start_new_session=True)
 
@@ -121,21 +121,24 @@ def init_of(container):
 
 
 @contextlib.contextmanager
-def boot(root, packages):
+def boot(root, packages, network=None):
+    """With `network`, the path of a network namespace, the system is in that one and has no receiver."""
     with contextlib.ExitStack() as stack:
-        receiver = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 5001), Receiver))
+        receiver = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0 if network else 5001), Receiver))
         receiver.notified = []
         threading.Thread(target=receiver.serve_forever, daemon=True).start()
         stack.callback(receiver.shutdown)
         command = ["systemd-nspawn", "--quiet", "--boot", f"--directory={root}", "--volatile=overlay", "--register=no",
                    f"--bind-ro={packages}:/mnt", "--link-journal=no", "--console=read-only"]
+        if network:
+            command += [f"--network-namespace-path={network}", f"--machine={network.name}"]
         if not os.path.isdir("/run/systemd/system"):
             command.append("--keep-unit")
         container = stack.enter_context(subprocess.Popen(
             command, env=ENVIRONMENT | {"SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"}, stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL))
         stack.callback(container.terminate)
-        system = System(wait_for("systemd runs", lambda: init_of(container)), packages, receiver.notified)
+        system = System(wait_for("systemd runs", lambda: init_of(container)), root, packages, receiver.notified)
         wait_for("the system has booted", lambda: system.attempt("systemctl is-active multi-user.target").stdout == "active\n")
         system.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
         system.write("/etc/hosts", "127.0.0.1 localhost\n")

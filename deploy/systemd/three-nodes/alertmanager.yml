@@ -11,9 +11,16 @@ route:
   group_wait: 30s
   group_interval: 5m
   repeat_interval: 4h
+  routes:
+    # It always fires, to show that alerts get through.
+    - matchers: [alertname="Watchdog"]
+      receiver: heartbeat
+      repeat_interval: 5m
 
 receivers:
   - name: operators
     email_configs:
       - to: operators@example.org
         send_resolved: true
+  # Add the webhook of a service that raises an alarm when it is no longer called.
+  - name: heartbeat
