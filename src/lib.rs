@@ -1,4 +1,4 @@
-//! Carillon: a highly available Prometheus Alertmanager. docs/architecture.md describes the modules.
+//! Carillon: a highly available Prometheus Alertmanager. docs/developing/architecture.md describes the modules.
 //! This library is internal to the two programs and their tests, and has no stable API.
 
 #![forbid(unsafe_code)]

@@ -1,4 +1,4 @@
-//! The shape of `src`: `docs/architecture.md` lists its folders, and each imports only from those above it. So do the
+//! The shape of `src`: `docs/developing/architecture.md` lists its folders, and each imports only from those above it. So do the
 //! parts of the folders that gather several.
 
 use std::{
@@ -23,7 +23,7 @@ const PARTS: [(&str, &str); 6] = [
 
 /// Folder and its place in the table.
 fn layers() -> BTreeMap<String, usize> {
-    let page = fs::read_to_string(Path::new(ROOT).join("docs/architecture.md")).unwrap();
+    let page = fs::read_to_string(Path::new(ROOT).join("docs/developing/architecture.md")).unwrap();
     let table = page.split("<!-- layers -->").nth(1).expect("the table of layers stands between two marks");
     let rows = table.lines().filter(|line| line.starts_with("| `"));
     let names = |(layer, row): (usize, &str)| {
@@ -114,7 +114,8 @@ fn folders_import_only_from_those_above_them() {
             [folder, part, ..] if !is_test && folder != "bin" => (folder, part),
             _ => continue,
         };
-        let own = *layers.get(folder).unwrap_or_else(|| panic!("docs/architecture.md has no row for `{folder}`"));
+        let own =
+            *layers.get(folder).unwrap_or_else(|| panic!("docs/developing/architecture.md has no row for `{folder}`"));
         seen.insert(folder.to_owned());
         for (to_folder, to_part) in imports(&product_code(&fs::read_to_string(path).unwrap())) {
             let is_allowed = match to_folder == folder {

@@ -360,7 +360,7 @@ impl<'a> Iterator for Iter<'a> {
 impl ExactSizeIterator for Iter<'_> {}
 
 /// The label-set order of the API: fewer labels first; then, walking the names of both, the set that
-/// lacks a name comes first, else the first differing value decides (docs/alertmanager/api.md).
+/// lacks a name comes first, else the first differing value decides (tests/alertmanager/api.md).
 impl Ord for Labels {
     fn cmp(&self, other: &Self) -> Ordering {
         self.len().cmp(&other.len()).then_with(|| {

@@ -171,7 +171,7 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
 
 /// Applies a post to a known alert, in place and without copying unchanged text.
 ///
-/// Times follow docs/alertmanager/api.md. If the activity ranges overlap, the earlier start stays, a resolution is
+/// Times follow tests/alertmanager/api.md. If the activity ranges overlap, the earlier start stays, a resolution is
 /// taken as it is (the later one if both are resolved), and a firing post moves the end earlier only if that end came
 /// from `resolve_timeout`. Without overlap the post replaces the times.
 ///

@@ -42,7 +42,7 @@ pub struct Alert {
     /// `ends_at` was made up from `resolve_timeout`, the sender gave none.
     pub timeout: bool,
     /// Which firing this is, from 1 upwards: raised when a firing alert follows a resolved one
-    /// without overlapping it (docs/notifying.md).
+    /// without overlapping it (docs/developing/notifying.md).
     pub period: u64,
     /// When some node first took this period in; merged by minimum. Anchor of the first notification.
     pub accepted_at: Time,

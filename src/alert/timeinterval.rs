@@ -1,6 +1,6 @@
 //! Time intervals: recurring windows of wall-clock time that mute a route or make it active.
 //!
-//! Parses the fields of `time_intervals` and checks whether a time is inside (docs/alertmanager/matchers-and-time.md).
+//! Parses the fields of `time_intervals` and checks whether a time is inside (tests/alertmanager/matchers-and-time.md).
 //! Names of intervals, routes and muting are not known here.
 
 use std::fmt;

@@ -52,7 +52,7 @@ use supervisor::Supervisor;
 use telemetry::Telemetry;
 
 /// The Alertmanager version that this one is a drop-in for, and the own version beside it: clients want a plain
-/// semantic version of Alertmanager (docs/alertmanager/deployers.md).
+/// semantic version of Alertmanager (tests/alertmanager/deployers.md).
 pub const BUILD: BuildInfo = BuildInfo {
     version: "0.35.1",
     revision: concat!("carillon-", env!("CARILLON_VERSION")),

@@ -1,5 +1,5 @@
 //! Membership and transport. This module handles only names and bytes: the [`State`] interprets records, and the
-//! [`Handler`] questions and notices. docs/cluster-protocol.md specifies the protocol.
+//! [`Handler`] questions and notices. docs/developing/cluster-protocol.md specifies the protocol.
 //!
 //! * [`Cluster::broadcast`] replicates a changed record reliably.
 //! * [`Cluster::call`] asks peers a question, with a deadline.

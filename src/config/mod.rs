@@ -2,7 +2,7 @@
 //!
 //! YAML comes in, a [`Config`] goes out in which every default is filled in, every global inherited and every
 //! reference resolved, together with the masked text that `/api/v2/status` shows. The dialect, the keys, the
-//! defaults and the error texts are Alertmanager's (docs/alertmanager/configuration.md).
+//! defaults and the error texts are Alertmanager's (tests/alertmanager/configuration.md).
 //!
 //! The steps: [`yaml`] (nodes) → `schema` and the integrations' settings (each block checked by itself) → `inherit` and
 //! `references` (across blocks) → dump and `convert` (the [`model`]).

@@ -31,7 +31,7 @@ pub enum MemoryValue {
     Double(f64),
 }
 
-/// Why this notification is due: `notification_reason` in payloads (docs/alertmanager/receivers.md).
+/// Why this notification is due: `notification_reason` in payloads (tests/alertmanager/receivers.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     FirstNotification,
@@ -250,7 +250,7 @@ impl FailureReason {
     }
 }
 
-/// How far a failed attempt got: decides who may try next (docs/notifying.md).
+/// How far a failed attempt got: decides who may try next (docs/developing/notifying.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// Nothing of the message left this node: template error, connect, DNS or TLS failure.

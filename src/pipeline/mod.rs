@@ -1,4 +1,4 @@
-//! From a changed alert to a sent notification (docs/notifying.md).
+//! From a changed alert to a sent notification (docs/developing/notifying.md).
 //!
 //! | part | job |
 //! |---|---|

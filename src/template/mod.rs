@@ -187,7 +187,7 @@ impl Templates {
 }
 
 /// Checks that `source` parses with only Go's own functions, as a webhook's URL must at load
-/// (docs/alertmanager/receivers.md).
+/// (tests/alertmanager/receivers.md).
 ///
 /// # Errors
 /// The syntax error. It quotes nothing of `source`, which may be a secret, except names of Alertmanager's functions.

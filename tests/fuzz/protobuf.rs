@@ -1,4 +1,4 @@
-//! Writes the records of Alertmanager's protobuf (docs/alertmanager/cluster.md) with values of any kind, right and wrong.
+//! Writes the records of Alertmanager's protobuf (tests/alertmanager/cluster.md) with values of any kind, right and wrong.
 
 use crate::{regexes, rng::Rng};
 

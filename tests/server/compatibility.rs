@@ -133,7 +133,7 @@ fn nothing_that_was_released_is_gone() {
 
 /// `CARILLON_RELEASED` names another build of this version to record.
 #[test]
-#[ignore = "a step of docs/releasing.md"]
+#[ignore = "a step of docs/developing/releasing.md"]
 fn record_the_interface_of_this_version() {
     let path = Path::new(RECORDINGS).join(concat!(env!("CARGO_PKG_VERSION"), ".txt"));
     assert!(!path.exists(), "this version is recorded already: set the new one in Cargo.toml");

@@ -21,8 +21,12 @@ fn read(path: &str) -> String {
 
 /// The paths of the manual's pages.
 fn pages() -> impl Iterator<Item = String> {
-    let entries = fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(Result::unwrap);
-    entries.filter(|entry| entry.path().is_file()).map(|entry| format!("docs/{}", entry.file_name().display()))
+    ["docs", "docs/developing"].into_iter().flat_map(|folder| {
+        let entries = fs::read_dir(Path::new(ROOT).join(folder)).unwrap().map(Result::unwrap);
+        entries
+            .filter(|entry| entry.path().is_file())
+            .map(move |entry| format!("{folder}/{}", entry.file_name().display()))
+    })
 }
 
 /// The code blocks of a page that are indented or fenced as `sh`.
@@ -170,4 +174,12 @@ fn the_readme_is_short_and_links_every_page() {
     for page in pages() {
         assert!(readme.contains(&format!("]({page})")), "{page}");
     }
+}
+
+#[test]
+fn the_manuals_test_of_a_configuration_passes() {
+    let (page, dir) = (read("docs/test-a-configuration.md"), tempfile::tempdir().unwrap());
+    fs::write(dir.path().join("routing.yml"), read("config/routing.yml")).unwrap();
+    fs::write(dir.path().join("test.yml"), page.split("```").nth(1).unwrap().strip_prefix("yaml").unwrap()).unwrap();
+    assert!(run(dir.path(), "carillonctl test test.yml").ends_with("2 of 2 tests passed.\n"));
 }

@@ -1,4 +1,4 @@
-//! Nodes with one rule of docs/notifying.md removed, to show that the rule is needed and that the checks notice.
+//! Nodes with one rule of docs/developing/notifying.md removed, to show that the rule is needed and that the checks notice.
 
 use std::{fmt, time::Duration};
 

@@ -1,5 +1,5 @@
 //! The framing of Alertmanager's snapshot files: records one after the other, each with its length before it
-//! as an unsigned varint. No header, no checksum; an empty file holds nothing (docs/alertmanager/cluster.md).
+//! as an unsigned varint. No header, no checksum; an empty file holds nothing (tests/alertmanager/cluster.md).
 
 use std::{
     collections::HashSet,

@@ -1,4 +1,4 @@
-//! TLS between nodes (`--cluster.tls-config`, docs/alertmanager/cluster.md).
+//! TLS between nodes (`--cluster.tls-config`, tests/alertmanager/cluster.md).
 //!
 //! The server section is that of the web configuration file. Certificates are reread for each connection, so they can
 //! be renewed in place.

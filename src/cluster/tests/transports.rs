@@ -1,7 +1,7 @@
 //! Why questions and notices use UDP beside the stream. Both variants run on streams that stall as TCP does. A payload
 //! too large for a datagram, but within one segment, forces a message onto the stream.
 //!
-//! The table in docs/cluster-protocol.md: `cargo test --lib transports -- --ignored --nocapture`.
+//! The table in docs/developing/cluster-protocol.md: `cargo test --lib transports -- --ignored --nocapture`.
 
 use std::{cell::RefCell, time::Duration};
 

@@ -1,5 +1,5 @@
 //! The server's command line: Alertmanager's flags with its values, defaults and error texts, and some of Carillon's
-//! own (docs/alertmanager/server.md, docs/alertmanager/deployers.md).
+//! own (tests/alertmanager/server.md, tests/alertmanager/deployers.md).
 //!
 //! [`parse`] turns arguments into a [`Command`]: run with checked [`Options`], or print a text and exit. The table of
 //! flags is in `flags`. `clap` splits the arguments, and this module gives its errors the texts that operators and

@@ -1,4 +1,4 @@
-//! Timestamps: the formats that the API accepts (docs/alertmanager/api.md), and two output formats.
+//! Timestamps: the formats that the API accepts (tests/alertmanager/api.md), and two output formats.
 
 use chrono::{DateTime, Datelike as _, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike as _};
 

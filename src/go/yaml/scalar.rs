@@ -1,5 +1,5 @@
 //! What a scalar is: YAML 1.1 with the exceptions of the parser that Alertmanager uses
-//! (docs/alertmanager/configuration.md). No sexagesimal numbers; what looks like a time stays text.
+//! (tests/alertmanager/configuration.md). No sexagesimal numbers; what looks like a time stays text.
 
 use super::tree::Tag;
 

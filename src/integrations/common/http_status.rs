@@ -1,4 +1,4 @@
-//! Maps an HTTP response or transport error to the outcome of an attempt (docs/alertmanager/receivers.md).
+//! Maps an HTTP response or transport error to the outcome of an attempt (tests/alertmanager/receivers.md).
 
 use std::time::Duration;
 

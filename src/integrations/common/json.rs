@@ -1,5 +1,5 @@
 //! Writing JSON as Go's encoder does, straight into one buffer: fields in the order they are written, HTML-safe
-//! escapes, a newline at the end (docs/alertmanager/receivers.md).
+//! escapes, a newline at the end (tests/alertmanager/receivers.md).
 //!
 //! ```ignore
 //! let mut out = String::new();

@@ -1,4 +1,4 @@
-//! The generic message: what a webhook without a `payload` sends (docs/alertmanager/receivers.md).
+//! The generic message: what a webhook without a `payload` sends (tests/alertmanager/receivers.md).
 //! Written field by field into one buffer; nothing is copied first.
 
 use std::{borrow::Cow, ops::Range, sync::Arc};

@@ -1,5 +1,5 @@
 //! Free-form payloads: a YAML value from the configuration whose texts are templates
-//! (docs/alertmanager/receivers.md; also PagerDuty `details` and Jira `fields`).
+//! (tests/alertmanager/receivers.md; also PagerDuty `details` and Jira `fields`).
 //!
 //! A rendered text is read as YAML, so that `{{ .Alerts | len }}` becomes a number and the output of `toJson` a
 //! structure. What such a text holds is final: it comes from alerts, and is never taken for a template again.

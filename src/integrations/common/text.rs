@@ -1,4 +1,4 @@
-//! Cutting, quoting and hashing text as Alertmanager does (docs/alertmanager/receivers.md).
+//! Cutting, quoting and hashing text as Alertmanager does (tests/alertmanager/receivers.md).
 
 use sha2::{Digest as _, Sha256};
 

@@ -1,4 +1,4 @@
-//! The Discord integration: a message with one embed, for a channel's webhook (docs/alertmanager/receivers.md).
+//! The Discord integration: a message with one embed, for a channel's webhook (tests/alertmanager/receivers.md).
 
 use crate::{
     go::yaml::{

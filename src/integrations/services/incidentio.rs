@@ -1,4 +1,4 @@
-//! The incident.io integration: the generic message to an alert source (docs/alertmanager/receivers.md).
+//! The incident.io integration: the generic message to an alert source (tests/alertmanager/receivers.md).
 
 use std::collections::BTreeMap;
 

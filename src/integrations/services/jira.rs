@@ -1,4 +1,4 @@
-//! The Jira integration: one issue for each group (docs/alertmanager/receivers.md).
+//! The Jira integration: one issue for each group (tests/alertmanager/receivers.md).
 //!
 //! The issue carries the group's hash as a label, by which it is searched before anything is written:
 //! 1. `POST search` for an issue with that label that is open, or was closed less than `reopen_duration` ago.

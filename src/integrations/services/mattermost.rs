@@ -1,4 +1,4 @@
-//! The Mattermost integration: a message for an incoming webhook (docs/alertmanager/receivers.md).
+//! The Mattermost integration: a message for an incoming webhook (tests/alertmanager/receivers.md).
 //!
 //! The text stands inside the one attachment that the flat keys make, or at the top when `attachments` are given.
 

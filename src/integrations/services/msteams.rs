@@ -1,4 +1,4 @@
-//! The Microsoft Teams integration of connectors: a message card (docs/alertmanager/receivers.md).
+//! The Microsoft Teams integration of connectors: a message card (tests/alertmanager/receivers.md).
 
 use crate::{
     go::yaml::{

@@ -1,4 +1,4 @@
-//! The Microsoft Teams integration of workflows: an adaptive card (docs/alertmanager/receivers.md).
+//! The Microsoft Teams integration of workflows: an adaptive card (tests/alertmanager/receivers.md).
 
 use crate::{
     go::yaml::{

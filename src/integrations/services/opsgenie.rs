@@ -1,5 +1,5 @@
 //! The OpsGenie integration: an alert is created, updated and closed under the hash of the group key
-//! (docs/alertmanager/receivers.md).
+//! (tests/alertmanager/receivers.md).
 
 use std::collections::BTreeMap;
 

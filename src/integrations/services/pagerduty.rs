@@ -1,4 +1,4 @@
-//! The PagerDuty integration: an event to trigger or resolve an incident (docs/alertmanager/receivers.md).
+//! The PagerDuty integration: an event to trigger or resolve an incident (tests/alertmanager/receivers.md).
 //!
 //! A service key selects API v1, whose address is fixed; otherwise the routing key goes to v2 at the configured
 //! address. Both name the incident by the hash of the group key.

@@ -1,5 +1,5 @@
 //! The Pushover integration: everything in the query of one request to a fixed address
-//! (docs/alertmanager/receivers.md).
+//! (tests/alertmanager/receivers.md).
 
 use http::{HeaderMap, HeaderValue, Method, header};
 use url::form_urlencoded::Serializer;

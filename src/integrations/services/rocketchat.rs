@@ -1,4 +1,4 @@
-//! The Rocket.Chat integration: a message with one attachment, posted as a user (docs/alertmanager/receivers.md).
+//! The Rocket.Chat integration: a message with one attachment, posted as a user (tests/alertmanager/receivers.md).
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use serde::Deserialize;

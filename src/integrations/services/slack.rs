@@ -1,5 +1,5 @@
 //! The Slack integration: a message with one attachment, to an incoming webhook or as an app
-//! (docs/alertmanager/receivers.md).
+//! (tests/alertmanager/receivers.md).
 //!
 //! Later notifications of a group edit its first message (`update_message`), reply in its thread
 //! (`post_updates_to_thread`), or both. The log entry identifies that message by `threadTs` and `channelId`, as in

@@ -1,4 +1,4 @@
-//! The Telegram integration: a bot's message to a chat (docs/alertmanager/receivers.md).
+//! The Telegram integration: a bot's message to a chat (tests/alertmanager/receivers.md).
 //!
 //! The JSON body says whether a message was accepted, whatever the status. As in Alertmanager, every failure is
 //! retried.

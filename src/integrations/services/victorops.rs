@@ -1,4 +1,4 @@
-//! The VictorOps (Splunk On-Call) integration (docs/alertmanager/receivers.md).
+//! The VictorOps (Splunk On-Call) integration (tests/alertmanager/receivers.md).
 
 use std::collections::BTreeMap;
 

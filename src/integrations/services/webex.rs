@@ -1,4 +1,4 @@
-//! The Webex integration: a message to a room, posted as a bot (docs/alertmanager/receivers.md). The bot's token is the
+//! The Webex integration: a message to a room, posted as a bot (tests/alertmanager/receivers.md). The bot's token is the
 //! `authorization` of the `http_config`.
 
 use crate::{

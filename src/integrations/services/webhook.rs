@@ -1,5 +1,5 @@
 //! The webhook integration: the generic message, or a payload of the operator's own, by POST
-//! (docs/alertmanager/receivers.md).
+//! (tests/alertmanager/receivers.md).
 
 use crate::{
     go::{

@@ -1,5 +1,5 @@
 //! The WeChat Work integration: a token for the corporation's secret, then the message with it
-//! (docs/alertmanager/receivers.md).
+//! (tests/alertmanager/receivers.md).
 //!
 //! The token is kept as long as it is good, for the corporation and secret it was given for: both are templates
 //! and may differ from one notification to the next.

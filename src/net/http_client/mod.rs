@@ -1,7 +1,7 @@
 //! The HTTP client of all integrations, built from one `http_config` block.
 //!
 //! A [`Client`] authenticates, follows redirects, uses proxies, reuses connections and handles TLS as Alertmanager does
-//! (docs/alertmanager/http-client.md). A request ends with a [`Response`] of any status, or with an [`HttpError`],
+//! (tests/alertmanager/http-client.md). A request ends with a [`Response`] of any status, or with an [`HttpError`],
 //! which says whether the server may have received it. Error texts never contain a URL or a secret.
 //!
 //! This module knows nothing of alerts or notifications.

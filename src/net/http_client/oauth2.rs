@@ -1,5 +1,5 @@
 //! `OAuth2` tokens: client credentials (RFC 6749 4.4) and JWT bearer (RFC 7523), fetched when needed and kept until
-//! shortly before they expire (docs/alertmanager/http-client.md).
+//! shortly before they expire (tests/alertmanager/http-client.md).
 //!
 //! Whether a server wants the client's secret in a Basic header or in the form is found out by trying, header
 //! first, and remembered. One request at a time fetches; others wait for its token.

@@ -1,6 +1,6 @@
 //! Selects the proxy for a request.
 //!
-//! Three settings (docs/alertmanager/http-client.md): `proxy_url` alone sends everything to the proxy;
+//! Three settings (tests/alertmanager/http-client.md): `proxy_url` alone sends everything to the proxy;
 //! with `no_proxy`, and with `proxy_from_environment`, the rules of Go's `httpproxy` hold: hosts, suffixes, IPs and
 //! CIDRs, each with an optional port, and loopback addresses are never proxied.
 

@@ -1,5 +1,5 @@
 //! The target of a request. Path and query are sent as they were rendered, even with invalid escapes, since webhook
-//! URLs are templates (docs/alertmanager/receivers.md).
+//! URLs are templates (tests/alertmanager/receivers.md).
 
 use std::fmt;
 

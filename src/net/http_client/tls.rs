@@ -1,5 +1,5 @@
 //! Builds a TLS client from `tls_config`, and rebuilds it when a certificate file changes
-//! (docs/alertmanager/http-client.md).
+//! (tests/alertmanager/http-client.md).
 //!
 //! A given CA replaces the system's. Without one, and without any other setting, all clients share one
 //! configuration, so that the system's roots are loaded once, and only when something speaks TLS.

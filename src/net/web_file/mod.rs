@@ -1,4 +1,4 @@
-//! The web configuration file (`--web.config.file`, docs/alertmanager/server.md): TLS, passwords, headers, rate.
+//! The web configuration file (`--web.config.file`, tests/alertmanager/server.md): TLS, passwords, headers, rate.
 //!
 //! Changes take effect without a restart: the file's metadata is checked for each request and each new TLS connection,
 //! and the file is read again when they differ. While the file is unreadable or invalid, all requests are refused

@@ -1,4 +1,4 @@
-//! The payloads of questions, answers and notices (docs/cluster-protocol.md). They are bincode, so the order of fields
+//! The payloads of questions, answers and notices (docs/developing/cluster-protocol.md). They are bincode, so the order of fields
 //! and variants is part of the protocol.
 
 use serde::{Deserialize, Serialize};

@@ -10,7 +10,7 @@
 //! | `foreign` | peers with another configuration |
 //! | `records` | merges peers' records and finds those that peers lack; the cluster's `State` |
 //! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
-//! | `asking` | the question before each notification (docs/notifying.md) |
+//! | `asking` | the question before each notification (docs/developing/notifying.md) |
 //! | `expiring`, `reachability`, `decision_queries` | the other requests to peers |
 //! | `answering` | answers all requests; the cluster's `Handler` |
 //! | `monitor` | follows the view and the clock |

@@ -4,7 +4,7 @@
 //! of minutes is restored: if the clock was fixed meanwhile, deadlines are late, but no firing alert is reported as resolved.
 //!
 //! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
-//! refreshes (docs/notifying.md).
+//! refreshes (docs/developing/notifying.md).
 //!
 //! *The peers' addresses*, for a start while DNS is down.
 

@@ -1,4 +1,4 @@
-//! The way of one notification from due to sent ("Order" in docs/notifying.md): settle, wait for this node's turn, ask the
+//! The way of one notification from due to sent ("Order" in docs/developing/notifying.md): settle, wait for this node's turn, ask the
 //! peers, claim. The floor ends all of that when an Alertmanager would have sent. Without a cluster nothing here waits.
 
 use std::{sync::Arc, time::Duration};

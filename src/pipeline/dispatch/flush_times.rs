@@ -1,4 +1,4 @@
-//! When a group is flushed: a grid of flush times (ticks) that follows from facts all nodes share (docs/notifying.md).
+//! When a group is flushed: a grid of flush times (ticks) that follows from facts all nodes share (docs/developing/notifying.md).
 //! Pure.
 //!
 //! A new group is first flushed `group_wait` after its first alert was accepted; an open group continues from the tick

@@ -1,7 +1,7 @@
 //! Inhibition: while a source alert fires, the targets of its rule are not notified.
 //!
 //! The inhibitor observes new and changed alerts, and finds the source that inhibits a label set. It does not depend on
-//! routes or silences, so a muted source still inhibits. The rules are in docs/alertmanager/pipeline.md. Unlike
+//! routes or silences, so a muted source still inhibits. The rules are in tests/alertmanager/pipeline.md. Unlike
 //! Alertmanager 0.34.0, it keeps all sources for each combination of equal labels, and tries them in order of
 //! fingerprint.
 //!

@@ -1,4 +1,4 @@
-//! Whether this node may notify a key now: "Order" of docs/notifying.md as a pure function, called again whenever an
+//! Whether this node may notify a key now: "Order" of docs/developing/notifying.md as a pure function, called again whenever an
 //! input has changed.
 
 use tokio::time::Instant;

@@ -1,5 +1,5 @@
 //! Decides whether a flush has to notify an integration, and why. A notification is due when the status that the
-//! receiver got last differs from the status at this flush (docs/notifying.md).
+//! receiver got last differs from the status at this flush (docs/developing/notifying.md).
 //!
 //! An undelivered firing stays due as a firing after the alert has ended. An end that a flush has seen counts even
 //! with `send_resolved: false`, so the next firing is notified.

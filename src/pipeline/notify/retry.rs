@@ -1,5 +1,5 @@
 //! How failures of one key are followed up: back-off, the limit of one attempt, and the accounting of an
-//! episode. Counted for the key, not for each flush (docs/notifying.md, docs/alertmanager/pipeline.md).
+//! episode. Counted for the key, not for each flush (docs/developing/notifying.md, tests/alertmanager/pipeline.md).
 
 use std::{collections::VecDeque, time::Duration};
 

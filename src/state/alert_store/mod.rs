@@ -2,7 +2,7 @@
 //!
 //! Takes posts of senders and records from peers and disk, and returns what changed as pairs of [`Entry`] and
 //! [`Change`]. A refresh only moves times inside the entry, which groups and the inhibitor read directly. Merge rules:
-//! docs/alertmanager/api.md.
+//! tests/alertmanager/api.md.
 //!
 //! One lock guards the map, and a batch of posts takes it once. Callbacks run without it.
 

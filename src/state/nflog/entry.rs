@@ -2,7 +2,7 @@
 //!
 //! A [`LogEntry`] belongs to one group, receiver and integration. For each alert it keeps the newest "firing" and the
 //! newest "resolved" notification: which node sent it, when, and whether that node knew of the other one. Merging is
-//! commutative, associative and idempotent, so the order in which entries arrive does not matter (docs/notifying.md).
+//! commutative, associative and idempotent, so the order in which entries arrive does not matter (docs/developing/notifying.md).
 
 use std::{collections::HashSet, fmt, sync::Arc, time::Duration};
 
@@ -39,7 +39,7 @@ impl fmt::Display for LogKey {
     }
 }
 
-/// xxHash64 of an alert's labels: the name of an alert inside an entry (docs/alertmanager/pipeline.md).
+/// xxHash64 of an alert's labels: the name of an alert inside an entry (tests/alertmanager/pipeline.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AlertHash(pub u64);
 

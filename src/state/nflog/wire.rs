@@ -1,5 +1,5 @@
 //! Log entries in protobuf: Alertmanager's fields under their numbers, ours from 1001 on
-//! (docs/alertmanager/cluster.md). The same bytes are in the store, in the snapshot file and between nodes.
+//! (tests/alertmanager/cluster.md). The same bytes are in the store, in the snapshot file and between nodes.
 //!
 //! Alertmanager reads fields 1 to 8, which are derived from ours. An entry without our fields was written by
 //! Alertmanager.

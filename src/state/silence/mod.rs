@@ -89,7 +89,7 @@ pub enum LoadError {
     Snapshot { path: String, source: SnapshotError },
 }
 
-/// Why a silence was not created or edited. The API returns these messages (docs/alertmanager/api.md).
+/// Why a silence was not created or edited. The API returns these messages (tests/alertmanager/api.md).
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum SetError {
     #[error("Failed to create silence: start time must be before end time")]
@@ -282,7 +282,7 @@ impl Silences {
         self.metrics.silences_version_index_size.set(size(ledger.len()));
     }
 
-    /// Makes a silence, or changes one, by the rules of docs/alertmanager/api.md. Returns when it is on disk.
+    /// Makes a silence, or changes one, by the rules of tests/alertmanager/api.md. Returns when it is on disk.
     /// A schedule that is new to the silence replaces the draft's times.
     ///
     /// # Errors

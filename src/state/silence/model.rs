@@ -1,5 +1,5 @@
 //! One silence, its states in time, and the pure rules of making and changing one
-//! (docs/alertmanager/api.md).
+//! (tests/alertmanager/api.md).
 
 use std::{cmp::Ordering, collections::BTreeMap, fmt, sync::Arc, time::Duration};
 

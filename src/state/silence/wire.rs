@@ -1,4 +1,4 @@
-//! Silences in Alertmanager's protobuf (docs/alertmanager/cluster.md): the same bytes are in the store, in the
+//! Silences in Alertmanager's protobuf (tests/alertmanager/cluster.md): the same bytes are in the store, in the
 //! snapshot file and between nodes.
 //!
 //! Releases before 0.32 know one list of matchers (field 2), later ones sets of them (field 11): both are

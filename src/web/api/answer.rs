@@ -1,4 +1,4 @@
-//! HTTP responses: their bodies, and the three forms of errors that the API has (docs/alertmanager/api.md).
+//! HTTP responses: their bodies, and the three forms of errors that the API has (tests/alertmanager/api.md).
 
 use std::{
     pin::Pin,

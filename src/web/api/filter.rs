@@ -1,4 +1,4 @@
-//! The query parameters that select alerts and receivers (docs/alertmanager/api.md).
+//! The query parameters that select alerts and receivers (tests/alertmanager/api.md).
 
 use std::sync::Arc;
 

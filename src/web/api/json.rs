@@ -1,6 +1,6 @@
 //! Writes JSON exactly as Go does, directly into a buffer.
 //!
-//! As in Alertmanager, `<`, `>` and `&` are escaped in alerts and silences but not elsewhere (docs/alertmanager/api.md).
+//! As in Alertmanager, `<`, `>` and `&` are escaped in alerts and silences but not elsewhere (tests/alertmanager/api.md).
 //! U+2028 and U+2029 are always escaped.
 
 use chrono::{Datelike as _, Timelike as _};

@@ -1,4 +1,4 @@
-//! Alertmanager's HTTP API, version 2, and Carillon's additions below `/carillon` (docs/alertmanager/api.md).
+//! Alertmanager's HTTP API, version 2, and Carillon's additions below `/carillon` (tests/alertmanager/api.md).
 //!
 //! Turns a request whose path is below `/api/v2` into an [`Answer`]. Handlers reach the other modules through
 //! [`Handles`]. Sockets, TLS, authentication, the route prefix and limits of requests are the business of `web`. JSON

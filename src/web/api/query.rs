@@ -1,4 +1,4 @@
-//! Parses query strings as Go and go-openapi do (docs/alertmanager/api.md).
+//! Parses query strings as Go and go-openapi do (tests/alertmanager/api.md).
 
 use std::borrow::Cow;
 

@@ -1,7 +1,7 @@
 //! The HTTP server: listeners, TLS, authentication, limits, and the pages outside the API and the web interface.
 //!
 //! Requests go on to [`Api`] and [`Ui`]. This module knows nothing else of the program, apart from its metrics and a
-//! channel on which it asks for a reload. See docs/alertmanager/server.md.
+//! channel on which it asks for a reload. See tests/alertmanager/server.md.
 //!
 //! Start-up has two steps, so that a port in use or an invalid web configuration file is reported before anything else
 //! starts: [`Web::bind`] opens the sockets, [`Web::serve`] answers requests.

@@ -1,7 +1,7 @@
 //! Finds the handler of a path: the API, the web interface or one of the server's own pages.
 //!
 //! A path that differs from a known one only by a trailing slash, doubled slashes, dots or case is redirected. A known
-//! path with a method that it does not handle is refused with the list of its methods (docs/alertmanager/server.md).
+//! path with a method that it does not handle is refused with the list of its methods (tests/alertmanager/server.md).
 
 use std::borrow::Cow;
 

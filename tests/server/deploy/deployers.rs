@@ -1,4 +1,4 @@
-//! The command lines that operators, charts and roles pass to Alertmanager (docs/alertmanager/deployers.md).
+//! The command lines that operators, charts and roles pass to Alertmanager (tests/alertmanager/deployers.md).
 
 use super::options;
 

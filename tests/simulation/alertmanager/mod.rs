@@ -1,4 +1,4 @@
-//! A model of Alertmanager (docs/alertmanager): the twin's other program, and the old nodes of a migration. It takes only
+//! A model of Alertmanager (tests/alertmanager): the twin's other program, and the old nodes of a migration. It takes only
 //! the memberlist codec and the table of live members from the product. `recorded` holds it against the real program.
 
 mod alerts;

@@ -1,5 +1,5 @@
 //! The class `twin`: a seed makes one life, which runs on Carillon and on the model of Alertmanager. A judge that knows
-//! neither says where Carillon is worse (docs/testing.md).
+//! neither says where Carillon is worse (docs/developing/testing.md).
 //!
 //! | part | job |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The only ways in which Carillon may be worse than Alertmanager. docs/testing.md has the same table.
+//! The only ways in which Carillon may be worse than Alertmanager. docs/developing/testing.md has the same table.
 
 use serde::{Deserialize, Serialize};
 

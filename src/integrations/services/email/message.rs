@@ -1,6 +1,6 @@
 //! Writes the mail: headers and parts from templates, and the envelope that goes with them.
 //!
-//! The format is Alertmanager's (docs/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
+//! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
 //! filters may depend on it. Template and address errors are found here, before connecting.
 
 use std::{borrow::Cow, fmt::Write};

@@ -1,4 +1,4 @@
-//! The SNS integration: a signed `Publish` to a topic, a target or a phone (docs/alertmanager/receivers.md).
+//! The SNS integration: a signed `Publish` to a topic, a target or a phone (tests/alertmanager/receivers.md).
 //!
 //! This file writes the message and checks the response. [`sign`] signs it, with [`credentials`] from [`environment`],
 //! [`profile`] (shared files), [`metadata`] (container, instance) or [`sts`] (roles). Like the AWS SDK, it retries

@@ -1,4 +1,4 @@
-//! The timelines of docs/alertmanager/pipeline.md that concern one node, and what groups do besides.
+//! The timelines of tests/alertmanager/pipeline.md that concern one node, and what groups do besides.
 
 use super::{
     fixtures,

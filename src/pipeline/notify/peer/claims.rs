@@ -1,4 +1,4 @@
-//! The claim protocol (docs/notifying.md), without I/O: the time, the members and the peers' messages go in, and the claims
+//! The claim protocol (docs/developing/notifying.md), without I/O: the time, the members and the peers' messages go in, and the claims
 //! to send and the keys to wake come out.
 //!
 //! Keys are identified by their hash. A peer's claim is stored with the *local* time at which it was received, so no

@@ -1,7 +1,7 @@
 //! The pipeline's interface to the cluster.
 //!
 //! Before a notification the pipeline waits until this node has settled and its turn has come, asks the peers, and reports
-//! each step of its attempt (docs/notifying.md). The protocol behind that is [`claims::Claims`], which does no I/O;
+//! each step of its attempt (docs/developing/notifying.md). The protocol behind that is [`claims::Claims`], which does no I/O;
 //! `coordination::claims` drives it.
 
 mod claim;

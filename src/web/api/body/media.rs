@@ -1,4 +1,4 @@
-//! Checks the headers `Content-Type` and `Accept` (docs/alertmanager/api.md).
+//! Checks the headers `Content-Type` and `Accept` (tests/alertmanager/api.md).
 
 use http::{HeaderMap, header};
 
