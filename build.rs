@@ -1,4 +1,4 @@
-//! Identifies the build: sets `CARILLON_VERSION` (`0.1.0+COMMIT`) and `CARILLON_BUILD_DATE` for the compiler.
+//! Identifies the build: sets `CARILLON_VERSION` (`1.2.3+COMMIT`) and `CARILLON_BUILD_DATE` for the compiler.
 //!
 //! The environment variables `CARILLON_COMMIT` and `SOURCE_DATE_EPOCH` take precedence. Debug builds use nothing else,
 //! so that a commit does not recompile them.
