@@ -120,6 +120,20 @@ def init_of(container):
     return subprocess.run(["pgrep", "-xP", str(container.pid), "systemd"], capture_output=True, text=True).stdout.strip()
 
 
+def in_own_cgroup(stack, name):
+    """The start of a command. Systems that share a cgroup would kill each other's services."""
+    def remove(group):
+        for path, _, _ in os.walk(group, topdown=False):
+            os.rmdir(path)
+
+    with open("/proc/mounts") as mounts:
+        groups = [f"{line.split()[1]}/{name}" for line in mounts if " cgroup2 " in line or "name=systemd" in line]
+    for group in groups:
+        os.makedirs(group, exist_ok=True)
+        stack.callback(remove, group)
+    return ["sh", "-ec", "".join(f"echo $$ > {group}/cgroup.procs; " for group in groups) + 'exec "$@"', "sh"]
+
+
 @contextlib.contextmanager
 def boot(root, packages, network=None):
     """With `network`, the path of a network namespace, the system is in that one and has no receiver."""
@@ -134,6 +148,8 @@ def boot(root, packages, network=None):
             command += [f"--network-namespace-path={network}", f"--machine={network.name}"]
         if not os.path.isdir("/run/systemd/system"):
             command.append("--keep-unit")
+            if network:
+                command = in_own_cgroup(stack, network.name) + command
         container = stack.enter_context(subprocess.Popen(
             command, env=ENVIRONMENT | {"SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"}, stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL))
