@@ -42,7 +42,8 @@ rules = [{"alert": name, "expr": f"({during}) % {cycle} < {firing}"} for name, (
             {"source_labels": ["alertname"], "regex": "Fast", "target_label": "severity", "replacement": "page"}],
         "alertmanagers": [{"static_configs": [{"targets": [node.url.removeprefix("http://") for node in nodes]}]}]}}))
 program = os.path.join(os.environ.get("CARILLON_PEER_DIR", "/opt/alertmanager"), "prometheus")
-with subprocess.Popen([program, "--config.file=prometheus.yml", f"--web.listen-address={address}"], cwd=home, stderr=subprocess.DEVNULL) as prometheus:
+flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={address}"]
+with subprocess.Popen([program, *flags], cwd=home, stderr=subprocess.DEVNULL) as prometheus:
     try:
         time.sleep(begin + SECONDS / 2 - 3 - time.time())
         check(hook.requests, f"{len(hook.requests)} notifications before the first node is killed")
