@@ -154,7 +154,7 @@ impl Records {
     fn on_log_entry(&self, key: &LogKey) {
         self.claims.on_log_entry(key);
         if let Some(entry) = self.replica.nflog.peek(key) {
-            self.intake.dispatcher.reopen(&entry, |alert| self.replica.alerts.get(alert));
+            self.intake.dispatcher.reopen(key, &entry, |alert| self.replica.alerts.get(alert));
         }
         self.wake_group(key);
     }

@@ -26,12 +26,8 @@ pub(super) fn missed(nflog: &Nflog, key: &LogKey, alerts: impl Iterator<Item = A
     }
     let entry = nflog.peek(key);
     let is_noted = |record: &History| record.missed.is_some() && record.missed >= record.last_notified();
-    let is_notified = |record: &History| match record.last_status() {
-        LastStatus::Fired(fired) => {
-            !record.known.is_some_and(|end| end.explicit && fired.period <= end.period && fired.sent < end.ends_at)
-        }
-        _ => false,
-    };
+    let is_notified =
+        |record: &History| matches!(record.last_status(), LastStatus::Fired(_)) && !record.has_ended_since();
     let is_unknown = |hash: &AlertHash| {
         let record = entry.as_deref().and_then(|entry| entry.history(*hash));
         record.is_none_or(|record| !is_notified(record) && !is_noted(record))

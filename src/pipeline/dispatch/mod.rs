@@ -43,6 +43,7 @@ mod tree;
 mod views;
 
 use std::{
+    cell::LazyCell,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -252,8 +253,11 @@ impl Dispatcher {
 
     /// Puts alerts back into their groups that a sender has resolved, and that a peer's log entry has as firing.
     /// `current` looks one up in the store.
-    pub fn reopen(&self, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
-        let open = self.0.groups.finished.open_in(logged).into_iter().filter_map(current);
+    pub fn reopen(&self, key: &LogKey, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
+        // For an integration that takes no resolutions, a noted end is all that there is to do.
+        let takes_ends = LazyCell::new(|| blocking::read(&self.0.epoch).sends_resolved(key));
+        let open = self.0.groups.finished.open_in(logged).into_iter();
+        let open = open.filter(|(_, has_end)| !has_end || *takes_ends).filter_map(|(alert, _)| current(alert));
         for entry in open.filter(|entry| entry.lock().explicit) {
             self.0.placer.place_if_due(&blocking::read(&self.0.epoch), &entry);
         }

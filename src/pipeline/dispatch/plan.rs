@@ -88,6 +88,14 @@ pub(super) struct IntegrationInfo {
 }
 
 impl Epoch {
+    /// Whether the integration of this key takes resolutions. One that is not known may.
+    pub fn sends_resolved(&self, key: &LogKey) -> bool {
+        let mut integrations = self.routes.iter().flat_map(|route| route.integrations.iter());
+        let found =
+            integrations.find(|each| each.lane.receiver == key.receiver && each.log_key(&key.group_key) == *key);
+        found.is_none_or(|integration| integration.send_resolved)
+    }
+
     /// Also sets the gauges that count receivers and integrations in use.
     pub fn new(plan: &Plan, number: u64, metrics: &Metrics) -> Self {
         let router = Router::new(&plan.route);

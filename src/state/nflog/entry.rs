@@ -147,6 +147,13 @@ pub enum LastStatus<'a> {
 }
 
 impl History {
+    /// Whether a sender has ended the firing that was last notified, since it was.
+    #[must_use]
+    pub fn has_ended_since(&self) -> bool {
+        let LastStatus::Fired(fired) = self.last_status() else { return false };
+        self.known.is_some_and(|end| end.explicit && fired.period <= end.period && fired.sent < end.ends_at)
+    }
+
     /// The status that the receiver got last.
     #[must_use]
     pub fn last_status(&self) -> LastStatus<'_> {
