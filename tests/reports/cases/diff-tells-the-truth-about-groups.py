@@ -17,7 +17,7 @@ def diff(server, text):
 hook = Hook()
 config = webhook(hook, route='  routes:\n  - matchers: [team="sre"]\n', more="time_intervals: [{name: office, time_intervals: [{weekdays: [monday]}]}]")
 server = Server(config)
-server.post(alert(team="sre"))
+server.send(alert(team="sre"))
 hook.wait(1)
 
 text, _ = diff(server, config.replace('[team="sre"]', '[team="sre"]\n    active_time_intervals: [office]'))
@@ -32,7 +32,7 @@ check(bool(changed) == again, f"a wider matcher: notified again: {again}; diff s
 
 config = webhook(Hook(), route='  group_by: [alertname]\n  routes:\n  - {matchers: [team="sre"], group_by: []}\n')
 server = Server(config)
-server.post(alert(team="sre"))
+server.send(alert(team="sre"))
 text, changed = diff(server, config)
 check(not changed, f"the running file with `group_by: []` does not differ from itself: {text.strip().splitlines()[-1]}")
 done()
