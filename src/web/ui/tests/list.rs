@@ -80,7 +80,7 @@ async fn rows_show_the_labels_that_tell_them_apart() {
     for (alerts, first_row) in [
         (
             &[
-                "A dc=x instance=i job=j pod=p prometheus=k service=s",
+                "A dc=x instance=i job=j pod=p prometheus=k service=s severity=warning",
                 "A dc=x instance=j job=j pod=q prometheus=k service=t",
             ][..],
             "pod=p service=s instance=i +2",
