@@ -1,7 +1,7 @@
 //! What has happened. Nothing is decided from it.
 //!
-//! [`decision_log`] records what was notified or not, and why, for the Why page. [`event_recorder`] writes Alertmanager's
-//! events to files, webhooks and Kafka.
+//! [`decision_log`] records what was notified or not, and why. [`account`] tells the records of all nodes as one past, for
+//! pages and reports. [`event_recorder`] writes Alertmanager's events to files, webhooks and Kafka.
 
 pub mod account;
 pub mod decision_log;

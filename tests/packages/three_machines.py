@@ -11,6 +11,8 @@ from system import System, boot, wait_for
 
 GUIDE = "../deploy/systemd/README.md"
 MAIL_SERVER = "192.168.10.1"
+# Longer than the default --cluster.peer-timeout.
+DUPLICATE_WINDOW_SECONDS = 20
 NETWORKS = pathlib.Path("/run/netns")
 
 
@@ -65,7 +67,7 @@ def three_machines(system: System) -> None:
         wait_for("the test mail arrives", mails)
         first.run(manual(GUIDE, "KilledNode"))
         wait_for("the second mail arrives", lambda: len(mails()) > 1)
-        time.sleep(20)
+        time.sleep(DUPLICATE_WINDOW_SECONDS)
         test, killed = mails()
         assert b"[FIRING:1] TestMail" in test and b"alerts.example.org" in test and b"[FIRING:1] KilledNode" in killed
         first.run("systemctl show -P NRestarts carillon", "1")
