@@ -36,7 +36,7 @@ mod wire;
 #[allow(clippy::disallowed_methods, reason = "tests look at virtual time")]
 pub(crate) mod tests;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chrono::TimeDelta;
@@ -304,6 +304,10 @@ pub struct View {
     pub members: Vec<Member>,
     /// They share silences and the notification log, but no alerts, and cannot be asked.
     pub alertmanagers: Vec<Member>,
+    /// Killed Alertmanagers whose address has passed to a member of another name. The others count them for a while.
+    pub replaced: Vec<String>,
+    /// The addresses that `--cluster.peer` leads to.
+    pub configured: BTreeSet<SocketAddr>,
     pub absent: Vec<Absent>,
     pub settled: bool,
     /// How often this process was paused for a second or more.

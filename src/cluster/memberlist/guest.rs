@@ -19,6 +19,8 @@ const ACK_FRESH_FOR: Duration = Duration::from_secs(3);
 const SILENT_AFTER: Duration = Duration::from_millis(2500);
 /// About as long as Alertmanager takes to declare a member dead.
 const DOWN_AFTER: Duration = Duration::from_secs(5);
+/// Alertmanagers count a dead member until their suspicion ends, which may take 24 s.
+const COUNTED_FOR: Duration = Duration::from_secs(30);
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 /// Less than the 500 ms for which the asking member waits.
 const NACK_AFTER: Duration = Duration::from_millis(400);
@@ -144,6 +146,13 @@ impl Guest {
     /// The probed members that are live.
     pub fn live(&self, now: Instant) -> impl Iterator<Item = &Remote> {
         self.probed().filter(move |member| member.is_live(now))
+    }
+
+    /// The probed members that the others may count for their positions, whether they live or not.
+    pub fn counted(&self, now: Instant) -> impl Iterator<Item = &Remote> {
+        let has_left = |member: &Remote| member.is_gone && member.node.address != self.own.address;
+        let members = self.members.values().filter(move |member| self.probes(member) && !has_left(member));
+        members.filter(move |member| now < member.seen_at + COUNTED_FOR)
     }
 
     /// The members to list in a push-pull: this node, and those that answer it.

@@ -303,17 +303,19 @@ impl Node {
         let alertmanagers = self.alertmanagers.members(&self.peers, now);
         let never_reached = self.dialer.never_reached(&self.addresses, &self.peers, &alertmanagers);
         let may_be_peer = |address| self.addresses.has_own_family(address) && !self.alertmanagers.is_at(address);
+        let configured = self.addresses.configured();
         let view = View {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
             absent: self.dialer.absent(&self.addresses, &self.peers, &alertmanagers, now),
             alertmanagers,
+            replaced: self.alertmanagers.replaced(&self.peers, now),
             settled,
             gaps: self.readiness.gaps(),
             refused: self.readiness.refused().map(str::to_owned),
             names: self.addresses.discovery().looked_up().collect(),
             found: self.addresses.found(),
-            expects_peers: !self.addresses.discovery().is_answered()
-                || self.addresses.configured().into_iter().any(may_be_peer),
+            expects_peers: !self.addresses.discovery().is_answered() || configured.iter().copied().any(may_be_peer),
+            configured,
             is_sealed: !self.env.seal.accepts(false),
         };
         self.env.metrics.health_score.set(self.timers.health_score());

@@ -102,6 +102,21 @@ fn a_killed_peer_that_an_alertmanager_has_replaced_is_not_missed() {
 }
 
 #[test]
+fn a_killed_alertmanager_whose_address_a_peer_has_taken_is_counted_for_a_while() {
+    with_seeds(0..3, |mut lab| async move {
+        Alertmanager::start(&lab.net, "a", 1).await;
+        let b = lab.start("b", 2, &["10.0.0.1:9094"]).await;
+        sleep(5 * SECOND).await;
+        assert!(b.cluster.view().replaced.is_empty());
+        lab.net.kill(ip(1));
+        let _c = lab.start("c", 1, &["10.0.0.2:9094"]).await;
+        until("it is replaced", 3 * SECOND, || b.cluster.view().replaced == ["a"]).await;
+        assert!(b.cluster.view().alertmanagers.is_empty());
+        until("nobody counts it", 35 * SECOND, || b.cluster.view().replaced.is_empty()).await;
+    });
+}
+
+#[test]
 fn a_sealed_node_shares_nothing_with_an_alertmanager() {
     with_seeds(0..1, |mut lab| async move {
         let theirs = Alertmanager::start(&lab.net, "a", 1).await;

@@ -144,7 +144,9 @@ fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
     };
     // They may take longer than this node to find a member dead. Counting it does no harm if none of them comes later.
     let none_follows = view.live_alertmanagers().all(|member| is_before(&member.name));
-    let (mut wait, mut counted) = (Duration::ZERO, Duration::ZERO);
+    let replaced = view.replaced.iter().filter(|name| none_follows && **name < last.name);
+    let mut wait = replaced.fold(Duration::ZERO, |wait, _| wait.saturating_add(roster.patience));
+    let mut counted = Duration::ZERO;
     for (member, program) in view.all().into_iter().filter(|(member, _)| member.name <= last.name) {
         if member.is_live() || none_follows {
             wait = wait.saturating_add(roster.patience);
@@ -161,11 +163,15 @@ mod tests {
     use super::*;
     use crate::cluster::{Member, MemberState};
 
-    /// The whole wait in seconds. Members in order: `A` Alertmanager, `a` one that is down, `C` Carillon, `c` one that
-    /// is settling, `*` this node.
+    /// The whole wait in seconds. Members in order: `A` Alertmanager, `a` one that is down, `r` one that was replaced,
+    /// `C` Carillon, `c` one that is settling, `*` this node.
     fn turn(members: &str, goes_last: bool) -> u64 {
         let mut view = View::default();
         for (index, kind) in members.char_indices() {
+            if kind == 'r' {
+                view.replaced.push(index.to_string());
+                continue;
+            }
             let member = Member {
                 state: if kind == 'a' { MemberState::Down } else { MemberState::Alive },
                 settled: kind != 'c',
@@ -185,5 +191,6 @@ mod tests {
         let cases = ["*AA", "A*A", "AA*", "C*A", "CA*", "cA*", "AC*", "a*A", "aA*"];
         assert_eq!(cases.map(|members| turn(members, false)), [0, 15, 30, 2, 30, 30, 17, 0, 30]);
         assert_eq!(["*AA", "C*A", "A*C", "*a"].map(|members| turn(members, true)), [45, 47, 15, 0]);
+        assert_eq!(["rA*", "Ar*", "r*A", "rA*C"].map(|members| turn(members, false)), [30, 15, 0, 30]);
     }
 }

@@ -75,8 +75,8 @@ impl Membership {
         let (roster, alertmanagers) = (self.roster.load(), self.alertmanagers.lock().len());
         let before = roster.live.iter().filter(|name| **name < roster.me).count();
         let others = roster.live.len().saturating_sub(1) + alertmanagers;
-        let down = || self.view().map_or(0, |view| view.all().iter().filter(|(member, _)| !member.is_live()).count());
-        let place = if alertmanagers > 0 { others + 1 + down() } else { before };
+        let dead = |view: Arc<View>| view.all().iter().filter(|(one, _)| !one.is_live()).count() + view.replaced.len();
+        let place = if alertmanagers > 0 { others + 1 + self.view().map_or(0, dead) } else { before };
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Position {
             wait: self.peer_timeout.saturating_mul(count(place)),

@@ -233,6 +233,13 @@ impl Alertmanagers {
         self.current(peers, now).map(|remote| self.member(remote, now)).collect()
     }
 
+    /// See [`View::replaced`](crate::cluster::View::replaced).
+    pub fn replaced(&self, peers: &Peers, now: Instant) -> Vec<String> {
+        let is_member =
+            |name: &str| peers.get(name).is_some() || self.current(peers, now).any(|member| member.node.name == name);
+        self.guest.counted(now).map(|member| &member.node.name).filter(|name| !is_member(name)).cloned().collect()
+    }
+
     /// The Alertmanagers whose name or address has not passed to another process.
     fn current(&self, peers: &Peers, now: Instant) -> impl Iterator<Item = &Remote> {
         self.guest.probed().filter(move |member| {
