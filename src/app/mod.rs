@@ -11,6 +11,7 @@ pub mod demo;
 mod descriptors;
 mod env;
 mod external_url;
+mod handover;
 mod machine;
 mod maintenance;
 mod memory;
@@ -131,8 +132,9 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();
     let machine = Machine { open_files_max: descriptors::raise(), ..Machine::system() };
-    let Prepared { node, web, external_url } = prepare(options, machine, false).await?;
+    let Prepared { node, web, external_url, place } = prepare(options, machine, false).await?;
     let node = node.start().await?;
+    let handover = handover::start(&node, place);
 
     let (api, env) = (Arc::clone(&node.api), &node.opened.env);
     let ui = Ui::new(UiParts {
@@ -150,6 +152,7 @@ pub async fn run(options: Options) -> Result<(), StartError> {
 
     tracing::info!("Received SIGTERM, exiting gracefully...");
     supervisor.stopping();
+    drop(handover);
     let _ = stop.send(true);
     if let Err(error) = server.await {
         tracing::error!(err = %error, "the web server did not end cleanly");
@@ -217,6 +220,7 @@ struct Prepared {
     node: Node,
     web: Web,
     external_url: String,
+    place: handover::Place,
 }
 
 /// The start, up to joining the cluster.
@@ -225,10 +229,13 @@ async fn prepare(options: Options, machine: Machine, is_rehearsal: bool) -> Resu
     let Env { options, machine, memory, .. } = &opened.env;
     let budget = Some(memory.alerts).filter(|bytes| *bytes < usize::MAX);
     tracing::info!(bytes = budget.unwrap_or(0), "memory for alerts (--alerts.max-memory)");
-    let web = Web::bind(web_options(options, machine.open_files_max, is_rehearsal)?).await?;
+    let web_options = web_options(options, machine.open_files_max, is_rehearsal)?;
+    let route_prefix = web_options.route_prefix.clone();
+    let web = Web::bind(web_options).await?;
     let port = web.addresses().first().map_or(9093, SocketAddr::port);
     let external_url = external_url(options.web.external_url.as_deref(), port)?.text;
-    Ok(Prepared { node: Node::new(opened, &external_url)?, web, external_url })
+    let place = handover::Place { port, route_prefix };
+    Ok(Prepared { node: Node::new(opened, &external_url)?, web, external_url, place })
 }
 
 fn web_options(

@@ -160,6 +160,39 @@ tls_client_config: {cert_file: pem, key_file: key, ca_file: pem}
     replace_node_by_node([2, 1, 0], "127.0.0.1", &[&tls, "--cluster.label=blue"]);
 }
 
+/// One alert is notified and expires, and the other still waits for its group, when their only Alertmanager ends.
+#[test]
+fn alerts_that_only_the_last_alertmanager_had_go_on() {
+    let Some(theirs) = peer("alertmanager") else { return };
+    let (hook, dir, ports) = (Hook::start(), tempfile::tempdir().unwrap(), cluster::free_ports(2));
+    let config = config(&hook).replace("1h}", "1h, routes: [{matchers: [alertname=Waiting], group_wait: 6s}]}");
+    let start = |program: &str, host: &str| {
+        let (home, web) = (dir.path().join(host), format!("{host}:{}", ports[0]));
+        cluster::prepare(&home, &config);
+        let mut flags = cluster::command(&home, host, &web);
+        flags.push(format!("--cluster.listen-address={host}:{}", ports[1]));
+        flags.extend([format!("--cluster.peer=127.0.0.1:{}", ports[1]), "--cluster.settle-timeout=1s".to_owned()]);
+        started(program, &flags, &web, &home)
+    };
+    let ending = |name: &str, seconds: i64| {
+        let time = |seconds| (Utc::now() + TimeDelta::seconds(seconds)).to_rfc3339();
+        json!([{"labels": {"alertname": name}, "startsAt": time(0), "endsAt": time(seconds)}])
+    };
+    let old = start(theirs.to_str().unwrap(), "127.0.0.1");
+    assert!(old.post_alerts(&ending("Expiring", 10)));
+    wait_notified(&hook, "Expiring", "firing");
+    assert!(old.post_alerts(&ending("Waiting", 3600)));
+    let new = start(OURS, "127.0.0.2");
+    wait_for("they are one cluster", Duration::from_secs(20), || new.sees(2).then_some(()));
+    pass(Duration::from_secs(1));
+    assert_eq!(new.get("/api/v2/alerts"), Some(json!([])), "an Alertmanager's alerts are its own while it runs");
+
+    assert_eq!(old.stop(), Some(0));
+    wait_notified(&hook, "Waiting", "firing");
+    wait_notified(&hook, "Expiring", "resolved");
+    assert_eq!(hook.notifications().len(), 3, "{:?}", hook.notifications());
+}
+
 fn replace_node_by_node(order: [usize; 3], host: &str, more_flags: &[&str]) {
     let Some(theirs) = peer("alertmanager") else { return };
     let theirs = theirs.to_str().unwrap().to_owned();

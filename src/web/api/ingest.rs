@@ -130,6 +130,24 @@ impl Ingest {
         Ok(answer)
     }
 
+    /// See [`super::Api::take_unknown_alerts`].
+    pub fn take_unknown(&self, list: &str, read_at: Time) -> usize {
+        let mut count = 0;
+        let is_new = |posted: &Posted<'_>| {
+            alerts_body::check(posted, self.mode).is_ok() && self.alerts.get(posted.fingerprint).is_none()
+        };
+        let read = alerts_body::read(list, &mut |drafts| {
+            // Each listed alert has an end, so none needs `resolve_timeout`.
+            let listed = drafts.into_iter().map(|draft| draft.complete(read_at, Duration::ZERO));
+            let batch: Vec<_> = listed.filter(is_new).collect();
+            count += batch.len() - self.intake.accept(&batch, read_at);
+        });
+        if let Err(fault) = read {
+            log_invalid(&fault.message);
+        }
+        count
+    }
+
     /// When alerts were last posted to this node since its start.
     pub fn last_received_at(&self) -> Option<Time> {
         let at = self.counters.last_received_ms.load(Ordering::Relaxed);

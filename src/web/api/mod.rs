@@ -267,6 +267,12 @@ impl Api {
         self.ingest.last_received_at()
     }
 
+    /// Takes the alerts of another server's list that this node does not know, as if they had been posted at `read_at`.
+    /// Returns their number.
+    pub fn take_unknown_alerts(&self, list: &str, read_at: Time) -> usize {
+        self.ingest.take_unknown(list, read_at)
+    }
+
     /// Answers a request. `path` is the part after `/api/v2`, `full_path` the whole path, for error texts.
     pub async fn handle<B>(&self, path: &str, full_path: &str, request: Request<B>) -> Answer
     where

@@ -1,0 +1,136 @@
+//! Continues the alerts of the last Alertmanager that leaves the cluster (docs/mixed-cluster.md).
+//!
+//! Alertmanagers share no alerts, and pods can be replaced faster than Prometheus repeats them. So this node keeps a copy
+//! of an Alertmanager's list, and uses it only when none is left to notify those alerts.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::{task::JoinSet, time::Instant};
+
+use super::{BUILD, Node};
+use crate::{
+    base::clock::{Clock, Time},
+    cluster::Member,
+    config, integrations,
+    net::{
+        http_client::{Client, Request},
+        settings::HttpConfig,
+    },
+    pipeline::coordination::Coordinator,
+    web::api::Api,
+};
+
+/// Time between looks at the cluster.
+const STEP: Duration = Duration::from_millis(500);
+/// The next reading follows after a twentieth of this node's age: only a young node lacks alerts that Prometheus repeats.
+const AGE_PER_PAUSE: u32 = 20;
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The pause is also at least so many times as long as the reading.
+const PAUSE_FACTOR: u32 = 9;
+const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+/// An older copy is not used, since too many of its alerts may have ended.
+const COPY_AGE_MAX: Duration = Duration::from_secs(120);
+
+/// Where this node has its API. The Alertmanager that it replaced had the same flags, and so the others may.
+pub(super) struct Place {
+    pub port: u16,
+    pub route_prefix: String,
+}
+
+/// The answer to `GET /api/v2/alerts`.
+struct List {
+    body: Bytes,
+    read_at: Time,
+    expires: Instant,
+}
+
+struct Handover {
+    clock: Clock,
+    api: Arc<Api>,
+    coordinator: Coordinator,
+    client: Client,
+    place: Place,
+}
+
+/// Runs until the result is dropped.
+pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
+    let mut task = JoinSet::new();
+    if let Some(coordinator) = node.opened.coordinator.clone() {
+        let (env, api) = (&node.opened.env, Arc::clone(&node.api));
+        let options = integrations::client_options(BUILD.version, &env.clock, &env.machine.random, &env.metrics);
+        task.spawn(async move {
+            // Most nodes never meet an Alertmanager.
+            while let Some(view) = coordinator.view().filter(|view| view.alertmanagers.is_empty()) {
+                if view.settled {
+                    return;
+                }
+                tokio::time::sleep(STEP / 5).await;
+            }
+            let http = HttpConfig { follow_redirects: false, ..config::default_http_config() };
+            match Client::new(&http, "handover", &options) {
+                Ok(client) => Handover { clock: options.clock, api, coordinator, client, place }.run().await,
+                Err(error) => tracing::warn!(component = "cluster", %error, "cannot read Alertmanagers' alerts"),
+            }
+        });
+    }
+    task
+}
+
+impl Handover {
+    async fn run(self) {
+        let began = self.clock.monotonic();
+        let (mut copy, mut read_at, mut turn) = (None, began, 0);
+        while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
+            // Another may be of a different installation that has only got a peer's address.
+            let peers: Vec<_> =
+                view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();
+            let now = self.clock.monotonic();
+            if let Some(peer) = peers.get(turn % peers.len().max(1)).filter(|_| read_at <= now) {
+                match self.read(peer).await {
+                    Ok(list) => copy = Some(list),
+                    Err(error) => {
+                        tracing::debug!(component = "cluster", peer = peer.name, error, "cannot read its alerts");
+                        turn += 1;
+                    }
+                }
+                let end = self.clock.monotonic();
+                read_at = end + ((end - began) / AGE_PER_PAUSE).max((end - now) * PAUSE_FACTOR).min(PAUSE_MAX);
+            }
+            tokio::time::sleep(STEP).await;
+        }
+        match copy.filter(|list| self.clock.monotonic() < list.expires) {
+            Some(list) => {
+                let alerts = self.api.take_unknown_alerts(&String::from_utf8_lossy(&list.body), list.read_at);
+                tracing::info!(component = "cluster", alerts, "took over the alerts that only Alertmanagers had");
+            }
+            None => tracing::info!(
+                component = "cluster",
+                "the Alertmanagers' alerts could not be read; those that only they had are missing until posted again"
+            ),
+        }
+    }
+
+    async fn read(&self, peer: &Member) -> Result<List, String> {
+        // Several servers may share a machine.
+        let status: serde_json::Value =
+            serde_json::from_slice(&self.get(peer, "status").await?).map_err(|error| error.to_string())?;
+        if status["cluster"]["name"] != *peer.name {
+            return Err("another server has this node's web port there".to_owned());
+        }
+        let (read_at, expires) = (self.clock.now(), self.clock.monotonic() + COPY_AGE_MAX);
+        Ok(List { body: self.get(peer, "alerts").await?, read_at, expires })
+    }
+
+    async fn get(&self, peer: &Member, resource: &str) -> Result<Bytes, String> {
+        let address = SocketAddr::new(peer.address.ip(), self.place.port);
+        let url = format!("http://{address}{}/api/v2/{resource}", self.place.route_prefix);
+        let request = Request { timeout: Some(REQUEST_LIMIT), ..Request::get(url) };
+        let response = self.client.fetch(request, self.api.body_bytes_max).await.map_err(|error| error.to_string())?;
+        match (response.status, response.body_complete) {
+            (200, true) => Ok(response.body),
+            (200, false) => Err("the answer broke off, or is longer than --web.max-request-size".to_owned()),
+            (status, _) => Err(format!("status {status}")),
+        }
+    }
+}
