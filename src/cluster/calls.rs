@@ -8,6 +8,8 @@ use std::{
 use bytes::Bytes;
 use tokio::{sync::mpsc, time::Instant};
 
+use crate::base::shrink::shrink;
+
 /// An unanswered question is retried over TCP after this time.
 pub(super) const TCP_AFTER: Duration = Duration::from_millis(300);
 /// The most questions open at once.
@@ -112,15 +114,21 @@ impl Incoming {
             Some(Some(answer)) => return Seen::Answered(answer.clone()),
             None => {}
         }
+        self.forget_old(now);
+        self.known.insert(id.clone(), None);
+        self.order.push_back((now, id));
+        Seen::New
+    }
+
+    /// Also without a further question, or the answers of a storm would stay.
+    pub fn forget_old(&mut self, now: Instant) {
         while self.order.len() >= REMEMBERED_MAX
             || self.order.front().is_some_and(|(at, _)| now.saturating_duration_since(*at) > REMEMBERED)
         {
             let Some((_, oldest)) = self.order.pop_front() else { break };
             self.known.remove(&oldest);
         }
-        self.known.insert(id.clone(), None);
-        self.order.push_back((now, id));
-        Seen::New
+        shrink!(self.order);
     }
 
     pub fn answered(&mut self, from: &str, nonce: u64, answer: Option<Bytes>) {
@@ -160,5 +168,7 @@ mod tests {
         incoming.answered("a", 1, Some(Bytes::from_static(b"yes")));
         assert_eq!(incoming.receive("a", 1, now), Seen::Answered(Some(Bytes::from_static(b"yes"))));
         assert_eq!(incoming.receive("b", 1, now), Seen::New);
+        incoming.forget_old(now + 2 * REMEMBERED);
+        assert!(incoming.known.is_empty());
     }
 }

@@ -8,6 +8,7 @@ use super::{
     Changes, Table, Value, WriteError,
     journal::{Journaled, Unwritten},
 };
+use crate::base::shrink::shrink;
 
 /// Limit of the queue in bytes. It is reached only while the disk fails. A table that loses a change then is rewritten
 /// from memory when the disk works again.
@@ -115,6 +116,7 @@ impl Queue {
     pub fn take(&mut self, later: bool) -> Batch {
         let mut batch = Batch { waiters: std::mem::take(&mut self.waiters), ..Batch::default() };
         batch.changes.extend(self.urgent.drain().map(|((table, key), value)| (table, key, value)));
+        shrink!(self.urgent);
         if later {
             self.take_later(&mut batch);
         }

@@ -61,6 +61,7 @@ impl Questions {
 
     /// Retries and expires open questions.
     pub fn advance(&mut self, peers: &Peers, transport: &mut Transport, now: Instant) {
+        self.incoming.forget_old(now);
         for (names, message) in self.outgoing.advance(now) {
             transport.send(names.iter().filter_map(|name| peers.get(name)), Traffic::QuestionRetry, &message, now);
         }

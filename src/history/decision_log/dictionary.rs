@@ -105,6 +105,13 @@ impl Written {
         self.clear_names();
     }
 
+    /// Lets go of the groups that have ended. Those of a storm would pin the memory around them.
+    pub fn forget_ended_groups(&mut self) {
+        for slot in &mut self.groups.slots {
+            slot.take_if(|known| Arc::strong_count(&known.group) == 1);
+        }
+    }
+
     /// Called for every block, so that each has its own names. Otherwise one damaged block would lose most sets of the
     /// file.
     pub fn clear_names(&mut self) {
@@ -155,6 +162,18 @@ mod tests {
         assert!(is_new && written.group(&group, &receiver) == (number, false));
         written.clear();
         assert!(written.is_new_set(sets[0]) && written.group(&group, &receiver) == (number, true));
+    }
+
+    #[test]
+    fn only_groups_that_have_ended_are_forgotten() {
+        let (mut written, receiver) = (Written::default(), Arc::from("receiver"));
+        let (ended, open) = (group("ended", "route"), group("open", "route"));
+        let was_ended = Arc::downgrade(&ended);
+        written.group(&ended, &receiver);
+        written.group(&open, &receiver);
+        drop(ended);
+        written.forget_ended_groups();
+        assert!(was_ended.upgrade().is_none() && !written.group(&open, &receiver).1);
     }
 
     fn group(key: &str, route: &str) -> Arc<Group> {

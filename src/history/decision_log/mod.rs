@@ -452,6 +452,7 @@ impl Inner {
         if blocks.is_empty() {
             return (blocks, None);
         }
+        queue.dictionary.forget_ended_groups();
         let begins = queue.begins_file.then_some(began);
         queue.begins_file = begins.is_none() && log.is_full_with(blocks.len(), now);
         if queue.begins_file {

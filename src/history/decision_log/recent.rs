@@ -1,6 +1,7 @@
 //! The firings that ended during the last day, in memory, so that a list of alerts can draw them without reading files.
 
 use chrono::TimeDelta;
+use smallvec::SmallVec;
 
 use crate::{
     alert::{Fingerprint, FingerprintMap},
@@ -12,9 +13,9 @@ const ALERTS_MAX: usize = 10_000;
 /// For one alert. The newest are kept.
 pub const FIRINGS_MAX: usize = 50;
 
-/// Starts and ends, oldest first.
+/// Starts and ends, oldest first. One needs no allocation, which after a storm would pin the memory around it.
 #[derive(Debug, Default)]
-pub struct RecentFirings(FingerprintMap<Vec<(Time, Time)>>);
+pub struct RecentFirings(FingerprintMap<SmallVec<[(Time, Time); 1]>>);
 
 impl RecentFirings {
     /// Returns `false` if there is no room for another alert.
@@ -22,12 +23,13 @@ impl RecentFirings {
         if self.0.len() >= ALERTS_MAX && !self.0.contains_key(&alert) {
             return false;
         }
-        let firings = self.0.entry(alert).or_insert_with(|| Vec::with_capacity(1));
+        let firings = self.0.entry(alert).or_default();
         match firings.binary_search_by_key(&start.timestamp(), |(start, _)| start.timestamp()) {
             Ok(index) => firings[index].1 = end.max(firings[index].1),
             Err(index) => firings.insert(index, (start, end)),
         }
-        firings.drain(..firings.len().saturating_sub(FIRINGS_MAX));
+        let surplus = firings.len().saturating_sub(FIRINGS_MAX);
+        firings.drain(..surplus);
         true
     }
 

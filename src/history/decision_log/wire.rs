@@ -218,6 +218,10 @@ impl Dictionary {
         self.written.clear();
     }
 
+    pub fn forget_ended_groups(&mut self) {
+        self.written.forget_ended_groups();
+    }
+
     /// Begins a [`Block`], to which the other methods append.
     pub fn begin(&mut self, out: &mut Vec<u8>, node: &str) {
         self.sets_bytes = 0;

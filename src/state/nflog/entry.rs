@@ -156,6 +156,7 @@ impl History {
 
     /// The status that the receiver got last.
     #[must_use]
+    #[inline]
     pub fn last_status(&self) -> LastStatus<'_> {
         match (&self.fired, &self.resolved) {
             (None, None) => LastStatus::None,
@@ -411,6 +412,12 @@ impl LogEntry {
         let mut entry = self.clone();
         entry.history.retain(|alert, _| !alerts.contains(&alert));
         entry
+    }
+
+    /// A copy that shares no allocation with this one.
+    pub(super) fn unshared(&self) -> LogEntry {
+        let history = self.history.iter().map(|(alert, history)| (alert, history.clone())).collect();
+        LogEntry { history, memory: self.memory.clone(), ..*self }
     }
 
     /// Entries with at most `count` histories each, whose join is this one.

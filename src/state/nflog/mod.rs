@@ -361,10 +361,15 @@ impl Nflog {
         past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
         past.sort_by_cached_key(|(key, entry)| (Reverse(entry.last_noted()), key.clone()));
         let mut bytes = 0;
-        for (key, entry) in past {
-            bytes += bytes_of(&key, &entry);
+        let fitting = past.iter().take_while(|(key, entry)| {
+            bytes += bytes_of(key, entry);
+            bytes <= bytes_max
+        });
+        let dropped = past.split_off(fitting.count());
+        let is_most = dropped.len() > past.len();
+        for (key, entry) in dropped {
             let mut entries = self.entries.near(&key);
-            if bytes > bytes_max && entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &entry)) {
+            if entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &entry)) {
                 entries.remove(&key);
                 self.outbox.hold(Kind::Log, || (wire::store_key(&key), 0), Time::UNIX_EPOCH);
                 self.store.write_unwatched(Table::Log, vec![(wire::store_key(&key), Value::Deleted)]);
@@ -372,6 +377,9 @@ impl Nflog {
                 *until = until.max(Some(entry.last_noted()));
                 self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
             }
+        }
+        if is_most {
+            past.iter().for_each(|(key, _)| self.entries.reallocate(key));
         }
         self.entries.shrink();
     }
@@ -459,6 +467,14 @@ impl Entries {
     /// Locks each shard in turn.
     fn parts(&self) -> impl Iterator<Item = MutexGuard<'_, Part>> {
         self.0.iter().map(Self::lock)
+    }
+
+    /// Replaces an entry by a copy. The few that a storm leaves lie all over its memory, and each pins a page there.
+    fn reallocate(&self, key: &LogKey) {
+        let mut entries = self.near(key);
+        if let Some(entry) = entries.remove(key) {
+            entries.insert(LogKey { group_key: Arc::from(&*key.group_key), ..key.clone() }, Arc::new(entry.unshared()));
+        }
     }
 
     /// Frees the capacity that a storm has left behind.

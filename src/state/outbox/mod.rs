@@ -10,7 +10,10 @@ use tokio::sync::Notify;
 use self::digests::Digests;
 use crate::{
     alert::{Alert, Entry, Fingerprint},
-    base::clock::{Time, delta},
+    base::{
+        clock::{Time, delta},
+        shrink::shrink,
+    },
     state::alert_store::{HOLD, copies_fire_until},
 };
 
@@ -109,7 +112,9 @@ impl Outbox {
         let Some(queue) = &self.0 else { return (Vec::new(), false) };
         let mut waiting = queue.lock();
         let count = max.min(waiting.deltas.len());
-        (waiting.deltas.drain(..count).collect(), std::mem::take(&mut waiting.dropped))
+        let deltas = waiting.deltas.drain(..count).collect();
+        shrink!(waiting.deltas);
+        (deltas, std::mem::take(&mut waiting.dropped))
     }
 
     /// Waits until something has been added since it was last waited for.

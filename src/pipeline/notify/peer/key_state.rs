@@ -153,6 +153,8 @@ impl PeerClaim {
     pub fn is_needed(&self, now: Instant) -> bool {
         match self.phase {
             Phase::None => now < self.at + CLAIM_AGE_MAX,
+            // Only so that a packet that was overtaken is not taken for a new claim.
+            Phase::Asking | Phase::Sending if self.is_logged => now < self.at + 2 * CLAIM_AGE_MAX,
             Phase::Asking | Phase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
             Phase::Failing => now < self.retry_at + FAILURE_KEPT,
         }

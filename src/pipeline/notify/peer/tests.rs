@@ -362,6 +362,19 @@ fn what_the_log_has_of_a_dead_node_is_not_in_flight() {
     assert_eq!(claims.orphaned_until(id(), now), None);
 }
 
+#[test]
+fn a_claim_is_soon_forgotten_only_if_its_notification_is_in_the_log() {
+    for is_logged in [true, false] {
+        let (now, mut three) = (now(), Three::new());
+        let question = three.ask(0, now);
+        three.answer(1, "a", &question, now);
+        let claims = &mut three.0[1].1;
+        claims.note_logged(id(), 1, |_, _| is_logged);
+        claims.sweep(now + secs(10.0));
+        assert_eq!(claims.is_empty(), is_logged);
+    }
+}
+
 /// Two nodes that were apart have both begun to send.
 #[test]
 fn a_claim_outlasts_a_concurrent_senders_log_entry() {
