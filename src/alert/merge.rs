@@ -181,7 +181,7 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
 /// Posts that arrive out of order, as behind a load balancer, are ignored: the end of an earlier firing, and a firing
 /// from before the known end. What was stored while the clock was far ahead outranks no post.
 pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
-    if alert.updated_at.max(alert.accepted_at) - now > clock::WRONG {
+    if clock::is_after(alert.updated_at.max(alert.accepted_at), now, clock::WRONG) {
         *alert = accept(posted, alert.period.saturating_add(1), now, texts);
         return if alert.explicit { Change::Resolved } else { Change::Refired };
     }
@@ -194,7 +194,7 @@ pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Int
     let (start, end) = merged_times(alert, posted, was_over, is_over);
     let newly_ended = is_over && (!alert.explicit || alert.ends_at != Some(end));
     let old_end = alert.ends_at;
-    let is_shortened = !is_over && old_end.is_some_and(|old_end| old_end - end > clock::TOLERANCE);
+    let is_shortened = !is_over && old_end.is_some_and(|old_end| clock::is_after(old_end, end, clock::TOLERANCE));
 
     let begins = refired || is_shortened;
     let reach = if begins { posted.reach(now) } else { posted.reach_within(alert, end, now) };

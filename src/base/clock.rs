@@ -24,6 +24,14 @@ pub const TOLERANCE: TimeDelta = TimeDelta::milliseconds(250);
 /// time that is further in the future is not believed.
 pub const WRONG: TimeDelta = TimeDelta::minutes(3);
 
+/// Whether `at` is more than `margin` after `other`. For each alert of a post or flush: comparing is far cheaper than
+/// subtracting.
+#[must_use]
+#[inline]
+pub fn is_after(at: Time, other: Time, margin: TimeDelta) -> bool {
+    at > other && at - other > margin
+}
+
 /// A handle to the wall and monotonic clocks of this process, or of one simulated node.
 #[derive(Clone, Debug)]
 pub struct Clock {

@@ -65,6 +65,7 @@ pub(super) struct Holds {
 }
 
 /// The state of a member at `now`, but for the mute stages.
+#[inline]
 pub(super) fn fact_of(member: &Member, alert: &Alert, doubts: Doubts, now: Time) -> Fact {
     let until = member.entry.unconfirmed_until();
     Fact {

@@ -110,6 +110,9 @@ impl Inhibitor {
     /// active source with the lowest fingerprint.
     #[must_use]
     pub fn inhibited_by(&self, labels: &Labels, now: Time) -> Option<(Fingerprint, usize)> {
+        if self.rules.is_empty() {
+            return None;
+        }
         let mut lookup = Lookup { labels, now, untidy: Vec::new() };
         let found = self.find(&mut lookup);
         if lookup.untidy.is_empty() {

@@ -223,6 +223,7 @@ pub fn with_known_end(entry: Option<&LogEntry>, fact: &Fact) -> Fact {
     after_known_end(entry.and_then(|entry| entry.history(fact.hash)), fact)
 }
 
+#[inline]
 fn after_known_end(history: Option<&History>, fact: &Fact) -> Fact {
     match history.and_then(|history| history.known.as_ref()) {
         Some(known) if (!fact.resolved || fact.held) && is_ended_by(known, fact) => {

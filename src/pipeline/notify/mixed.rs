@@ -10,6 +10,7 @@ use crate::state::nflog::{Fired, History, LastStatus, Resolved, Writer};
 const WAIT_MAX: TimeDelta = TimeDelta::seconds(120);
 
 /// The alert's standing if an Alertmanager's notification decides it.
+#[inline]
 pub(super) fn standing(fact: &Fact, history: &History) -> Option<Standing> {
     let is_outdated = match history.last_status() {
         // It has notified a later firing, which began while this node was down.

@@ -62,6 +62,7 @@ pub struct Doubts {
 impl Doubts {
     /// Whether the alert of this entry has expired, and is not to be notified as resolved yet.
     #[must_use]
+    #[inline]
     pub fn hold(&self, entry: &Entry, alert: &Alert, now: Time) -> bool {
         let is_unheard = || self.unheard_before.is_some_and(|start| alert.updated_at < start);
         alert.has_expired(now) && (is_unheard() || entry.grace_until().is_some_and(|until| now < until))

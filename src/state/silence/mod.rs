@@ -265,6 +265,7 @@ impl Silences {
 
     /// Locks the ledger and returns the time to query it at: `now`, or the later time that it has advanced to. Requests
     /// can be reordered, so an older `now` is used only if the clock confirms that it was set back.
+    #[inline]
     fn ledger_at(&self, now: Time) -> (MutexGuard<'_, Ledger>, Time) {
         let ledger = self.ledger();
         let now = match ledger.seen().filter(|seen| now < *seen) {
@@ -574,6 +575,9 @@ impl Silences {
         if work != Work::default() {
             self.metrics.silences_query_silences_scanned_total.inc_by(work.scanned);
             self.metrics.silences_query_silences_skipped_total.inc_by(work.skipped);
+        }
+        if found.is_empty() {
+            return (Vec::new(), None);
         }
         let mut ids: Vec<SilenceId> = found.iter().map(|silence| silence.id.clone()).collect();
         ids.sort_unstable();

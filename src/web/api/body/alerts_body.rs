@@ -134,7 +134,9 @@ impl<'a> List<'a> {
         let mut draft = element.draft;
         self.type_error = element.times_error.or(element.labels_error).map(|error| draft.with_alert(index, &error));
         if self.schema.is_none() {
-            let bad_link = draft.drop_bad_link(index);
+            // The alerts of one rule have one link.
+            let is_checked = self.drafts.last().is_some_and(|last| last.generator_url == draft.generator_url);
+            let bad_link = if is_checked { None } else { draft.drop_bad_link(index) };
             match draft.check_schema(index) {
                 Ok(()) => self.bad_link = self.bad_link.take().or(bad_link),
                 Err(fault) => self.schema = Some(bad_link.unwrap_or(fault)),
