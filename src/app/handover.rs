@@ -26,9 +26,11 @@ const STEP: Duration = Duration::from_millis(500);
 /// The next reading follows after a twentieth of this node's age: only a young node lacks alerts that Prometheus repeats.
 const AGE_PER_PAUSE: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// The pause is also at least so many times as long as the reading.
+/// The pause is also at least so many times as long as the list took.
 const PAUSE_FACTOR: u32 = 9;
-const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+/// Short, because the address of a pod that has just ended does not answer at all.
+const STATUS_LIMIT: Duration = Duration::from_secs(1);
+const LIST_LIMIT: Duration = Duration::from_secs(5);
 /// An older copy is not used, since too many of its alerts may have ended.
 const COPY_AGE_MAX: Duration = Duration::from_secs(120);
 
@@ -85,17 +87,22 @@ impl Handover {
             // Another may be of a different installation that has only got a peer's address.
             let peers: Vec<_> =
                 view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();
-            let now = self.clock.monotonic();
-            if let Some(peer) = peers.get(turn % peers.len().max(1)).filter(|_| read_at <= now) {
-                match self.read(peer).await {
+            if let Some(peer) = peers.get(turn % peers.len().max(1)).filter(|_| read_at <= self.clock.monotonic()) {
+                let checked = self.check_name(peer).await;
+                let asked_at = self.clock.monotonic();
+                let list = match checked {
+                    Ok(()) => self.read(peer).await,
+                    Err(error) => Err(error),
+                };
+                match list {
                     Ok(list) => copy = Some(list),
                     Err(error) => {
                         tracing::debug!(component = "cluster", peer = peer.name, error, "cannot read its alerts");
                         turn += 1;
                     }
                 }
-                let end = self.clock.monotonic();
-                read_at = end + ((end - began) / AGE_PER_PAUSE).max((end - now) * PAUSE_FACTOR).min(PAUSE_MAX);
+                let now = self.clock.monotonic();
+                read_at = now + ((now - began) / AGE_PER_PAUSE).max((now - asked_at) * PAUSE_FACTOR).min(PAUSE_MAX);
             }
             tokio::time::sleep(STEP).await;
         }
@@ -111,21 +118,23 @@ impl Handover {
         }
     }
 
-    async fn read(&self, peer: &Member) -> Result<List, String> {
-        // Several servers may share a machine.
-        let status: serde_json::Value =
-            serde_json::from_slice(&self.get(peer, "status").await?).map_err(|error| error.to_string())?;
-        if status["cluster"]["name"] != *peer.name {
-            return Err("another server has this node's web port there".to_owned());
-        }
-        let (read_at, expires) = (self.clock.now(), self.clock.monotonic() + COPY_AGE_MAX);
-        Ok(List { body: self.get(peer, "alerts").await?, read_at, expires })
+    /// Several servers may share a machine.
+    async fn check_name(&self, peer: &Member) -> Result<(), String> {
+        let body = self.get(peer, "status", STATUS_LIMIT).await?;
+        let status: serde_json::Value = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
+        let is_member = status["cluster"]["name"] == *peer.name;
+        if is_member { Ok(()) } else { Err("another server has this node's web port there".to_owned()) }
     }
 
-    async fn get(&self, peer: &Member, resource: &str) -> Result<Bytes, String> {
+    async fn read(&self, peer: &Member) -> Result<List, String> {
+        let (read_at, expires) = (self.clock.now(), self.clock.monotonic() + COPY_AGE_MAX);
+        Ok(List { body: self.get(peer, "alerts", LIST_LIMIT).await?, read_at, expires })
+    }
+
+    async fn get(&self, peer: &Member, resource: &str, limit: Duration) -> Result<Bytes, String> {
         let address = SocketAddr::new(peer.address.ip(), self.place.port);
         let url = format!("http://{address}{}/api/v2/{resource}", self.place.route_prefix);
-        let request = Request { timeout: Some(REQUEST_LIMIT), ..Request::get(url) };
+        let request = Request { timeout: Some(limit), ..Request::get(url) };
         let response = self.client.fetch(request, self.api.body_bytes_max).await.map_err(|error| error.to_string())?;
         match (response.status, response.body_complete) {
             (200, true) => Ok(response.body),
