@@ -112,6 +112,10 @@ impl User<'_> {
         w.open_options();
         w.clear("#rcv");
         w.type_into("#rcv", "team 7 ");
+        // The answers to earlier letters list it too, in another place.
+        wait_for("only one is offered", std::time::Duration::from_secs(15), || {
+            (w.all("#rsugg li").len() == 1).then_some(())
+        });
         let team = w.see_text("#rsugg li", "team 7 (on call)");
         w.click(&team);
         self.wait_for_url("receiver=team");
