@@ -66,8 +66,8 @@ NO_POD = Allowance("Prometheus drops what it posts while it knows no running pod
                    + ALL_NEW.why, {"lost firing": 10, "lost resolved": 10, "late": 20, **ALL_NEW.counts})
 CUT_OFF = Allowance("each side of a partition notifies, and expiries wait while a peer is unreachable",
                     {"duplicate": 5, "late expiry": 12})
-FROM_ALERTMANAGER = Allowance("Alertmanagers do not hand over alerts, so one that is not posted again is never resolved; "
-                              + ALL_NEW.why, {"lost expiry": 9, **ALL_NEW.counts})
+FROM_ALERTMANAGER = Allowance("an Alertmanager does not list the alerts that have expired since its last flush; "
+                              + ALL_NEW.why, {"lost expiry": 4, **ALL_NEW.counts})
 TO_ALERTMANAGER = Allowance("the new Alertmanagers start without alerts, and notify stale ones while they wait for their position",
                             {"lost firing": 5, "lost resolved": 5, "lost expiry": 9, "false": 40, "late": 10, "duplicate": 5})
 
