@@ -151,8 +151,8 @@ impl Batch {
         Self::collect(group, state, found.now, flush, holds, members)
     }
 
-    /// The current alerts, with the mute stages run again; time intervals mute only if they did at `due_at` too. `None` if
-    /// the group was removed.
+    /// The current alerts, with the mute stages run again; `None` if the group was removed. A time interval that
+    /// has begun since `due_at`, or since the last flush time, mutes only the alerts that came after that.
     pub fn fresh(group: &Arc<Group>, silences: &Silences, (due_at, now): (Time, Time), holds: Holds) -> Option<Self> {
         let mut state = group.lock();
         if state.removed {
@@ -160,12 +160,16 @@ impl Batch {
         }
         state.members.sort();
         let route = state.route.clone();
-        let interval = route.intervals.muting(due_at).and(route.intervals.muting(now)).map(|(stage, _)| stage);
-        let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
         let tick = flush_times::last_until(state.anchor, now, route.route.group_interval);
-        let unhidden = |member: &Member| match stages.mute(member.entry.fingerprint(), member.entry.labels()) {
-            Some(mute) => mute.acknowledged_at().map(Some),
-            None => Some(None),
+        let muting = route.intervals.muting(now).map(|(stage, _)| stage);
+        let open_at = [due_at, tick].into_iter().filter(|at| route.intervals.muting(*at).is_none()).max();
+        let unhidden = |member: &Member| {
+            let interval = muting.filter(|_| open_at.is_none_or(|at| at < member.entry.lock().accepted_at));
+            let stages = Stages { inhibitor: &route.inhibitor, silences, interval, now };
+            match stages.mute(member.entry.fingerprint(), member.entry.labels()) {
+                Some(mute) => mute.acknowledged_at().map(Some),
+                None => Some(None),
+            }
         };
         let members = state.members.iter().filter_map(|member| Some((member, unhidden(member)?))).collect();
         Some(Self::collect(group, &state, now, state.flush(tick), holds, members))

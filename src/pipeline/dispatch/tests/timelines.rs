@@ -298,6 +298,22 @@ async fn what_fired_and_ended_inside_a_mute_interval_is_never_notified() {
     assert!(w.metric("notifications_suppressed_total{reason=\"mute_time_interval\"}") >= 20);
 }
 
+/// The interval begins after 60 s, between the flushes at 50 and 110 s.
+#[tokio::test(start_paused = true)]
+async fn a_mute_interval_that_begins_during_retries_counts_from_the_next_flush() {
+    for (back_at, expected) in [(65.0, &["first notification: due"][..]), (115.0, &[])] {
+        let w =
+            World::new(Setup { has_interval: true, mute: Some(("08:01", "09:00")), ..Setup::new(50.0, 60.0, 3600.0) });
+        w.hook(0).refuse_until(back_at);
+        w.fire(&["due"]);
+        w.at(61.0).await;
+        w.fire(&["later"]);
+        w.at(200.0).await;
+        let accepted = w.hook(0).accepted();
+        assert_eq!(accepted.iter().map(|text| text.split_once(' ').unwrap().1).collect::<Vec<_>>(), expected);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_end_of_a_notified_alert_is_notified_when_nothing_mutes_it_any_more() {
     let w = World::new(Setup::new(0.0, 5.0, 3600.0));
