@@ -3,7 +3,7 @@
 
 use crate::{
     alert::{Alert, Posted},
-    base::clock::Time,
+    base::clock::{self, Time},
 };
 
 /// The most likely meaning of a late post.
@@ -31,7 +31,10 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
     }
     // The lifetime is unknown for an alert that first arrived after the pause began.
     let Some(end) = alert.ends_at.filter(|_| alert.accepted_at < stopped_at) else {
-        return Late::Fires { updated_at: alert.updated_at.max(latest) };
+        // The ends of two firing posts are no further apart than the pause was long.
+        let cuts_short = alert.ends_at.is_some_and(|end| end - posted.ends_at > now - stopped_at + clock::TOLERANCE);
+        let is_end = cuts_short && (alert.accepted_at..=now).contains(&posted.ends_at);
+        return if is_end { Late::End(latest) } else { Late::Fires { updated_at: alert.updated_at.max(latest) } };
     };
     let life = end - alert.updated_at;
     // A firing post ends at least three quarters of the lifetime after it was sent. An earlier end is a resolution.
@@ -39,7 +42,8 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
         // An end from `resolve_timeout` counts from now, and says nothing. A start within the pause does.
         let began_meanwhile = posted.timeout && posted.starts_at > stopped_at;
         let sent = if began_meanwhile { Some(posted.starts_at) } else { posted.ends_at.checked_sub_signed(life) };
-        let sent = sent.unwrap_or(stopped_at);
+        // A much longer lifetime than before dates nothing, and must not make an end from the pause look old.
+        let sent = sent.filter(|sent| *sent - now <= life).unwrap_or(stopped_at);
         return Late::Fires { updated_at: alert.updated_at.max(sent).min(now) };
     }
     if posted.ends_at < alert.updated_at { Late::Old } else { Late::End(posted.ends_at.max(stopped_at)) }

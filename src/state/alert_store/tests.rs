@@ -332,6 +332,21 @@ async fn an_end_that_waited_while_the_node_stood_still_is_an_end_and_a_firing_is
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_end_that_waited_behind_a_long_firing_ends_it() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 1, 0, 30)], at(0));
+    tokio::time::advance(Duration::from_secs(10)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(30)).await;
+    alerts.pauses().beat();
+    // The first is new, and the second had a short life before.
+    for (instance, start) in [(0, 15), (1, 0)] {
+        alerts.put(&[post("a", instance, start, 90_000)], at(40));
+        assert_eq!(change(&alerts, &post("a", instance, start, 25), 40), Some(Change::Resolved), "{instance}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn posts_that_waited_do_not_end_what_a_pause_has_put_off() {
     let alerts = store(0);
     alerts.put(&[post("a", 0, 0, 20)], at(0));
