@@ -244,19 +244,21 @@ pub fn is_one_post(accepted_at: Time, updated_at: Time) -> bool {
 /// Whether the post is older than the stored state.
 fn is_late(alert: &Alert, posted: &Posted<'_>, now: Time) -> bool {
     if posted.ends_at > now {
-        // `now` can be before a known end after a pause, or with a slow clock. An alert accepted after its end only
-        // looked ended, to a clock that was ahead.
-        let ended_later = |end| end > now && alert.accepted_at < end && (posted.starts_at < end || !posted.start_given);
+        // `now` can be before a known end after a pause, or with a slow clock. An end that cut nothing short was a firing
+        // post, to a clock that was ahead.
+        let ended_later =
+            |end| end > now && alert.fires_until() > Some(end) && (posted.starts_at < end || !posted.start_given);
         return alert.explicit && alert.ends_at.is_some_and(ended_later);
     }
     // Within a period an end is late if the newest start has only just overtaken it, or if it names the first start. But some
-    // senders give the time of each post as the start, and date their end back.
+    // senders give the time of each post as the start, and date their end back. A wrong guess would leave a long life firing.
     let is_recent = |at: Time| at - alert.newest_start() < clock::TOLERANCE * 4;
     let is_overtaken = is_recent(now) || (posted.starts_at == alert.starts_at && !is_recent(alert.updated_at));
     let is_of_an_earlier_firing = posted.start_given
         && posted.starts_at < posted.ends_at
         && posted.ends_at < alert.newest_start()
         && now - posted.ends_at < END_REPEATED_FOR
+        && alert.ends_at.is_some_and(|end| end - now < END_REPEATED_FOR)
         && if alert.starts_at - posted.ends_at < clock::TOLERANCE * 4 {
             is_overtaken && alert.starts_at < posted.ends_at
         } else {
@@ -482,6 +484,26 @@ mod tests {
     fn what_a_clock_that_was_ahead_called_ended_fires_with_the_next_post() {
         let posts = [(120, 1, 40, false), (10, 1, 50, false)];
         assert_eq!(summary(&posts), (Change::Refired, 1, 50, 2, 10, false));
+    }
+
+    #[test]
+    fn an_end_that_cut_nothing_short_is_a_firing_to_a_clock_that_is_right() {
+        let mut alert = received(&[(10, 5, 30, false), (135, 5, 35, false)]);
+        assert!(alert.explicit && !alert.resolved_at(at(20)));
+        assert_eq!(absorb(&mut alert, &post(5, 40, false), at(20), &mut Interner::default()), Change::Refired);
+    }
+
+    #[test]
+    fn a_clock_that_is_far_ahead_does_not_end_the_next_firing_on_a_peer() {
+        let ahead = received(&[(10, 5, 30, false), (7_215, 5, 15, false), (7_220, 20, 40, false)]);
+        let right = received(&[(10, 5, 30, false), (15, 5, 15, false), (20, 20, 40, false)]);
+        assert_eq!(merge_across_periods(&right, &ahead), right);
+    }
+
+    #[test]
+    fn an_end_that_is_dated_back_ends_a_long_life() {
+        let posts = [(10, 10, 90_000, false), (24, 24, 90_014, false), (24, 10, 23, false)];
+        assert_eq!(summary(&posts).0, Change::Resolved);
     }
 
     #[test]

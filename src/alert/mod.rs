@@ -79,8 +79,11 @@ impl Alert {
     /// Over by `now`: `ends_at` is not after it, or a sender has ended it and this clock has not come that far.
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {
-        // To a clock that was far ahead, every post looked like an end. A true one has cut a firing short.
-        let is_true = |end: Time| self.updated_at - now <= crate::base::clock::WRONG || self.fires_until() > Some(end);
+        // To a clock that was ahead, every post looked like an end. A true one has cut a firing short.
+        let is_true = |end: Time| match self.fires_until() {
+            Some(until) => until > end,
+            None => self.updated_at - now <= crate::base::clock::WRONG,
+        };
         self.ends_at.is_some_and(|end| end <= now || (self.explicit && is_true(end)))
     }
 
