@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::{Reason, mixed};
 use crate::{
     alert::Alert,
-    base::clock::{Time, delta},
+    base::clock::{self, Time, delta},
     state::nflog::{AlertHash, Fired, History, Known, LastStatus, LogEntry, Resolved, Writer},
 };
 
@@ -196,7 +196,16 @@ fn after_fired(fact: &Fact, status: &Fired, known: Option<&Known>) -> Standing {
 fn after_resolved(fact: &Fact, status: &Resolved) -> Standing {
     // An expiry is undone by a later end.
     let revived = !status.explicit && fact.ends_at.is_none_or(|end| end > status.ends_at);
-    if is_newer(fact, status) || revived { Standing::Due } else { Standing::LeftOut }
+    if is_newer(fact, status) || revived || is_posted_since(fact, status.done) {
+        Standing::Due
+    } else {
+        Standing::LeftOut
+    }
+}
+
+/// The later post decides, whatever numbers and starts say: a wrong clock may have dated those.
+fn is_posted_since(fact: &Fact, at: Time) -> bool {
+    clock::is_after(fact.updated_at, at, clock::TOLERANCE * 4)
 }
 
 /// Whether this is a later firing than the one notified as resolved. The period alone is not enough: a node that had
@@ -225,20 +234,25 @@ pub fn with_known_end(entry: Option<&LogEntry>, fact: &Fact) -> Fact {
 
 #[inline]
 fn after_known_end(history: Option<&History>, fact: &Fact) -> Fact {
-    match history.and_then(|history| history.known.as_ref()) {
-        Some(known) if (!fact.resolved || fact.held) && is_ended_by(known, fact) => {
+    match history.and_then(|history| Some((history.known.as_ref()?, history.resolved.as_ref()))) {
+        Some((known, notified)) if (!fact.resolved || fact.held) && is_ended_by(known, notified, fact) => {
             Fact { resolved: true, held: false, explicit: true, ends_at: Some(known.ends_at), ..*fact }
         }
         _ => *fact,
     }
 }
 
-fn is_ended_by(known: &Known, fact: &Fact) -> bool {
+fn is_ended_by(known: &Known, notified: Option<&Resolved>, fact: &Fact) -> bool {
     // Nodes may number the same firing differently, so the times decide.
     let began_before = fact.accepted_at <= known.ends_at && fact.newest_start <= known.ends_at;
     // The end of this very firing post looked like a resolution to a clock that is ahead.
     let is_same_post = !fact.resolved && fact.ends_at == Some(known.ends_at);
-    known.explicit && known.period <= fact.period && began_before && !is_same_post
+    // A sender may date its end back, so within one firing only a post after the notification is surely later.
+    let fires_on = || {
+        (known.period < fact.period && is_posted_since(fact, known.ends_at))
+            || notified.is_some_and(|status| status.ends_at == known.ends_at && is_posted_since(fact, status.done))
+    };
+    known.explicit && known.period <= fact.period && began_before && !is_same_post && !fires_on()
 }
 
 /// [`standing`], with the history and the known end from `entry`.

@@ -158,6 +158,17 @@ fn an_end_that_others_know_ends_a_firing_of_before_it_however_it_is_numbered_her
 }
 
 #[test]
+fn a_logged_end_does_not_outlast_later_posts() {
+    // A clock that was ahead has dated the end after the next firing began.
+    let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(150))])]);
+    let next = Fact { period: 2, accepted_at: at(70), newest_start: at(70), updated_at: at(160), ..fact(1, None) };
+    assert!(!with_known_end(Some(&closed), &next).resolved);
+    let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
+    let posted_at = |second| standing_in(Some(&closed), &Fact { updated_at: at(second), ..fact(1, None) });
+    assert_eq!([55, 65].map(posted_at), [Standing::LeftOut, Standing::Due]);
+}
+
+#[test]
 fn a_firing_that_one_sender_ended_and_another_still_sees_is_notified_once() {
     let notified_firing = history(&[(30, &[fact(1, None)])]);
     let goes_on = Fact { period: 2, accepted_at: at(90), newest_start: at(10), ..fact(1, None) };
