@@ -7,7 +7,7 @@
 use chrono::TimeDelta;
 
 use super::{Alert, Posted};
-use crate::base::clock::{self, Time};
+use crate::base::clock::Time;
 
 /// Extra times needed to merge records of one period. Each is stored only if it differs from its default, so most
 /// alerts have none.
@@ -151,9 +151,6 @@ impl Posted<'_> {
         let through =
             least_through(end, if has_moved { newest_start.max(now) } else { newest_start }).max(self.starts_at);
         let through = known.ended.map_or(through, |(known, _)| known.max(through));
-        // To a clock that is far ahead the next firing is over on arrival. It never fired here, so it ends no peer's.
-        let is_next = known.ended.is_some_and(|(_, ended)| ended < self.starts_at) && now - end > clock::WRONG;
-        let fires_until = known.fires_until.filter(|_| !(is_next && self.start_given));
-        Reach { newest_start, ended: Some((through, end)), fires_until }
+        Reach { newest_start, ended: Some((through, end)), fires_until: known.fires_until }
     }
 }

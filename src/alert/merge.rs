@@ -95,9 +95,10 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     if lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at {
         return merge(higher, &Alert { period: higher.period, ..lower.clone() });
     }
-    // An end before the higher period began belongs to another firing, even with the same start. A period that never
-    // fired only looked ended, to a clock that was ahead.
-    let is_known_end = lower.period < higher.period && lower.has_fired();
+    // An end before the higher period began belongs to another firing, even with the same start. A period only looked
+    // ended, to a clock that was ahead, if it never fired, or if its end came long past and cut nothing short.
+    let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, clock::WRONG);
+    let is_known_end = lower.period < higher.period && lower.has_fired() && !lower.ends_at.is_some_and(is_doubtful);
     let ended = Reach::of(lower).ended.filter(|(_, end)| is_known_end && *end > higher.accepted_at);
     if ended.is_some() {
         let reach = Reach::of(&merged);
