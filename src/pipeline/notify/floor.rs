@@ -64,6 +64,11 @@ impl Floor {
         (self.moment, self.bound) = (self.moment + delay, self.bound + delay);
     }
 
+    /// The receiver works again, so no node's back-off counts any more.
+    pub fn end_back_off(&mut self, now: Instant) {
+        self.moment = self.moment.min(now);
+    }
+
     /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one,
     /// and none if it is paused again and again.
     pub fn woke(&mut self, at: Instant, is_starved: bool) {

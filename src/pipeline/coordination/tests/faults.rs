@@ -60,6 +60,22 @@ async fn a_receiver_that_refuses_is_tried_by_one_node_only_and_notified_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn when_a_receiver_is_back_no_group_waits_for_the_back_off_of_a_peer() {
+    let world = World::new([0; 3]).await;
+    world.set(Behaviour::Refuse);
+    for step in 0..10 {
+        (0..20).for_each(|number| world.fire(&ALL, &format!("a{number}")));
+        if step == 6 {
+            world.set(Behaviour::Take);
+        }
+        world.pass(10.0).await;
+    }
+    let received = world.received();
+    let seconds: Vec<u32> = received.iter().map(|line| line.split(' ').next().unwrap().parse().unwrap()).collect();
+    assert!(seconds.len() == 20 && seconds[19] - seconds[0] <= 1, "{received:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn when_the_first_node_is_killed_before_its_turn_the_next_notifies_within_five_seconds() {
     let mut world = World::new([0; 3]).await;
     world.fire(&ALL, "a");

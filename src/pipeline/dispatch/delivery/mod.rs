@@ -231,6 +231,11 @@ impl Deliveries {
         match outcome {
             Outcome::Notified { .. } => {
                 let failed_before = table.lanes.succeeded(lane, key);
+                for key in &failed_before {
+                    if let Some(delivery) = table.by_key.get_mut(key) {
+                        delivery.floor.end_back_off(self.clock.monotonic());
+                    }
+                }
                 self.retry_now(&mut table, failed_before);
                 table.by_key.remove(key);
                 self.peer.end(key, End::Notified);
