@@ -52,7 +52,11 @@ pub use self::{
         tls::{ClusterTls, TlsFileError},
     },
 };
-use crate::base::{clock::Clock, host_port::HostPort, random::Random};
+use crate::base::{
+    clock::{Clock, WRONG},
+    host_port::HostPort,
+    random::Random,
+};
 
 /// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;
@@ -321,6 +325,8 @@ pub struct View {
     pub expects_peers: bool,
     /// Only traffic that is sealed by a secret is accepted.
     pub is_sealed: bool,
+    /// [`View::clock_correction`] of the view before this one.
+    pub last_correction: TimeDelta,
 }
 
 /// A node at an address that a host name in `--cluster.peer` resolved to.
@@ -382,18 +388,13 @@ impl View {
     /// How far the corrected clock is ahead of the slowest live peer's, if one of the two is plainly wrong.
     #[must_use]
     pub fn clock_lead(&self) -> Duration {
-        let slowest = self
-            .live()
-            .filter_map(|member| member.clock_offset)
-            .min()
-            .filter(|offset| -*offset > crate::base::clock::WRONG);
-        let lead =
-            slowest.map(|offset| self.clock_correction() - offset).filter(|lead| *lead > crate::base::clock::WRONG);
+        let slowest = self.live().filter_map(|member| member.clock_offset).min().filter(|offset| -*offset > WRONG);
+        let lead = slowest.map(|offset| self.clock_correction() - offset).filter(|lead| *lead > WRONG);
         lead.and_then(|lead| lead.to_std().ok()).unwrap_or_default()
     }
 
     /// What to add to this node's clock: the median of the members' offsets, or the lower of the two middle ones.
-    /// Nothing, if that is far off and no majority of the members agrees with it.
+    /// Only a majority begins a large correction. It then lasts while any peer bears it out, as in a rolling restart.
     #[must_use]
     pub fn clock_correction(&self) -> TimeDelta {
         let offset = |member: &Member| if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset };
@@ -401,11 +402,11 @@ impl View {
         offsets.sort_unstable();
         let middle = offsets.len().saturating_sub(1) / 2;
         let median = offsets.get(middle).copied().unwrap_or_default();
-        let agreeing = offsets.iter().filter(|offset| (**offset - median).abs() <= crate::base::clock::WRONG).count();
-        if median.abs() <= crate::base::clock::WRONG || 2 * agreeing > self.members.len() {
-            median
-        } else {
-            TimeDelta::zero()
+        let near = |time: TimeDelta| offsets.iter().copied().filter(move |offset| (*offset - time).abs() <= WRONG);
+        if 2 * near(median).count() > self.members.len() {
+            return median;
         }
+        let kept = near(self.last_correction).find(|offset| offset.abs() > WRONG && self.last_correction.abs() > WRONG);
+        kept.unwrap_or(if median.abs() <= WRONG { median } else { TimeDelta::zero() })
     }
 }

@@ -317,6 +317,7 @@ impl Node {
             expects_peers: !self.addresses.discovery().is_answered() || configured.iter().copied().any(may_be_peer),
             configured,
             is_sealed: !self.env.seal.accepts(false),
+            last_correction: self.view.clock_correction(),
         };
         self.env.metrics.health_score.set(self.timers.health_score());
         self.env.metrics.messages_queued.set(i64::try_from(self.swim.gossip_backlog()).unwrap_or(i64::MAX));

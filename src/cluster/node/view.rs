@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
+use chrono::TimeDelta;
 use tokio::{sync::watch, time::Instant};
 
 use super::deltas::DeltaSender;
@@ -65,6 +66,10 @@ impl ViewPublisher {
         });
         members.sort_by(|a, b| a.name.cmp(&b.name));
         members
+    }
+
+    pub fn clock_correction(&self) -> TimeDelta {
+        self.view.load().clock_correction()
     }
 
     /// `never_reached`: configured addresses that fail and are not in the view.

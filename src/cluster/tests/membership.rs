@@ -260,6 +260,25 @@ fn a_clock_two_minutes_ahead_is_outvoted() {
 }
 
 #[test]
+fn a_clock_that_is_hours_off_stays_outvoted_when_a_peer_leaves() {
+    for error in [TimeDelta::hours(2), TimeDelta::hours(-2)] {
+        with_seeds(0..2, |mut lab: Lab| async move {
+            let peers = ["10.0.0.1:9094", "10.0.0.2:9094", "10.0.0.3:9094"];
+            let a = lab.try_start(config("a", ip(1), &peers), error, None).await.unwrap();
+            let b = lab.try_start(config("b", ip(2), &peers), TimeDelta::zero(), None).await.unwrap();
+            let c = lab.try_start(config("c", ip(3), &peers), TimeDelta::zero(), None).await.unwrap();
+            until("all see all", 5 * SECOND, || all_see(&[&a, &b, &c])).await;
+            sleep(20 * SECOND).await;
+            c.cluster.leave().await;
+            sleep(10 * SECOND).await;
+            assert_eq!(a.cluster.members().len(), 2);
+            assert!((a.cluster.clock_correction() + error).abs() < TimeDelta::seconds(1));
+            assert!(b.cluster.clock_correction().abs() < TimeDelta::seconds(1));
+        });
+    }
+}
+
+#[test]
 fn a_seed_replays_exactly() {
     let course = || {
         let traffic = std::sync::Mutex::new(Vec::new());
