@@ -6,6 +6,7 @@
 use std::{sync::OnceLock, time::Duration};
 
 use chrono::TimeDelta;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{
@@ -29,23 +30,30 @@ pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
 /// Whether this node hears from senders.
 #[derive(Debug)]
 pub(super) struct Hearing {
-    started_at: Time,
+    /// No post that this process has taken is older, even if the clock was put back.
+    started_at: Mutex<Time>,
     first_post: OnceLock<Instant>,
 }
 
 impl Hearing {
     pub fn new(clock: &Clock) -> Self {
-        Hearing { started_at: clock.now(), first_post: OnceLock::new() }
+        Hearing { started_at: Mutex::new(clock.now()), first_post: OnceLock::new() }
     }
 
     pub fn note_post(&self, clock: &Clock) {
         self.first_post.get_or_init(|| clock.monotonic());
     }
 
+    /// Posts are being taken with this date.
+    pub fn note_time(&self, now: Time) {
+        let mut started_at = self.started_at.lock();
+        *started_at = now.min(*started_at);
+    }
+
     pub fn doubts(&self, clock: &Clock) -> Doubts {
         let has_heard_enough = self.first_post.get().is_some_and(|first| clock.monotonic() >= *first + HOLD);
         Doubts {
-            unheard_before: (!has_heard_enough).then_some(self.started_at),
+            unheard_before: (!has_heard_enough).then(|| *self.started_at.lock()),
             hears_nobody: self.first_post.get().is_none(),
         }
     }

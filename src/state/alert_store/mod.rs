@@ -112,6 +112,7 @@ impl Alerts {
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         let mut outcome = PutOutcome::default();
         let (moment, own_now) = (now - delta(self.pauses.longest_wait()), now - self.clock.correction());
+        self.hearing.note_time(now);
         let mut inner = self.write();
         for chunk in batch.chunks(PREFETCH_BATCH) {
             inner.prefetch(chunk);
