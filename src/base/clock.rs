@@ -13,6 +13,7 @@ use std::{
 };
 
 use chrono::{DateTime, TimeDelta, Utc};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Wall-clock time, UTC. Go's zero time (0001-01-01T00:00:00Z) is written as an `Option` that is `None`.
@@ -46,6 +47,8 @@ pub struct Correction(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     nanos: AtomicI64,
+    /// When a large correction was last applied, and with what result.
+    applied: Mutex<Option<(Instant, Time)>>,
     keeper: OnceLock<Box<dyn Fn(TimeDelta) + Send + Sync>>,
 }
 
@@ -54,6 +57,7 @@ impl Correction {
     pub fn set(&self, correction: TimeDelta) {
         if let Some(nanos) = correction.num_nanoseconds() {
             self.0.nanos.store(nanos, Ordering::Relaxed);
+            *self.0.applied.lock() = None;
             if let Some(keep) = self.0.keeper.get() {
                 keep(correction);
             }
@@ -63,6 +67,22 @@ impl Correction {
     #[must_use]
     pub fn get(&self) -> TimeDelta {
         TimeDelta::nanoseconds(self.0.nanos.load(Ordering::Relaxed))
+    }
+
+    /// What to add to the machine's time `own`. Nothing once that clock has been put right: until the peers' clocks are measured
+    /// again, it would be wrong by as much in the other direction.
+    fn at(&self, own: Time, monotonic: impl FnOnce() -> Instant) -> TimeDelta {
+        let correction = self.get();
+        if correction.abs() <= TOLERANCE * 8 {
+            return correction;
+        }
+        let (mut applied, now) = (self.0.applied.lock(), monotonic());
+        let error = applied.map(|(at, time)| own - time - delta(now.saturating_duration_since(at)));
+        if error.is_some_and(|error| error.abs() < TOLERANCE * 4) {
+            return TimeDelta::zero();
+        }
+        *applied = own.checked_add_signed(correction).map(|time| (now, time));
+        correction
     }
 
     /// Calls `keep` with each later correction, so that it can be stored for the next start. Only the first call of
@@ -146,24 +166,29 @@ impl Clock {
 
     /// The wall time, corrected if there is a correction.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
     pub fn now(&self) -> Time {
-        let own = match &self.source {
+        let own = self.own();
+        match &self.correction {
+            Some(correction) => own.checked_add_signed(correction.at(own, || self.monotonic())).unwrap_or(own),
+            None => own,
+        }
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
+    fn own(&self) -> Time {
+        match &self.source {
             Source::System => Utc::now(),
             Source::Virtual { origin, start, error } => {
                 *start + delta(Instant::now().saturating_duration_since(*origin)) + error.get()
             }
-        };
-        match &self.correction {
-            Some(correction) => own.checked_add_signed(correction.get()).unwrap_or(own),
-            None => own,
         }
     }
 
     /// What is added to the machine's clock.
     #[must_use]
     pub fn correction(&self) -> TimeDelta {
-        self.correction.as_ref().map(Correction::get).unwrap_or_default()
+        let correction = self.correction.as_ref().filter(|correction| !correction.get().is_zero());
+        correction.map(|correction| correction.at(self.own(), || self.monotonic())).unwrap_or_default()
     }
 
     /// The monotonic time, as tokio's type so that it can be passed to `sleep_until`.
