@@ -139,7 +139,9 @@ impl GroupState {
     pub fn is_over_for(&self, alert: Fingerprint, now: Time, is_unnotified: impl Fn(&Entry) -> bool) -> bool {
         let is_over = |member: &Member| {
             let entry = &member.entry;
-            let is_known = member.seen_resolved || (!self.has_flushed && entry.resolved_at(now));
+            // A hold postpones a "resolved", and no other alert's page.
+            let is_in_doubt = member.was_held || entry.unconfirmed_until().is_some();
+            let is_known = member.seen_resolved || ((is_in_doubt || !self.has_flushed) && entry.resolved_at(now));
             let is_same = entry.fingerprint() == alert;
             let is_new = !self.has_flushed && is_same;
             // It may have ended since, and fire again.

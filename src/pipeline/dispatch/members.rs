@@ -36,6 +36,8 @@ pub(super) struct Member {
     pub seen_resolved: bool,
     /// At the last flush it was restored from disk and not yet posted again.
     pub was_unconfirmed: bool,
+    /// The last flush held its expiry.
+    pub was_held: bool,
     /// The configuration under which the alert was last routed here.
     pub routed: u64,
 }
@@ -51,6 +53,7 @@ impl Member {
             was_acknowledged: false,
             seen_resolved,
             was_unconfirmed: false,
+            was_held: false,
             routed,
         }
     }
@@ -64,6 +67,7 @@ impl Member {
             Some(Suppression::ActiveTimeInterval | Suppression::MuteTimeInterval) | None => AlertState::Active,
         };
         (self.seen_resolved, self.was_unconfirmed) = (fact.resolved && !fact.held, fact.unconfirmed);
+        self.was_held = fact.held;
     }
 }
 
