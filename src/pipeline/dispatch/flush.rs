@@ -24,7 +24,7 @@ use crate::{
     pipeline::notify::due::{self, Fact, Flush},
     state::{
         alert_store::{Alerts, END_DUE_MAX},
-        nflog::{AlertHash, LogEntry, LogKey, Nflog, PAST_KEPT},
+        nflog::{AlertHash, History, LogEntry, LogKey, Nflog, PAST_KEPT},
         silence::Silences,
     },
 };
@@ -130,15 +130,21 @@ impl Flusher {
         }
     }
 
-    /// What was posted once is an event. Its expiry is noted even while it is held, so that the next post is another one.
+    /// What was posted once, or delivered only after its end, is an event. Its expiry is noted even while it is held, so that
+    /// the next firing is another one.
     fn note_events(&self, group: &Group, state: &GroupState, facts: impl Iterator<Item = Fact>) {
-        let is_event = |fact: &Fact| {
-            fact.resolved && !fact.explicit && !fact.unconfirmed && is_one_post(fact.accepted_at, fact.updated_at)
-        };
-        let events: Vec<Fact> = facts.filter(is_event).map(|fact| Fact { held: false, ..fact }).collect();
-        for integration in state.route.integrations.iter().filter(|_| !events.is_empty()) {
+        let expired: Vec<Fact> = facts.filter(|fact| fact.resolved && !fact.explicit).collect();
+        for integration in state.route.integrations.iter().filter(|_| !expired.is_empty()) {
             let key = integration.log_key(&group.key);
-            log_notes::ends(&self.nflog, &key, self.nflog.peek(&key).as_deref(), &events);
+            let Some(entry) = self.nflog.peek(&key) else { continue };
+            let is_event = |fact: &&Fact| {
+                let was_missed =
+                    |past: &History| past.missed.is_some() && past.fired.map(|fired| fired.sent) > fact.ends_at;
+                (!fact.unconfirmed && is_one_post(fact.accepted_at, fact.updated_at))
+                    || entry.history(fact.hash).is_some_and(was_missed)
+            };
+            let events: Vec<Fact> = expired.iter().filter(is_event).map(|fact| Fact { held: false, ..*fact }).collect();
+            log_notes::ends(&self.nflog, &key, Some(&entry), &events);
         }
     }
 
