@@ -13,6 +13,8 @@ pub(super) enum Late {
     Old,
     /// The sender ended the alert; the end counts from this moment.
     End(Time),
+    /// The alert fires again after its known end, since this moment at the earliest.
+    Anew(Time),
     /// The alert fired when the post was sent. `updated_at` estimates that time, so that `ends_at - updated_at` stays
     /// the lifetime that the sender gives. If the lifetime is unknown, it is the latest possible time.
     Fires { updated_at: Time },
@@ -21,7 +23,10 @@ pub(super) enum Late {
 /// Classifies a post. The process was paused from `stopped_at` until shortly before `now`.
 pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: Time, now: Time) -> Late {
     let latest = posted.ends_at.min(now).max(stopped_at);
-    let Some(alert) = known.filter(|alert| !alert.explicit) else { return Late::Fires { updated_at: latest } };
+    let Some(alert) = known.filter(|alert| !alert.explicit) else {
+        let anew = known.and_then(|ended| sent_after_end(posted, ended, now));
+        return anew.map_or(Late::Fires { updated_at: latest }, Late::Anew);
+    };
     // It was over when it was sent, and nothing that is known can have overtaken it.
     if posted.ends_at <= stopped_at && alert.updated_at < stopped_at {
         return Late::End(stopped_at);
@@ -47,4 +52,12 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
         return Late::Fires { updated_at: alert.updated_at.max(sent).min(now) };
     }
     if posted.ends_at < alert.updated_at { Late::Old } else { Late::End(posted.ends_at.max(stopped_at)) }
+}
+
+/// When a firing post was sent at the earliest, if that is after the alert's end. Its start may be any old date, but no post of
+/// the last firing had a longer lifetime than from the first one to the furthest end.
+fn sent_after_end(posted: &Posted<'_>, ended: &Alert, now: Time) -> Option<Time> {
+    let (end, fires_until) = (ended.ends_at?, ended.fires_until()?);
+    let sent = posted.ends_at.checked_sub_signed(fires_until - ended.accepted_at)?.min(now);
+    (!posted.timeout && posted.ends_at > now && sent > end).then_some(sent)
 }

@@ -90,7 +90,7 @@ impl Table {
         let known = self.entries.get(&posted.fingerprint).map(|entry| entry.alert());
         match late_posts::classify(posted, known.as_ref(), stopped_at, now) {
             Late::Old => outcome.refreshed += 1,
-            Late::End(at) => self.put(posted, at, outcome),
+            Late::End(at) | Late::Anew(at) => self.put(posted, at, outcome),
             Late::Fires { updated_at } => {
                 let changes = outcome.changes.len();
                 self.put(posted, stopped_at, outcome);
