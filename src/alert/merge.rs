@@ -183,6 +183,10 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
 /// from before the known end. What was stored while the clock was far ahead outranks no post.
 pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
     if clock::is_after(alert.updated_at.max(alert.accepted_at), now, clock::WRONG) {
+        // Or the clock is far behind now, and a repeated resolution looks like a firing.
+        if alert.explicit && alert.ends_at == Some(posted.ends_at) && alert.fires_until() > alert.ends_at {
+            return Change::Refreshed;
+        }
         *alert = accept(posted, alert.period.saturating_add(1), now, texts);
         return if alert.explicit { Change::Resolved } else { Change::Refired };
     }

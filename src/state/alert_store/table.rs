@@ -172,7 +172,13 @@ impl Table {
             return Some((entry, Change::New));
         };
         let mut held = entry.lock();
-        let merged = merge_across_periods(&held, alert);
+        // An end from `resolve_timeout` is as wrong as the clock that made it up, and would outlast every peer's.
+        let is_ahead = |alert: &Alert| clock::is_after(alert.updated_at, now, clock::WRONG);
+        let merged = if held.timeout && !held.explicit && is_ahead(&held) && !is_ahead(alert) {
+            Alert { period: held.period.max(alert.period), ..alert.clone() }
+        } else {
+            merge_across_periods(&held, alert)
+        };
         if merged == *held {
             return None;
         }
