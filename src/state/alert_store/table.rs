@@ -304,6 +304,10 @@ fn refresh(
         if goes_on {
             alert.ends_at = Some(posted.ends_at);
         }
+        // After a restart Alertmanager has no far end that could outlast this post's.
+        if entry.unconfirmed_until().is_some() {
+            alert.timeout |= alert.ends_at.is_some_and(|end| clock::is_after(end, posted.ends_at, END_REPEATED_FOR));
+        }
         let change = absorb(&mut alert, posted, now, texts);
         (if goes_on { Change::Refired } else { change }, alert.period != period, alert.explicit)
     };
