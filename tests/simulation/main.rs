@@ -251,6 +251,12 @@ fn a_migration_has_fewer_faults_than_a_rolling_restart_of_alertmanager() {
 }
 
 #[test]
+fn a_firing_is_notified_although_the_log_entry_of_the_resolution_before_it_died_with_its_node() {
+    let child = simulate_class(11264, Together::Cluster, Some("migration"), MINUTES, false);
+    assert!(child.line.is_some_and(|line| line.needed > 0 && line.violations == 0), "{}", child.output);
+}
+
+#[test]
 fn acknowledgements_and_expected_alerts_survive_kills() {
     let child = simulate_class(0, Together::Cluster, Some("on-call"), MINUTES, false);
     assert!(child.line.is_some_and(|line| line.needed > 0 && line.violations == 0), "{}", child.output);

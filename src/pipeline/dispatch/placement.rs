@@ -13,6 +13,7 @@ use super::{
     flush_times::{self, FirstFlush},
     group::{AnchorSource, Group, GroupState},
     groups::{GroupId, Groups},
+    log_notes,
     members::Member,
     plan::{Epoch, RouteInfo},
     report::Reporter,
@@ -297,6 +298,9 @@ impl Placer {
         }
         for entry in alerts {
             self.join_all(epoch, entry, trigger);
+            if is_start {
+                self.note_unseen_end(epoch, entry, now);
+            }
         }
         let (mut pending, mut left) = (PendingEnds::new(), Vec::new());
         for group in kept {
@@ -312,6 +316,24 @@ impl Placer {
         if !pending.is_empty() {
             for entry in &left {
                 self.join_all(epoch, entry, Trigger::Reload(&pending));
+            }
+        }
+    }
+
+    /// Notes a sender's end that a flush would have seen while this node was down. A peer may have notified it and died with the
+    /// log entry, and the next firing would be taken for the one that the receiver has.
+    fn note_unseen_end(&self, epoch: &Epoch, entry: &Entry, now: Time) {
+        if !entry.lock().explicit {
+            return;
+        }
+        let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), now);
+        for (group, route) in self.groups_of(epoch, entry) {
+            for integration in route.integrations.iter() {
+                let key = integration.log_key(&group.key);
+                let has_flush_passed = |log: &Arc<LogEntry>| {
+                    flush_times::last_until(log.due_at, now, route.route.group_interval) > fact.updated_at
+                };
+                log_notes::ends(&self.nflog, &key, self.nflog.peek(&key).filter(has_flush_passed).as_deref(), &[fact]);
             }
         }
     }
