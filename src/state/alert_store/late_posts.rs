@@ -2,7 +2,7 @@
 //! a resolution may look like a firing that has expired since.
 
 use crate::{
-    alert::{Alert, Posted},
+    alert::{Alert, END_REPEATED_FOR, Posted},
     base::clock::{self, Time},
 };
 
@@ -13,7 +13,7 @@ pub(super) enum Late {
     Old,
     /// The sender ended the alert; the end counts from this moment.
     End(Time),
-    /// The alert fires again after its known end, since this moment at the earliest.
+    /// The alert fires again after its known end, since this moment.
     Anew(Time),
     /// The alert fired when the post was sent. `updated_at` estimates that time, so that `ends_at - updated_at` stays
     /// the lifetime that the sender gives. If the lifetime is unknown, it is the latest possible time.
@@ -54,10 +54,14 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
     if posted.ends_at < alert.updated_at { Late::Old } else { Late::End(posted.ends_at.max(stopped_at)) }
 }
 
-/// When a firing post was sent at the earliest, if that is after the alert's end. Its start may be any old date, but no post of
+/// When a firing post was sent, if it counts as later than the alert's end. Its start may be any old date, but no post of
 /// the last firing had a longer lifetime than from the first one to the furthest end.
 fn sent_after_end(posted: &Posted<'_>, ended: &Alert, now: Time) -> Option<Time> {
     let (end, fires_until) = (ended.ends_at?, ended.fires_until()?);
+    // In doubt the order of handling decides, as in Alertmanager: who posts for so long may never post again.
+    if !posted.timeout && posted.ends_at > fires_until && posted.ends_at - now > END_REPEATED_FOR {
+        return Some(now);
+    }
     let sent = posted.ends_at.checked_sub_signed(fires_until - ended.accepted_at)?.min(now);
     (!posted.timeout && posted.ends_at > now && sent > end).then_some(sent)
 }
