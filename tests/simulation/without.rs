@@ -80,8 +80,8 @@ impl Neighbours for Lacking {
         self.whole.settling()
     }
 
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
-        let others = self.whole.others(key, log_count, base);
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
+        let others = self.whole.others(key, log_count, base, delay);
         match self.without {
             Without::Questions => Others { claim_until: None, turn: base + self.peer_timeout * self.place() },
             Without::Claims => Others { claim_until: None, ..others },

@@ -1,6 +1,6 @@
 //! The cluster as the notification pipeline sees it.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::time::Instant;
@@ -38,11 +38,15 @@ impl Neighbours for ClusterPeer {
     }
 
     fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
-        Outlook { follows_alertmanagers: self.alertmanagers.go_first(key), ..self.claims.outlook(key, log_count) }
+        Outlook {
+            follows_alertmanagers: self.alertmanagers.go_first(key),
+            delay: self.alertmanagers.delay(key, &self.membership.roster()),
+            ..self.claims.outlook(key, log_count)
+        }
     }
 
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others {
-        self.claims.others(key, log_count, base, self.alertmanagers.delay(key, &self.membership.roster()))
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
+        self.claims.others(key, log_count, base, delay)
     }
 
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {

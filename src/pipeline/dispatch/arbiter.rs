@@ -145,12 +145,15 @@ impl Arbiter {
         };
         let (mut asked, mut rounds) = (false, 0);
         let wait = loop {
-            let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, since));
+            let outlook = self.outlook(&attempt.target.key);
+            let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, outlook, since));
             if base > since && retry_at.is_none() {
                 attempt.floor.not_before(base + self.peer.position().wait);
             }
+            // An Alertmanager that has begun to wait does not move up when a member leaves. This node would move into its turn.
+            attempt.delay = if outlook.delay.is_zero() { Duration::ZERO } else { attempt.delay.max(outlook.delay) };
             let key = &attempt.target.key;
-            let mut others = self.peer.others(key, content.log_count(), base);
+            let mut others = self.peer.others(key, content.log_count(), base, attempt.delay);
             others.turn = others.turn.min(attempt.floor.moment());
             let now = self.clock.monotonic();
             let wait = |until, reason| Wait { until, reason };
@@ -210,8 +213,8 @@ impl Arbiter {
 
     /// The instant from which positions count. A node that has just started lacks some alerts, so it may start a group
     /// over that the Alertmanagers continue. Their positions count from their next flush.
-    fn first_base(&self, target: &Target, content: &Content, since: Instant) -> Instant {
-        let Some(entry) = content.seen.as_ref().filter(|_| self.outlook(&target.key).follows_alertmanagers) else {
+    fn first_base(&self, target: &Target, content: &Content, outlook: Outlook, since: Instant) -> Instant {
+        let Some(entry) = content.seen.as_ref().filter(|_| outlook.follows_alertmanagers) else {
             // The Alertmanagers got these alerts first, so their turns have begun already.
             let is_late = content.reason == Some(Reason::FirstNotification)
                 && content.notification.alerts.iter().any(|alert| alert.starts_at < self.started_at);

@@ -41,6 +41,8 @@ pub(super) struct Attempt {
     /// The time limit of the request, unless a peer has announced a longer one.
     pub limit: Duration,
     pub floor: Floor,
+    /// The longest wait for Alertmanagers since the notification became due.
+    pub delay: Duration,
     /// The floor has started it, or has let it send.
     pub is_forced: bool,
     /// The trace of the flush that found the notification due.

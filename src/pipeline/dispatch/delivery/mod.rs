@@ -226,7 +226,8 @@ impl Deliveries {
         let mut table = self.table.lock();
         let (mut follow_up, mut is_woken) = (FollowUp::default(), false);
         if let Some(delivery) = table.by_key.get_mut(key) {
-            (delivery.floor, is_woken, follow_up) = (attempt.floor, delivery.is_woken, delivery.end_attempt(outcome));
+            (delivery.floor, delivery.delay) = (attempt.floor, attempt.delay);
+            (is_woken, follow_up) = (delivery.is_woken, delivery.end_attempt(outcome));
         }
         match outcome {
             Outcome::Notified { .. } => {

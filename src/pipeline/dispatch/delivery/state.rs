@@ -32,6 +32,8 @@ pub(super) struct Delivery {
     pub stage: Stage,
     pub failures: Failures,
     pub floor: Floor,
+    /// See [`Attempt::delay`].
+    pub delay: Duration,
     /// Something that it may be waiting for has changed during its attempt.
     pub is_woken: bool,
     /// Nothing in the group fired at its last flush.
@@ -68,6 +70,7 @@ impl Delivery {
             stage: Stage::Queued,
             failures: Failures::default(),
             floor,
+            delay: Duration::ZERO,
             is_woken: false,
             is_over: false,
             backlog: Backlog::default(),
@@ -92,6 +95,7 @@ impl Delivery {
             retry_at: self.failures.retry_at,
             limit: self.failures.attempt_limit,
             floor: self.floor,
+            delay: self.delay,
             is_forced: false,
             trace: self.trace.clone(),
             flush_span: Span::default(),

@@ -6,6 +6,7 @@ use super::{
     scripted_peers::{Scripted, now},
     world::{Answer, Setup, World},
 };
+use crate::state::nflog::LogKey;
 
 const FORCED: &str = "notifications_forced_total";
 
@@ -65,4 +66,22 @@ async fn it_does_not_act_for_a_receiver_that_is_slow_or_fails() {
     w.fire(&["a"]);
     w.at(200.0).await;
     assert_eq!((w.hook(0).requests().len(), w.hook(0).accepted().len(), w.metric(FORCED)), (4, 1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_for_alertmanagers_ends_early_only_when_the_last_one_is_gone() {
+    let leaving = |seconds: [u64; 2]| Scripted {
+        alertmanagers_until: seconds.map(|seconds| Some(now() + Duration::from_secs(seconds))),
+        ..Scripted::default()
+    };
+    for (seconds, sent) in [([29, 900], "35.0"), ([32, 900], "40.0"), ([32, 33], "36.0")] {
+        let w = World::new(Setup { peer: leaving(seconds).peer(), ..Setup::new(30.0, 300.0, 3600.0) });
+        w.fire(&["a"]);
+        w.at(36.0).await;
+        let key =
+            LogKey { group_key: "{}:{}".into(), receiver: "team".into(), integration: "webhook".into(), index: 0 };
+        w.dispatcher.reconsider(&key);
+        w.at(100.0).await;
+        assert_eq!((w.hook(0).accepted(), w.metric(FORCED)), at(sent, 0), "they leave at {seconds:?}");
+    }
 }

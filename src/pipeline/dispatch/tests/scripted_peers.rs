@@ -26,6 +26,8 @@ pub struct Scripted {
     pub in_flight_until: Option<Instant>,
     /// Until when the receiver may accept the request of a node that has died.
     pub orphan_until: Option<Instant>,
+    /// Until when each of the Alertmanagers before this node is a member. Each takes 5 s.
+    pub alertmanagers_until: [Option<Instant>; 2],
 }
 
 pub fn now() -> Instant {
@@ -43,8 +45,9 @@ impl Neighbours for Scripted {
         self.never_settles.then(|| pending().boxed())
     }
 
-    fn others(&self, _: &LogKey, _: u64, base: Instant) -> Others {
-        Others { claim_until: self.always_claims.then(|| now() + Duration::from_secs(3600)), turn: base + self.turn }
+    fn others(&self, _: &LogKey, _: u64, base: Instant, delay: Duration) -> Others {
+        let claim_until = self.always_claims.then(|| now() + Duration::from_secs(3600));
+        Others { claim_until, turn: base + delay + self.turn }
     }
 
     fn ask(&self, _: Question) -> BoxFuture<'_, Answers> {
@@ -60,6 +63,7 @@ impl Neighbours for Scripted {
         Outlook {
             in_flight_until: ahead(self.in_flight_until),
             ends_wait_until: ahead(self.orphan_until),
+            delay: self.alertmanagers_until.into_iter().filter_map(ahead).map(|_| Duration::from_secs(5)).sum(),
             ..Outlook::default()
         }
     }

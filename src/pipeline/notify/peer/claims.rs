@@ -114,7 +114,7 @@ impl Claims {
             ends_wait_until: self.orphaned_until(key, now),
             limit: self.limit(key),
             failures: self.failures(key, log_count, roster),
-            follows_alertmanagers: false,
+            ..Outlook::default()
         }
     }
 

@@ -36,8 +36,9 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
 
     fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;
 
-    /// What delays a notification that has been due since `base`. If something does, the group is woken when that ends.
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant) -> Others;
+    /// What delays a notification that has been due since `base`, and whose first attempt waits `delay` for Alertmanagers.
+    /// If something does, the group is woken when that ends.
+    fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others;
 
     /// Asks all peers before sending. Returns when all have answered or timed out.
     fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
@@ -65,6 +66,8 @@ pub struct Outlook {
     pub failures: u32,
     /// Live Alertmanagers have been notifying this open group, and so go first (docs/mixed-cluster.md).
     pub follows_alertmanagers: bool,
+    /// What the Alertmanagers before this node add to its wait, by the members of this moment.
+    pub delay: Duration,
 }
 
 /// A step of this node's attempt.
@@ -241,7 +244,7 @@ impl Neighbours for Alone {
         Outlook::default()
     }
 
-    fn others(&self, _: &LogKey, _: u64, base: Instant) -> Others {
+    fn others(&self, _: &LogKey, _: u64, base: Instant, _: Duration) -> Others {
         Others { claim_until: None, turn: base }
     }
 
