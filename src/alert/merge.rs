@@ -107,6 +107,17 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
+/// [`merge_across_periods`], unless this node's own record has an end from `resolve_timeout` that was made up while its
+/// clock was ahead. That end would outlast every peer's.
+#[must_use]
+pub fn merge_into_own(own: &Alert, other: &Alert, now: Time) -> Alert {
+    let is_ahead = |alert: &Alert| clock::is_after(alert.updated_at, now, clock::WRONG);
+    if own.timeout && !own.explicit && is_ahead(own) && !is_ahead(other) {
+        return Alert { period: own.period.max(other.period), ..other.clone() };
+    }
+    merge_across_periods(own, other)
+}
+
 /// Decides which record supplies annotations and URL. The start comes first, because the end of an earlier firing may
 /// have been posted more recently. The content itself breaks ties.
 fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool, Zones) {

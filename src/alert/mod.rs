@@ -22,7 +22,7 @@ pub use bounds::Bounds;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
 pub use merge::{
-    Change, END_REPEATED_FOR, absorb, accept, change_between, effective_time, is_one_post, merge, merge_across_periods,
+    Change, END_REPEATED_FOR, absorb, accept, change_between, effective_time, is_one_post, merge, merge_into_own,
 };
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
 

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     alert::{
         Alert, Change, END_REPEATED_FOR, Entry, Fingerprint, FingerprintMap, Interner, Posted, absorb, accept,
-        change_between, effective_time, is_one_post, merge_across_periods, prefetch, prefetch_annotations,
+        change_between, effective_time, is_one_post, merge_into_own, prefetch, prefetch_annotations,
     },
     base::{
         clock::{self, Time, delta},
@@ -172,13 +172,7 @@ impl Table {
             return Some((entry, Change::New));
         };
         let mut held = entry.lock();
-        // An end from `resolve_timeout` is as wrong as the clock that made it up, and would outlast every peer's.
-        let is_ahead = |alert: &Alert| clock::is_after(alert.updated_at, now, clock::WRONG);
-        let merged = if held.timeout && !held.explicit && is_ahead(&held) && !is_ahead(alert) {
-            Alert { period: held.period.max(alert.period), ..alert.clone() }
-        } else {
-            merge_across_periods(&held, alert)
-        };
+        let merged = merge_into_own(&held, alert, now);
         if merged == *held {
             return None;
         }
