@@ -257,6 +257,12 @@ fn a_firing_is_notified_although_the_log_entry_of_the_resolution_before_it_died_
 }
 
 #[test]
+fn a_firing_that_a_slow_clock_notified_behind_a_partition_is_resolved() {
+    let child = simulate_class(200_396, Together::Cluster, Some("mixed+lb+skew"), MINUTES, false);
+    assert!(child.line.is_some_and(|line| line.needed > 0 && line.violations == 0), "{}", child.output);
+}
+
+#[test]
 fn acknowledgements_and_expected_alerts_survive_kills() {
     let child = simulate_class(0, Together::Cluster, Some("on-call"), MINUTES, false);
     assert!(child.line.is_some_and(|line| line.needed > 0 && line.violations == 0), "{}", child.output);

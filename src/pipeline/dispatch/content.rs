@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels},
-    base::clock::{Time, delta},
+    base::clock::{self, Time, delta},
     pipeline::notify::{
         HandedOver, Memory, Notification, Reason,
         due::{self, Fact, Flush, Standing, Terms},
@@ -93,6 +93,8 @@ pub(super) struct Content {
     pub held_until: Option<Time>,
     due: Time,
     firing: Vec<(AlertHash, u64)>,
+    /// The newest start among them.
+    newest_start: Time,
     resolved: Vec<End>,
     /// Ends that are logged without being notified.
     known: Vec<End>,
@@ -261,6 +263,7 @@ impl Batch {
             log_only: false,
             due: self.flush.tick,
             firing: Vec::new(),
+            newest_start: Time::MIN_UTC,
             resolved: Vec::new(),
             known: Vec::new(),
             held_until: self.held_until(seen.as_deref()),
@@ -386,6 +389,7 @@ impl Content {
         }
         if !fact.resolved || matches!(standing, Standing::Missed | Standing::Held) {
             self.firing.push((fact.hash, fact.period));
+            self.newest_start = self.newest_start.max(fact.newest_start);
             return true;
         }
         if let Some(ends_at) = fact.end_for_log() {
@@ -424,11 +428,16 @@ impl Content {
 
     /// The record to write to the log after the delivery.
     pub fn into_log_record(self, sent: Time, done: Time, memory: Option<Memory>, route: &RouteInfo) -> Delivered {
+        // A clock that is behind the log would date this before what others have notified since, and a "resolved" of theirs
+        // would count as the last word. No firing is sent before its start.
+        let is_behind =
+            self.seen.as_ref().is_some_and(|seen| clock::is_after(seen.notified_at, done, clock::TOLERANCE * 4));
+        let earliest = if is_behind { self.newest_start.min(done + clock::WRONG) } else { sent };
         Delivered {
             seen: self.seen,
             due: self.due,
-            sent,
-            done,
+            sent: sent.max(earliest),
+            done: done.max(earliest),
             firing: self.firing,
             resolved: self.resolved,
             known: self.known,
