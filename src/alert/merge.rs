@@ -30,6 +30,8 @@ pub enum Change {
     Resolved,
     /// It was over, and fires again: in a new period, or in the same one if it had only missed posts.
     Refired,
+    /// [`Change::Refired`], with a later start, of an event that was known only from disk. No flush has seen its end.
+    Recurred,
     /// Something that notifications show is different: annotations, generator URL, start.
     Changed,
     /// It was unconfirmed and still fires. With `is_news` it has also [`Change::Changed`].

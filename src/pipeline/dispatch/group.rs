@@ -135,7 +135,7 @@ impl GroupState {
     }
 
     /// Whether flushes have seen all alerts resolved, so that the newly firing `alert` starts the group over. An
-    /// unconfirmed alert counts as resolved if `is_unnotified` holds for it.
+    /// alert in doubt counts as resolved if `is_unnotified` holds for it.
     pub fn is_over_for(&self, alert: Fingerprint, now: Time, is_unnotified: impl Fn(&Entry) -> bool) -> bool {
         let is_over = |member: &Member| {
             let entry = &member.entry;
@@ -145,8 +145,8 @@ impl GroupState {
             let is_same = entry.fingerprint() == alert;
             let is_new = !self.has_flushed && is_same;
             // It may have ended since, and fire again.
-            let was_unconfirmed = is_same && member.was_unconfirmed && !self.was_reset;
-            is_known || is_new || ((was_unconfirmed || entry.unconfirmed_until().is_some()) && is_unnotified(entry))
+            let was_in_doubt = is_same && (member.was_held || (member.was_unconfirmed && !self.was_reset));
+            is_known || is_new || ((was_in_doubt || entry.unconfirmed_until().is_some()) && is_unnotified(entry))
         };
         // A group that an alert has just created or reset is still in its group_wait.
         let is_old = self.has_flushed || (self.anchor_source != AnchorSource::Unknown && !self.was_reset);

@@ -8,6 +8,8 @@ use std::{
     },
 };
 
+use chrono::TimeDelta;
+
 use super::{
     DispatcherParts, content,
     flush_times::{self, FirstFlush},
@@ -23,7 +25,7 @@ use crate::{
     alert::{Alert, Change, Entry, label_set},
     base::clock::{Clock, Time},
     pipeline::notify::{
-        due::{self, Fact},
+        due::{self, Fact, Standing},
         lanes::Lane,
     },
     state::nflog::{AlertHash, History, LastStatus, LogEntry, Nflog, Note},
@@ -61,6 +63,9 @@ impl Placer {
 
     /// Adds the alert to one group for each of its routes.
     pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>, change: Change) {
+        if change == Change::Recurred {
+            self.note_end_before(epoch, entry);
+        }
         self.join_all(epoch, entry, Trigger::Event(change));
     }
 
@@ -174,10 +179,13 @@ impl Placer {
         self.schedule_first_flush(group, state, tick);
     }
 
-    /// Whether some integration was not notified that the alert fires.
+    /// Whether some integration was not notified of the alert's present firing.
     fn is_unnotified(&self, group: &Group, route: &RouteInfo, entry: &Entry) -> bool {
-        let hash = AlertHash::of(entry.labels());
-        let knows = |log: Arc<LogEntry>| matches!(log.status(hash), LastStatus::Fired(_));
+        let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), self.clock.now());
+        let knows = |log: Arc<LogEntry>| {
+            let is_another = || !fact.resolved && due::standing_in(Some(&log), &fact) == Standing::Due;
+            matches!(log.status(fact.hash), LastStatus::Fired(_)) && !is_another()
+        };
         !route
             .integrations
             .iter()
@@ -327,13 +335,28 @@ impl Placer {
             return;
         }
         let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), now);
+        self.note_end(epoch, entry, fact, |route, log| {
+            flush_times::last_until(log.due_at, now, route.route.group_interval) > fact.updated_at
+        });
+    }
+
+    /// Notes that the notified firing had ended before this one. The disk may be a backup from before its "resolved".
+    fn note_end_before(&self, epoch: &Epoch, entry: &Entry) {
+        let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), self.clock.now());
+        let ended = fact.newest_start.min(fact.accepted_at) - TimeDelta::nanoseconds(1);
+        let period = fact.period.saturating_sub(1);
+        let end = Fact { period, newest_start: ended, ends_at: Some(ended), resolved: true, ..fact };
+        let was_before = |log: &LogEntry| matches!(log.status(fact.hash), LastStatus::Fired(last) if last.sent < ended);
+        self.note_end(epoch, entry, end, |_, log| was_before(log));
+    }
+
+    /// Notes the end in those log entries of the alert's groups for which it `counts`.
+    fn note_end(&self, epoch: &Epoch, entry: &Entry, end: Fact, counts: impl Fn(&RouteInfo, &LogEntry) -> bool) {
         for (group, route) in self.groups_of(epoch, entry) {
             for integration in route.integrations.iter() {
                 let key = integration.log_key(&group.key);
-                let has_flush_passed = |log: &Arc<LogEntry>| {
-                    flush_times::last_until(log.due_at, now, route.route.group_interval) > fact.updated_at
-                };
-                log_notes::ends(&self.nflog, &key, self.nflog.peek(&key).filter(has_flush_passed).as_deref(), &[fact]);
+                let log = self.nflog.peek(&key).filter(|log| counts(route, log));
+                log_notes::ends(&self.nflog, &key, log.as_deref(), &[end]);
             }
         }
     }

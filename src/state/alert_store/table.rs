@@ -298,12 +298,18 @@ fn refresh(
         if goes_on {
             alert.ends_at = Some(posted.ends_at);
         }
-        // After a restart Alertmanager has no far end that could outlast this post's.
+        let mut recurs = false;
         if entry.unconfirmed_until().is_some() {
+            recurs = posted.start_given && alert.has_expired(now) && is_one_post(alert.accepted_at, alert.updated_at);
+            // After a restart Alertmanager has no far end that could outlast this post's.
             alert.timeout |= alert.ends_at.is_some_and(|end| clock::is_after(end, posted.ends_at, END_REPEATED_FOR));
         }
-        let change = absorb(&mut alert, posted, now, texts);
-        (if goes_on { Change::Refired } else { change }, alert.period != period, alert.explicit)
+        let change = match absorb(&mut alert, posted, now, texts) {
+            _ if goes_on => Change::Refired,
+            Change::Refired if recurs => Change::Recurred,
+            change => change,
+        };
+        (change, alert.period != period, alert.explicit)
     };
     // A resolution that was ignored as outdated is not remembered.
     if let Some(ended) = Ended::of(posted, now).filter(|_| is_ended) {

@@ -466,3 +466,18 @@ async fn what_expired_during_a_pause_is_held_until_its_sender_can_have_repeated_
     w.at(75.0).await;
     assert_eq!(w.hook(0).accepted()[1..], ["60.0 some alerts resolved: a / b"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_next_event_is_notified_just_after_a_restart_and_a_post_without_a_start_is_none() {
+    for (start, notified) in [(Some(31.0), 2), (Some(0.0), 1), (None, 1)] {
+        let w = World::new(Setup::new(1.0, 60.0, 3600.0));
+        w.put(&[w.posted(&[("alertname", "a")], Some(w.time(0.0)), Some(w.time(25.0)))]);
+        w.at(30.0).await;
+        let w = w.restarted().await;
+        w.at(31.0).await;
+        let (starts, ends) = (start.map(|start| w.time(start)), start.map(|_| w.time(200.0)));
+        w.put(&[w.posted(&[("alertname", "a")], starts, ends)]);
+        w.at(100.0).await;
+        assert_eq!(w.hook(0).accepted().len(), notified, "start {start:?}: {:?}", w.hook(0).accepted());
+    }
+}
