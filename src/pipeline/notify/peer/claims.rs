@@ -207,10 +207,11 @@ impl Claims {
     /// When all have failed they take turns, with one shared back-off.
     pub(super) fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
         let own = self.take_own(key);
-        let started = own.as_ref().filter(|_| failing.given_up).map_or(now, |own| own.started);
+        let began = own.as_ref().map_or(now, |own| own.started);
+        let started = if failing.given_up { began } else { now };
         let before = own.and_then(|own| own.failing);
         let state = self.keys.entry(key).or_default();
-        let (refusals, since) = before.map_or((1, now), |failed| (failed.refusals.saturating_add(1), failed.since));
+        let (refusals, since) = before.map_or((1, began), |failed| (failed.refusals.saturating_add(1), failed.since));
         let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
         let hands_over = failing.hand_over || has_tried_enough || state.hand_overs(failing.log_count, roster) > 0;
         let is_next_free = hands_over && state.has_untried(&failing, roster, now);

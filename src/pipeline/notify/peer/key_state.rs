@@ -41,7 +41,7 @@ pub struct Failed {
     pub given_up: bool,
     /// Others need not wait for this node's next attempt.
     pub is_next_free: bool,
-    /// Refusals in a row, and when the first one was.
+    /// Refusals in a row, and when the first of these attempts began.
     pub refusals: u32,
     pub since: Instant,
 }

@@ -508,6 +508,20 @@ fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Cla
 }
 
 #[test]
+fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node() {
+    for (took, hands_over) in [(14.0, false), (15.0, true)] {
+        let (now, mut three) = (now(), Three::new());
+        let (failed_at, retry_at) = (now + secs(took), now + secs(took + 1.0));
+        let failing =
+            Failing { retry_at, hand_over: false, permanent: false, given_up: false, limit: MINUTE, log_count: 0 };
+        three.ask(0, now);
+        assert!(three.begin(0, now));
+        let (roster, claims) = &mut three.0[0];
+        assert_eq!(claims.fail(id(), failing, roster, failed_at).incumbent, !hands_over, "after {took} s");
+    }
+}
+
+#[test]
 fn a_node_that_is_refused_three_times_lets_the_others_try() {
     let (now, mut three) = (now(), Three::new());
     assert!(refuse(&mut three, 0, false, now).incumbent);
