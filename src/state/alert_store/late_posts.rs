@@ -58,8 +58,10 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
 /// the last firing had a longer lifetime than from the first one to the furthest end.
 fn sent_after_end(posted: &Posted<'_>, ended: &Alert, now: Time) -> Option<Time> {
     let (end, fires_until) = (ended.ends_at?, ended.fires_until()?);
-    // In doubt the order of handling decides, as in Alertmanager: who posts for so long may never post again.
-    if !posted.timeout && posted.ends_at > fires_until && posted.ends_at - now > END_REPEATED_FOR {
+    // In doubt the order of handling decides, as in Alertmanager: who posts for so long, or without times, may never post again.
+    let is_long = posted.ends_at > fires_until && posted.ends_at - now > END_REPEATED_FOR;
+    let is_undated = if posted.timeout { !posted.start_given } else { is_long };
+    if is_undated {
         return Some(now);
     }
     let sent = posted.ends_at.checked_sub_signed(fires_until - ended.accepted_at)?.min(now);

@@ -376,6 +376,19 @@ async fn a_post_that_waited_brings_back_what_has_expired_during_the_pause() {
     assert_eq!(change(&alerts, &post("a", 0, 0, 54), 50), Some(Change::Refired));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_post_without_times_that_is_handled_after_an_end_from_the_same_pause_fires() {
+    let alerts = store(0);
+    let plain = |now| Posted { timeout: true, start_given: false, ..post("a", 0, now, now + 300) };
+    alerts.put(&[plain(0)], at(0));
+    tokio::time::advance(Duration::from_secs(1)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(29)).await;
+    let end = Posted { start_given: false, ..post("a", 0, 10, 10) };
+    assert_eq!(change(&alerts, &end, 30), Some(Change::Resolved));
+    assert_eq!(change(&alerts, &plain(30), 30), Some(Change::Refired));
+}
+
 #[test]
 fn the_senders_last_word_ends_an_alert_whatever_its_date() {
     let long_ago = Posted { start_given: false, ..post("a", 0, -9_000, -9_000) };
