@@ -308,7 +308,8 @@ pub struct View {
     pub members: Vec<Member>,
     /// They share silences and the notification log, but no alerts, and cannot be asked.
     pub alertmanagers: Vec<Member>,
-    /// Killed Alertmanagers whose address has passed to a member of another name. The others count them for a while.
+    /// Alertmanagers that have just left, or whose address has passed to a member of another name. The others may still
+    /// count them.
     pub replaced: Vec<String>,
     /// The addresses that `--cluster.peer` leads to.
     pub configured: BTreeSet<SocketAddr>,

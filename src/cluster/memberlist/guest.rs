@@ -150,9 +150,10 @@ impl Guest {
 
     /// The probed members that the others may count for their positions, whether they live or not.
     pub fn counted(&self, now: Instant) -> impl Iterator<Item = &Remote> {
-        let has_left = |member: &Remote| member.is_gone && member.node.address != self.own.address;
-        let members = self.members.values().filter(move |member| self.probes(member) && !has_left(member));
-        members.filter(move |member| now < member.seen_at + COUNTED_FOR)
+        let has_left = move |member: &Remote| member.is_gone && member.node.address != self.own.address;
+        // They may hear of a leave a moment later than this node.
+        let counted_for = move |member: &Remote| if has_left(member) { DOWN_AFTER } else { COUNTED_FOR };
+        self.members.values().filter(move |member| self.probes(member) && now < member.seen_at + counted_for(member))
     }
 
     /// The members to list in a push-pull: this node, and those that answer it.

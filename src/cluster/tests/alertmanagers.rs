@@ -14,7 +14,7 @@ use super::{
 };
 use crate::cluster::{
     ClusterConfig, ReadReason, SecretKey,
-    memberlist::wire::{FullState, Message, Part, StreamMessage},
+    memberlist::wire::{FullState, Message, Part, Report, StreamMessage},
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -113,6 +113,23 @@ fn a_killed_alertmanager_whose_address_a_peer_has_taken_is_counted_for_a_while()
         until("it is replaced", 3 * SECOND, || b.cluster.view().replaced == ["a"]).await;
         assert!(b.cluster.view().alertmanagers.is_empty());
         until("nobody counts it", 35 * SECOND, || b.cluster.view().replaced.is_empty()).await;
+    });
+}
+
+#[test]
+fn an_alertmanager_that_has_left_is_counted_for_a_moment() {
+    with_seeds(0..3, |mut lab| async move {
+        Alertmanager::start(&lab.net, "a", 1).await;
+        let b = lab.start("b", 2, &["10.0.0.1:9094"]).await;
+        sleep(5 * SECOND).await;
+        lab.net.kill(ip(1));
+        let udp = lab.net.host(ip(9)).bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
+        let leave = Message::Dead(Report { node: "a".into(), incarnation: 1, from: "a".into() });
+        udp.send(b.cluster.address(), &leave.encode("")).unwrap();
+        until("it has left", SECOND / 5, || b.cluster.view().alertmanagers.is_empty()).await;
+        sleep(SECOND).await;
+        assert_eq!(b.cluster.view().replaced, ["a"]);
+        until("nobody counts it", 7 * SECOND, || b.cluster.view().replaced.is_empty()).await;
     });
 }
 
