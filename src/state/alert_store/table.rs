@@ -290,10 +290,12 @@ fn refresh(
     let (change, period_began, is_ended) = {
         let mut alert = entry.lock();
         let period = alert.period;
-        // The sender says that it has fired all along, and posts were missed. What is posted only once is another event.
+        // The sender says that it has fired all along, and posts were missed. What is posted only once is another event,
+        // unless a grace period says that posts may be missing.
         let goes_on = now < posted.ends_at
             && alert.has_expired(now)
-            && (!is_one_post(alert.accepted_at, alert.updated_at) || entry.grace_until().is_some())
+            && (!is_one_post(alert.accepted_at, alert.updated_at)
+                || entry.grace_until().is_some_and(|until| now < until))
             && alert.ends_at.is_some_and(|end| posted.starts_at < end);
         if goes_on {
             alert.ends_at = Some(posted.ends_at);
