@@ -1,7 +1,8 @@
 //! Pure rules for merging two copies of one alert.
 //!
 //! [`merge`] joins two *records*, ours and a peer's or a stored one. It is commutative, associative and idempotent, so
-//! nodes agree in whatever order records arrive. [`merge_across_periods`] adds what can be concluded from both.
+//! nodes agree in whatever order records arrive. [`merge_across_periods`] adds what can be concluded from both, and
+//! [`merge_into_own`] what follows from this node's clock.
 //!
 //! [`absorb`] applies a sender's *post*, following Alertmanager's rule for overlapping activity. Only a post can start
 //! a new period (one firing, from its start to its resolution).
