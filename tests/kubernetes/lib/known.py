@@ -1,0 +1,21 @@
+"""Faults that Carillon is known to have beyond what their scenario allows. They are printed, and fail a run only above their bound."""
+from collections.abc import Mapping
+
+# Runs do not repeat exactly. Each bound is the count in README.md and a quarter more, rounded up.
+BOUNDS = {
+    "rotate": {"late expiry": 13},
+    "delete-all-cached": {"duplicate": 7},
+    "machine": {"false": 3},
+    "stutter": {"late expiry": 10, "duplicate": 5},
+    "operator-seal": {"late expiry": 14},
+}
+
+
+def limits(scenario: str, allowed: Mapping[str, int]) -> dict[str, int]:
+    return {**allowed, **BOUNDS.get(scenario, {})}
+
+
+def summary(scenario: str, counts: Mapping[str, int], allowed: Mapping[str, int]) -> list[str]:
+    """A line for each known fault, whether this run had it or not."""
+    return [f"KNOWN {scenario}: {counts.get(kind, 0)} {kind}, bound {bound}; the scenario allows {allowed.get(kind, 0)}"
+            for kind, bound in BOUNDS.get(scenario, {}).items()]

@@ -1,0 +1,53 @@
+"""The exit status, on the results in README.md: python3 -B test_known.py"""
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from lib.known import BOUNDS
+
+SUITE = pathlib.Path(__file__).parent
+
+
+def report(changes: dict[str, dict[str, int]]) -> subprocess.CompletedProcess[str]:
+    """Judges the documented results, with other counts for some runs."""
+    rows = re.findall(r"^\| `(.+?)` \| .+ \| (\d.*) \| (\d.*) \|$", (SUITE / "README.md").read_text(), re.MULTILINE)
+    with tempfile.TemporaryDirectory() as out:
+        for scenario, *cells in rows:
+            for program, cell in zip(("carillon", "alertmanager"), cells):
+                folder = pathlib.Path(out, f"{scenario}.{program}")
+                faults = {kind: int(count) for count, kind in re.findall(r"(\d+) ([a-z ]+)", cell)}
+                folder.mkdir()
+                (folder / "result.json").write_text(json.dumps({"faults": faults | changes.get(folder.name, {})}))
+        return subprocess.run([sys.executable, SUITE / "run", "--report", "--out", out], capture_output=True, text=True, check=False)
+
+
+class ExitStatus(unittest.TestCase):
+    def assert_fails(self, changes: dict[str, dict[str, int]], why: str) -> None:
+        done = report(changes)
+        self.assertIn(f"FAIL {why}", done.stdout, done.stderr)
+        self.assertEqual(done.returncode, 1)
+
+    def test_the_documented_results_pass_and_the_known_faults_are_printed(self) -> None:
+        done = report({})
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(done.stdout.count("KNOWN"), sum(map(len, BOUNDS.values())))
+
+    def test_one_more_than_the_bound_fails(self) -> None:
+        for scenario, bounds in BOUNDS.items():
+            for kind, bound in bounds.items():
+                self.assert_fails({f"{scenario}.carillon": {kind: bound + 1}}, f"{scenario}: {bound + 1} {kind}")
+
+    def test_a_bound_holds_for_one_kind_in_one_scenario(self) -> None:
+        self.assert_fails({"stutter.carillon": {"late": 1}}, "stutter: 1 late")
+        self.assert_fails({"steady.carillon": {"duplicate": 1}}, "steady: 1 duplicate")
+
+    def test_a_bound_does_not_excuse_being_worse_than_the_control(self) -> None:
+        self.assert_fails({"machine.carillon": {"false": 2}, "machine.alertmanager": {"false": 1}}, "machine: 2 false, the control 1")
+
+
+if __name__ == "__main__":
+    unittest.main()
