@@ -9,8 +9,8 @@ import sys
 
 from harness import parse_time
 
+from . import apart, play
 from . import life as lives
-from . import play
 
 # A replay has no delays, so a recording may have fewer (seconds) than a life that is only compared.
 LAG_MAX = 0.1
@@ -181,6 +181,7 @@ async def record(stage, options):
     """Writes `options.seeds` lives to `options.record`, in the order of their seeds."""
     seeds, recorded, left_out = itertools.count(options.first), [], []
     places = iter(range(options.seeds))
+    make = apart.make if options.apart else lives.make
 
     async def worker(number):
         # Not all programs start in the same moment.
@@ -188,7 +189,7 @@ async def record(stage, options):
         for _ in places:
             for seed in seeds:
                 try:
-                    recorded.append(await play.play(str(seed), lives.make(seed), options.programs[:1], stage.receiver, stage.root,
+                    recorded.append(await play.play(str(seed), make(seed), options.programs[:1], stage.receiver, stage.root,
                                                     options.logs, Recording))
                     break
                 except play.Broken as error:
