@@ -89,6 +89,7 @@ impl Settings {
             })
         };
         let cases = number("CARILLON_FUZZ_CASES");
+        assert_ne!(cases, Some(0), "CARILLON_FUZZ_CASES=0 would test nothing");
         Settings {
             seed: number("CARILLON_FUZZ_SEED").unwrap_or(1),
             first: number("CARILLON_FUZZ_FIRST").unwrap_or(0),

@@ -12,7 +12,7 @@ use std::{
 use chrono::{TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use crate::support::{Server, dir_with, hook::Hook, pass, wait_for};
+use crate::support::{Server, dir_with, hook::Hook, number_from, pass, wait_for};
 
 /// How often the server is killed.
 const KILLS: u32 = 50;
@@ -44,7 +44,7 @@ fn silence(name: &str) -> Value {
 
 #[test]
 fn kills_lose_no_silence_and_repeat_no_notification() {
-    let seed = std::env::var("CARILLON_SEED").ok().and_then(|s| s.parse().ok()).unwrap_or(20_261_124);
+    let seed = number_from("CARILLON_SEED").unwrap_or(20_261_124);
     println!("seed {seed} (CARILLON_SEED)");
     let mut dice = Dice(seed);
     let hook = Hook::start();

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use crate::support::{Server, dir_with, hook::Hook, pass, wait_for};
+use crate::support::{Server, dir_with, hook::Hook, number_from, pass, wait_for};
 
 const FORGETS_AT_ONCE: &[&str] = &["--alerts.gc-interval=50ms"];
 const LIMIT: Duration = Duration::from_secs(40);
@@ -129,7 +129,7 @@ fn believed(hook: &Hook) -> BTreeMap<String, String> {
 
 #[test]
 fn the_receiver_ends_with_the_true_state_after_random_alerts_and_restarts() {
-    let seed = std::env::var("CARILLON_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(20_261_217);
+    let seed = number_from("CARILLON_SEED").unwrap_or(20_261_217);
     println!("seed {seed} (CARILLON_SEED)");
     let mut state: u64 = seed;
     let mut chance = |percent: u64| {

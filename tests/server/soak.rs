@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use crate::support::{
     cluster::{LocalCluster, Node},
     hook::Hook,
-    pass,
+    number_from, pass,
 };
 
 /// As many alerts as Prometheus posts at once.
@@ -35,9 +35,7 @@ struct Plan {
 
 impl Plan {
     fn from_environment() -> Plan {
-        let number = |name: &str, default: u64| {
-            std::env::var(format!("CARILLON_SOAK_{name}")).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-        };
+        let number = |name: &str, default: u64| number_from(&format!("CARILLON_SOAK_{name}")).unwrap_or(default);
         Plan {
             minutes: number("MINUTES", 60),
             minute: Duration::from_secs(number("SECONDS", 60)),

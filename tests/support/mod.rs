@@ -179,6 +179,13 @@ pub fn peer(program: &str) -> Option<PathBuf> {
     found
 }
 
+/// The number in an environment variable, if that is set. Any other text fails the test.
+pub fn number_from(variable: &str) -> Option<u64> {
+    let value = std::env::var_os(variable)?;
+    let text = value.to_string_lossy();
+    Some(text.parse().unwrap_or_else(|_| panic!("{variable} is no number: {text}")))
+}
+
 /// Says that the test, or a part of it, cannot run here. With `CARILLON_NO_SKIPS`, as in CI, that is a failure.
 pub fn skip(why: &str) {
     assert!(std::env::var_os("CARILLON_NO_SKIPS").is_none(), "skipped: {why}");
