@@ -295,7 +295,8 @@ impl Window<'_> {
         self.try_click(element).unwrap_or_else(|error| panic!("click: {}", error["message"]));
     }
 
-    /// Moves the mouse onto an element.
+    /// Moves the mouse onto an element. To reveal a button, point at something on its line: the click scrolls the button
+    /// to the middle, which would take a taller element away from under the mouse.
     pub fn point_at(&self, css: &str) {
         let script = "arguments[0].scrollIntoView({block: 'center'}); const {x, y} = arguments[0].getBoundingClientRect(); return [x, y]";
         let corner = self.run(script, &[self.see(css).argument()]);

@@ -86,8 +86,9 @@ receivers:
     /// Clicks an action in the row of a pod's alert.
     pub fn click_in_row(&self, pod: &str, action: &str) {
         let row = format!(":is(li[data-a='{id}'], .one:has([data-a='{id}']))", id = self.fingerprint(pod));
-        self.window.point_at(&row);
-        self.click(&format!("{row} > :is(.a-acts, .g-acts) .btn"), action);
+        let actions = format!("{row} > :is(.a-acts, .g-acts)");
+        self.window.point_at(&actions);
+        self.click(&format!("{actions} .btn"), action);
     }
 
     /// The clicks that the browser has seen since the last call.

@@ -257,7 +257,7 @@ impl User<'_> {
         if self.is_phone() {
             w.click_on(".one summary");
         } else {
-            w.point_at(".one");
+            w.point_at(".one > .g-acts");
         }
         w.click(&w.see_text(".one .btn", "Silence"));
         w.see_text("#pn", "Silences 1 alert now");
