@@ -17,16 +17,27 @@ use crate::{
     scenario::Ms,
 };
 
-const RECORDING: &[u8] = include_bytes!("../../differential/alertmanager-0.33.1.jsonl.gz");
 /// The real program's timers and requests are late by up to this.
 const JITTER: Ms = 250;
-/// How often a life is replayed, with other back-offs and with steps a few milliseconds later.
+/// How often a life that depends on chance is replayed.
 const TRIES: u64 = 200;
 
-/// What is left: races within a millisecond that no try hits, and sources that 0.33 overlooks when it inhibits (0.34.1 has
-/// mended that, and the model follows).
-const DIFFERING_LIVES_MAX: usize = 11;
-const UNMATCHED_MAX: usize = 98;
+/// The lives with races that differ: the seed, and how many requests of either side have no counterpart.
+/// The first difference of each has one of these causes:
+/// * 7: of several sources that could inhibit, 0.33 looks at only one. 0.34.1 has mended that, and the model follows.
+/// * 11, 16, 32, 51, 68: `repeat_interval` is a multiple of `group_interval`, so milliseconds decide which flush repeats.
+/// * 23, 52, 86, 96: a new group is flushed at once, while the other alerts of the same post are still being routed.
+/// * 87: a post arrives within milliseconds of a flush.
+const KNOWN: [(u64, usize); 11] =
+    [(7, 18), (11, 31), (16, 17), (23, 5), (32, 8), (51, 1), (52, 4), (68, 2), (86, 4), (87, 2), (96, 6)];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Events {
+    /// Only the back-offs are left to chance.
+    Apart,
+    /// Each try also delays steps and flushes by a few milliseconds.
+    Racing,
+}
 
 #[derive(Deserialize)]
 struct Life {
@@ -93,13 +104,26 @@ impl Request {
     }
 }
 
+fn is_retried(how: &str) -> bool {
+    matches!(how, "500" | "hang up")
+}
+
+impl Life {
+    fn trouble(&self, receiver: &str, index: usize, at: Ms) -> Option<&Trouble> {
+        self.troubles.iter().rfind(|trouble| {
+            trouble.receiver == receiver && trouble.index == index && (trouble.from..trouble.until).contains(&at)
+        })
+    }
+
+    fn has_back_offs(&self) -> bool {
+        let mut met = self.requests.iter().filter_map(|real| self.trouble(&real.receiver, real.index, real.at));
+        met.any(|trouble| is_retried(&trouble.how))
+    }
+}
+
 async fn receive(life: Arc<Life>, at: Ms, message: Message, requests: Arc<Mutex<Vec<Request>>>) -> Result<(), Refusal> {
-    let applies = |trouble: &&Trouble| {
-        (&trouble.receiver, trouble.index) == (&message.receiver, message.index)
-            && (trouble.from..trouble.until).contains(&at)
-    };
-    let (how, takes) =
-        life.troubles.iter().rfind(applies).map_or(("slow", 1 + at % 3), |trouble| (&trouble.how, trouble.takes));
+    let trouble = life.trouble(&message.receiver, message.index, at);
+    let (how, takes) = trouble.map_or(("slow", 1 + at % 3), |trouble| (&trouble.how, trouble.takes));
     let numbers = |firing: bool| -> Vec<usize> {
         message.alerts.iter().filter(|(_, fires)| *fires == firing).map(|(alert, _)| alert.note).collect()
     };
@@ -113,11 +137,11 @@ async fn receive(life: Arc<Life>, at: Ms, message: Message, requests: Arc<Mutex<
         resolved: numbers(false),
     });
     sleep(duration(takes)).await;
-    if accepted { Ok(()) } else { Err(Refusal { retry: !how.starts_with('4') }) }
+    if accepted { Ok(()) } else { Err(Refusal { retry: is_retried(how) }) }
 }
 
 /// The requests that the model's receivers accept.
-async fn replay(life: &Arc<Life>, mut rng: Rng) -> Vec<Request> {
+async fn replay(life: &Arc<Life>, events: Events, mut rng: Rng) -> Vec<Request> {
     let (clock, requests) = (Clock::simulated(time_of(0)), Arc::<Mutex<Vec<Request>>>::default());
     let (began, mut disk) = (clock.monotonic(), MemoryDisk::new());
     let mut running: Option<Arc<Alertmanager>> = None;
@@ -126,9 +150,12 @@ async fn replay(life: &Arc<Life>, mut rng: Rng) -> Vec<Request> {
         let at = wall_of(own_clock.now()).cast_unsigned();
         Box::pin(receive(Arc::clone(&own_life), at, message, Arc::clone(&own_requests)))
     });
-    let (latest, luck) = (rng.pick(&[0, 2, 10]), Luck::Drifting(rng.pick(&[1, 2, 4])));
+    let (latest, luck) = match events {
+        Events::Apart => (0, Luck::Usual),
+        Events::Racing => (rng.pick(&[0, 2, 10]), Luck::Drifting(rng.pick(&[1, 2, 4]))),
+    };
     // The alerts of one post reach their groups one after the other, and at times out of order.
-    let (races, disorder) = (rng.chance(50), rng.pick(&[0, 20, 100]));
+    let (races, disorder) = (events == Events::Racing && rng.chance(50), rng.pick(&[0, 20, 100]));
     for Step { at, act } in &life.steps {
         sleep_until(began + duration(at + rng.between(0, latest))).await;
         match (act, &running) {
@@ -188,33 +215,54 @@ fn differences(life: &Life, model: &[Request]) -> Vec<String> {
     found.iter().map(|(who, request)| format!("{who}: {request:?}")).collect()
 }
 
-#[test]
-fn the_model_makes_the_requests_of_the_real_alertmanager() {
-    let mut text = String::new();
-    flate2::read::GzDecoder::new(RECORDING).read_to_string(&mut text).unwrap();
-    let (mut lives, mut requests, mut differing, mut at_once) = (0, 0, Vec::new(), 0);
-    for life in text.lines().map(|line| Arc::new(serde_json::from_str::<Life>(line).unwrap())) {
-        let mut best: Option<Vec<String>> = None;
-        for attempt in 0..TRIES {
-            let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-            let found = differences(&life, &runtime.block_on(replay(&life, Rng::new(life.seed, attempt))));
-            at_once += usize::from(attempt == 0 && found.is_empty());
-            best = best.filter(|best| best.len() <= found.len()).or(Some(found));
-            if best.as_ref().is_some_and(Vec::is_empty) {
-                break;
-            }
+/// The differences of the try that comes closest.
+fn closest(life: &Arc<Life>, events: Events, tries: u64) -> Vec<String> {
+    let mut best: Option<Vec<String>> = None;
+    for attempt in 0..tries {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let found = differences(life, &runtime.block_on(replay(life, events, Rng::new(life.seed, attempt))));
+        if found.is_empty() {
+            return found;
         }
+        best = best.filter(|best| best.len() <= found.len()).or(Some(found));
+    }
+    best.unwrap()
+}
+
+/// The seed of each life that differs, and its number of differences.
+fn differing(recording: &[u8], events: Events) -> Vec<(u64, usize)> {
+    let mut text = String::new();
+    flate2::read::GzDecoder::new(recording).read_to_string(&mut text).unwrap();
+    let (mut lives, mut requests, mut tried_once, mut differing) = (0, 0, 0, Vec::new());
+    for life in text.lines().map(|line| Arc::new(serde_json::from_str::<Life>(line).unwrap())) {
+        let is_certain = events == Events::Apart && !life.has_back_offs();
+        let lines = closest(&life, events, if is_certain { 1 } else { TRIES });
         lives += 1;
+        tried_once += usize::from(is_certain);
         requests += life.requests.iter().filter(|request| request.accepted).count();
-        differing.extend(best.filter(|best| !best.is_empty()).map(|best| (life.seed, best)));
+        if !lines.is_empty() {
+            println!(
+                "life {}, {} differences:\n  {}",
+                life.seed,
+                lines.len(),
+                lines[..lines.len().min(6)].join("\n  ")
+            );
+            differing.push((life.seed, lines.len()));
+        }
     }
-    for (seed, lines) in &differing {
-        println!("life {seed}, {} differences:\n  {}", lines.len(), lines[..lines.len().min(6)].join("\n  "));
-    }
-    let unmatched: usize = differing.iter().map(|(_, lines)| lines.len()).sum();
-    println!("{lives} lives, {} the same ({at_once} at the first try)", lives - differing.len());
-    println!("{requests} requests of the real one; {unmatched} of either side have no counterpart");
+    println!("{lives} lives with {requests} requests; {tried_once} had only one try; {} differ", differing.len());
     assert_eq!(lives, 100);
-    assert!(differing.len() <= DIFFERING_LIVES_MAX && unmatched <= UNMATCHED_MAX);
+    differing
+}
+
+#[test]
+fn without_races_the_model_makes_the_requests_of_the_real_alertmanager() {
+    let recording = include_bytes!("../../differential/alertmanager-0.33.1-apart.jsonl.gz");
+    assert_eq!(differing(recording, Events::Apart), []);
+}
+
+#[test]
+fn with_races_the_model_differs_from_the_real_alertmanager_only_in_known_lives() {
+    let recording = include_bytes!("../../differential/alertmanager-0.33.1.jsonl.gz");
+    assert_eq!(differing(recording, Events::Racing), KNOWN);
 }
