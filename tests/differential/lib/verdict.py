@@ -1,0 +1,26 @@
+"""Whether a run is no worse than before. A seed repeats a life's steps but not the moments of its flushes, so baseline.json has
+both: the seeds that are known for a finding, and a bound for the other lives that have it."""
+import math
+from collections.abc import Mapping
+from typing import Any
+
+Found = Mapping[str, set[int]]
+# A bound is for so many lives.
+LIVES = 600
+JUDGED_SHARE_MIN = 0.9
+
+
+def verdict(classes: Found, unexplained: Found, judged: int, wanted: int, baseline: Mapping[str, Any]) -> tuple[list[str], list[str]]:
+    """The lines that say what is known, and the reasons to fail. Findings are seeds by class, or by kind if they have no class."""
+    known, failures = [], []
+    if judged < max(1, wanted * JUDGED_SHARE_MIN):
+        failures.append(f"only {judged} of {wanted} lives were judged")
+    for name in sorted({*classes, *baseline["classes"]}):
+        count, bound = len(classes.get(name, ())), math.ceil(baseline["classes"].get(name, 0) * judged / LIVES)
+        (failures if count > bound else known).append(f"class {name}: {count} lives, bound {bound}")
+    for kind in sorted({*unexplained, *baseline["unexplained"]}):
+        entry, seeds = baseline["unexplained"].get(kind, {"seeds": [], "others": 0}), unexplained.get(kind, set())
+        others, bound = sorted(seeds - set(entry["seeds"])), round(entry["others"] * judged / LIVES)
+        line = f"{kind}: {len(seeds) - len(others)} of the known lives {entry['seeds']}; others {others}, bound {bound}"
+        (failures if len(others) > bound else known).append(line)
+    return known, failures
