@@ -443,7 +443,7 @@ fn a_million_templates_do_not_panic() {
         strategy::ValueTree,
         test_runner::{Config, TestRunner},
     };
-    let count: usize = std::env::var("CARILLON_FUZZ_INPUTS").ok().and_then(|n| n.parse().ok()).unwrap_or(1_000_000);
+    let count = crate::base::random::count_from("CARILLON_FUZZ_INPUTS", 1_000_000) as usize;
     let (templates, data) = (shipped(), data());
     let mut runner = TestRunner::new(Config::default());
     let wild = prop::collection::vec(piece(), 0..30).prop_map(|pieces| pieces.concat());

@@ -110,7 +110,7 @@ impl Memory {
 /// there whole or not at all. Each sector that was not synced survives by chance.
 #[tokio::test(start_paused = true)]
 async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
-    let seeds = std::env::var("CARILLON_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(10);
+    let seeds = crate::base::random::count_from("CARILLON_SEEDS", 10);
     for seed in 0..seeds {
         let random = Random::seeded(seed);
         let disk = MemoryDisk::new();

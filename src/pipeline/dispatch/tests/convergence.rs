@@ -100,5 +100,5 @@ async fn in_the_end_every_receiver_has_the_current_state() {
 
 /// More of them with `CARILLON_SEEDS`.
 fn seeds() -> u64 {
-    std::env::var("CARILLON_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(12)
+    crate::base::random::count_from("CARILLON_SEEDS", 12)
 }
