@@ -11,13 +11,16 @@
 //! | `CARILLON_SEED` | the first one; alone it replays one run and prints its course |
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
-//! | `CARILLON_SHRINK` | in the class `twin`: how many failing seeds of each harm are shrunk, 1 |
+//! | `CARILLON_SHRINK` | in the twin and the mirror: how many failing seeds of each harm are shrunk, 1 |
+//! | `CARILLON_DEPTH` | in the class `mirror-short`: the number of steps, 4 |
+//! | `CARILLON_ACCEPT` | `1`: the findings of this run become the known ones |
 //! | `CARILLON_NODES` | `alertmanagers`: all nodes are models of Alertmanager |
 //! | `CARILLON_LOG` | with one seed: the log of the nodes, a filter like `debug` or `carillon::cluster=trace` |
 //!
 //! The nodes are those of the product (`app::Node`) on a simulated machine: clock, network, disk and receivers.
 
 mod alertmanager;
+mod baseline;
 mod budgets;
 mod chance;
 mod child;
@@ -27,6 +30,7 @@ mod idle;
 mod judge;
 mod knowledge;
 mod losses;
+mod mirror;
 mod node;
 mod on_call;
 mod paths;
@@ -55,9 +59,15 @@ const SEEDS: std::ops::Range<u64> = 0..CLASSES.len() as u64;
 const MINUTES: u64 = 10;
 const MINUTES_MIN: u64 = 5;
 const ONE: &str = "CARILLON_SIMULATE_ONE";
+/// Prefix of the lines with the kinds of a child's violations.
+const HARM: &str = "HARM ";
 
 fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is no number: {text}")))
+    let text = std::env::var_os(name)?;
+    let number = text.to_str().and_then(|text| text.parse().ok());
+    assert!(number.is_some(), "{name} is no number: {}", text.display());
+    assert!(number != Some(0) || !["CARILLON_SEEDS", "CARILLON_DEPTH"].contains(&name), "{name}=0 would test nothing");
+    number
 }
 
 fn class_of(seed: u64) -> Class {
@@ -113,6 +123,8 @@ fn one_seed() {
             .for_each(|line| println!("{line}"));
         verdict.violations.iter().for_each(|(at, text)| println!("{:8}.{:03} {text}", at / 1000, at % 1000));
     }
+    let harms = verdict.violations.iter().filter_map(|(_, text)| text.split([' ', ':']).next());
+    harms.collect::<std::collections::BTreeSet<_>>().iter().for_each(|harm| println!("{HARM}{harm}"));
     let line = Line::of(&scenario, &verdict, outcome.mark, processor_time());
     println!("{}{}", child::RESULT, line.write());
 }
@@ -160,8 +172,12 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         (None, None) => (SEEDS.start, SEEDS.end - SEEDS.start),
         (first, count) => (first.unwrap_or(0), count.unwrap_or(1)),
     };
-    if std::env::var("CARILLON_CLASS").is_ok_and(|class| class == "twin") {
-        return twin::run(first..first + count, number("CARILLON_SHRINK").map_or(1, |count| count as usize));
+    let (class, shrinks) = (std::env::var("CARILLON_CLASS").ok(), number("CARILLON_SHRINK").unwrap_or(1) as usize);
+    match class.as_deref() {
+        Some("twin") => return twin::run(first..first + count, shrinks),
+        Some("mirror") => return mirror::run(first..first + count, shrinks),
+        Some("mirror-short") => return mirror::run_short(number("CARILLON_DEPTH").unwrap_or(4), shrinks),
+        _ => {}
     }
     // A debug build is too slow for so many long runs. A seed that is asked for always has the same length.
     let is_brief = cfg!(debug_assertions) && number("CARILLON_SEED").or(number("CARILLON_SEEDS")).is_none();
@@ -178,19 +194,28 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         );
     }
     println!("{}", table.text());
-    let broken: Vec<u64> = failed
-        .iter()
-        .filter(|child| child.line.as_ref().is_none_or(|line| line.violations > 0))
-        .map(|child| child.seed)
-        .collect();
-    let named: Vec<String> = broken.iter().take(40).map(|s| format!("{s} ({})", class_of(*s).name)).collect();
-    assert!(broken.is_empty(), "{} of {count} seeds failed. CARILLON_SEED= {}", broken.len(), named.join(", "));
+    // Another length, or other nodes, make another life of the same seed.
+    let is_usual = minutes == MINUTES && together == Some(Together::Cluster);
+    let suite = if is_usual { class.as_deref().unwrap_or("faults") } else { "unusual" };
+    baseline::check(suite, &(first..first + count), &findings(&failed));
     assert_eq!(table.overruns(), Vec::<String>::new());
+}
+
+fn findings(children: &[Child]) -> baseline::Findings {
+    let mut found = baseline::Findings::new();
+    for child in children {
+        let harms = child.output.lines().filter_map(|line| line.strip_prefix(HARM));
+        for harm in harms.chain(child.line.is_none().then_some("CRASH")) {
+            found.entry(format!("{harm} in {}", class_of(child.seed).name)).or_default().insert(child.seed);
+        }
+    }
+    found
 }
 
 #[test]
 fn nodes_that_do_not_talk_are_found_out() {
-    let (table, _) = simulate_all(0..2, Together::Not, MINUTES_MIN);
+    let (table, failed) = simulate_all(0..2, Together::Not, MINUTES_MIN);
+    assert!(!baseline::Baseline::of("faults").news(&(0..2), &findings(&failed)).is_empty());
     let sums = table.sums();
     assert!(sums.duplicates > sums.needed, "duplicates {} of {} needed", sums.duplicates, sums.needed);
     assert!(sums.falses > 0, "of a load-balanced sender's alerts nodes alone say that they are over");

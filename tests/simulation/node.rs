@@ -81,7 +81,7 @@ impl Node {
             self.name = if self.starts_alertmanager { new } else { self.generated_name.get_or_insert(new).clone() };
         }
         if self.starts_alertmanager {
-            process.run_alertmanager(self.alertmanager_setup(around, clock));
+            process.run_alertmanager(self.alertmanager_setup(around, clock), alertmanager::Differences::NONE);
         } else {
             process.run_carillon(&self.flags(&around.scenario), self.machine(around, clock, &process, now));
         }

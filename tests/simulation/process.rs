@@ -15,7 +15,12 @@ use carillon::{
 use chrono::TimeDelta;
 use tokio::{runtime::Runtime, task::JoinHandle, time::Instant};
 
-use crate::{alertmanager::Alertmanager, idle::Idle, receiver::duration, scenario::Ms};
+use crate::{
+    alertmanager::{Alertmanager, Differences, Setup},
+    idle::Idle,
+    receiver::duration,
+    scenario::Ms,
+};
 
 /// How far an idle process's clock may run ahead, because it jumps to the next timer.
 pub const AHEAD_MAX: Ms = 50;
@@ -99,8 +104,8 @@ impl Process {
         });
     }
 
-    pub fn run_alertmanager(&mut self, setup: crate::alertmanager::Setup) {
-        self.alertmanager = Some(self.inside(|| Alertmanager::start(setup)));
+    pub fn run_alertmanager(&mut self, setup: Setup, differences: Differences) {
+        self.alertmanager = Some(self.inside(|| Alertmanager::start_with(setup, differences)));
     }
 
     /// Why Carillon refused to start.

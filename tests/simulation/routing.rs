@@ -53,6 +53,8 @@ pub struct Webhook {
     /// The URL has the label `team`.
     pub is_by_team: bool,
     pub timeout: Option<Ms>,
+    /// 0: all.
+    pub max_alerts: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -188,6 +190,7 @@ impl Config {
                 json!({
                     "url": format!("http://{}", self.url(name, index, "{{ .CommonLabels.team }}")),
                     "send_resolved": webhook.send_resolved,
+                    "max_alerts": webhook.max_alerts,
                     "timeout": format!("{}ms", webhook.timeout.unwrap_or(0)),
                 })
             };

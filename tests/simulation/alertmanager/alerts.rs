@@ -1,6 +1,9 @@
 //! Alertmanager's alerts: in memory only, merged where their times overlap.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use xxhash_rust::xxh64::xxh64;
 
@@ -37,6 +40,7 @@ pub struct Alert {
 pub struct Alerts {
     by_hash: BTreeMap<u64, Alert>,
     posts: u64,
+    ends: BTreeSet<(Arc<Labels>, Wall)>,
 }
 
 impl Alerts {
@@ -67,6 +71,11 @@ impl Alerts {
         }
         self.by_hash.insert(new.hash, new.clone());
         Some(new)
+    }
+
+    /// Whether the post is a resolution that has come before.
+    pub fn repeats_end(&mut self, post: &Post, now: Wall) -> bool {
+        post.ends_at.is_some_and(|end| end <= now && !self.ends.insert((Arc::clone(&post.labels), end)))
     }
 
     pub fn all(&self) -> Vec<Alert> {

@@ -2,6 +2,7 @@
 //! the memberlist codec and the table of live members from the product. `recorded` holds it against the real program.
 
 mod alerts;
+mod differences;
 mod member;
 mod pipeline;
 mod recorded;
@@ -20,7 +21,11 @@ use tokio::{
     time::sleep,
 };
 
-pub use self::alerts::{Alert, Post};
+use self::differences::{Difference, Told};
+pub use self::{
+    alerts::{Alert, Post},
+    differences::{Differences, ROWS},
+};
 use crate::{
     chance::Rng,
     process::{Wall, address_of, wall_of},
@@ -90,6 +95,7 @@ pub struct Message {
     /// With whether each fires.
     pub alerts: Vec<(Alert, bool)>,
     pub flushed_at: Wall,
+    pub retries_429: bool,
 }
 
 pub struct Refusal {
@@ -99,6 +105,7 @@ pub struct Refusal {
 /// One process.
 pub struct Alertmanager {
     setup: Setup,
+    differences: Differences,
     /// Wakes the task that sends packets.
     wake: Notify,
     is_settled: watch::Sender<bool>,
@@ -109,6 +116,10 @@ struct State {
     config: Arc<Config>,
     alerts: alerts::Alerts,
     groups: BTreeMap<pipeline::GroupId, pipeline::Group>,
+    /// By group and integration.
+    told: BTreeMap<(pipeline::GroupId, usize), Told>,
+    /// The last flush of a group that has an integration.
+    flushed_at: Option<Wall>,
     members: Guest,
     records: records::Records,
     gossip: Vec<member::Broadcast>,
@@ -119,11 +130,17 @@ struct State {
 impl Alertmanager {
     /// Reads the snapshot files, and starts on the current runtime.
     pub fn start(setup: Setup) -> Arc<Self> {
+        Self::start_with(setup, Differences::NONE)
+    }
+
+    pub fn start_with(setup: Setup, differences: Differences) -> Arc<Self> {
         let (name, address) = setup.cluster.as_ref().map_or(("", address_of(0)), |own| (&own.name, own.advertised));
         let state = State {
             config: Arc::clone(&setup.config),
             alerts: alerts::Alerts::default(),
             groups: BTreeMap::new(),
+            told: BTreeMap::new(),
+            flushed_at: None,
             members: Guest::new(name, address, 1, b"", setup.clock.monotonic()),
             records: records::Records::load(&setup.disk),
             gossip: Vec::new(),
@@ -131,7 +148,8 @@ impl Alertmanager {
             rng: setup.rng.clone(),
         };
         let is_settled = watch::channel(setup.cluster.is_none()).0;
-        let this = Arc::new(Alertmanager { setup, wake: Notify::new(), is_settled, state: Mutex::new(state) });
+        let this =
+            Arc::new(Alertmanager { setup, differences, wake: Notify::new(), is_settled, state: Mutex::new(state) });
         if this.setup.cluster.is_some() {
             tokio::spawn(Arc::clone(&this).run_member());
         }
@@ -171,7 +189,10 @@ impl Alertmanager {
     /// Cancels all flushes, and routes the stored alerts anew.
     pub fn reload(self: &Arc<Self>, config: Arc<Config>) {
         let state = &mut *self.state.lock();
-        state.config = config;
+        let has_same_routes = std::mem::replace(&mut state.config, config).route == state.config.route;
+        if self.differences.has(Difference::ReloadKeepsTimers) && has_same_routes {
+            return self.resume_groups(state);
+        }
         state.groups.clear();
         let mut alerts = state.alerts.all();
         while !alerts.is_empty() {
@@ -183,6 +204,9 @@ impl Alertmanager {
 
     pub fn post(self: &Arc<Self>, post: &Post) {
         let state = &mut *self.state.lock();
+        if self.differences.has(Difference::EndOnce) && state.alerts.repeats_end(post, self.now()) {
+            return;
+        }
         if let Some(alert) = state.alerts.put(post, self.now(), state.config.resolve_timeout) {
             self.route(state, &alert);
         }
@@ -197,6 +221,12 @@ impl Alertmanager {
         state.merge(&records::silence(&id, matchers, (from, until), now, expires), now);
         self.wake.notify_one();
         id
+    }
+
+    /// Ends a silence now.
+    pub fn expire(&self, id: &str) {
+        let (matchers, from) = self.state.lock().records.terms_of(id);
+        self.silence(Some(id), &matchers, (from.min(self.now()), self.now()));
     }
 
     pub fn has_silence(&self, id: &str) -> bool {

@@ -1,7 +1,10 @@
 //! Alertmanager's pipeline: copy the group, settle, drop muted alerts, wait by position, compare with the last log entry,
 //! send until the flush's time is over, log.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use futures_util::future::join_all;
 use tokio::{
@@ -9,7 +12,15 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Alert, Alertmanager, Luck, Message, State, records::Entry};
+use super::{
+    Alert, Alertmanager,
+    Difference::{
+        CurrentContent, EndOnce, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute, Retry429,
+        ShortBackOff,
+    },
+    Luck, Message, State,
+    records::Entry,
+};
 use crate::{
     process::Wall,
     receiver::duration,
@@ -20,6 +31,10 @@ use crate::{
 const FLUSH_TIME_MIN: Ms = 10 * SECOND;
 const BACK_OFF_FIRST: Ms = 500;
 const BACK_OFF_MAX: Ms = 60 * SECOND;
+/// For [`RepeatOnTime`]: a message that is logged so soon after its flush counts from the flush.
+const ON_TIME: Wall = 5000;
+/// For [`ReminderAfterSilence`].
+const REMINDS_WITHIN: Wall = 3_600_000;
 
 /// The route's place and the group key.
 pub type GroupId = (Vec<usize>, Arc<str>);
@@ -27,6 +42,11 @@ pub type GroupId = (Vec<usize>, Arc<str>);
 /// Dropping it cancels its flush.
 pub struct Group {
     alerts: BTreeMap<u64, Alert>,
+    /// Those of them that only [`ResolvedAfterMute`] keeps.
+    kept: BTreeSet<u64>,
+    route: Route,
+    flushed_at: Option<Wall>,
+    next_flush: Wall,
     task: AbortHandle,
 }
 
@@ -39,25 +59,61 @@ impl Drop for Group {
 struct Flush<'a> {
     config: &'a Arc<Config>,
     route: &'a Route,
-    group_key: &'a Arc<str>,
+    id: &'a GroupId,
     at: Wall,
+    /// When the group's timer last fired: `at`, but for the extra flush of a reload that keeps the timer.
+    tick: Wall,
 }
+
+/// Alerts, with whether each fires.
+type Batch = Vec<(Alert, bool)>;
 
 impl Alertmanager {
     pub(super) fn route(self: &Arc<Self>, state: &mut State, alert: &Alert) {
         let config = Arc::clone(&state.config);
         for taken in config.routes_of(&alert.labels) {
-            let group = state.groups.entry((taken.place, taken.group_key)).or_insert_with_key(|id| {
+            let id = (taken.place, taken.group_key);
+            if state.groups.get(&id).is_none_or(|group| group.kept.len() == group.alerts.len()) {
                 let is_old = alert.starts_at + taken.route.group_wait.cast_signed() < self.now();
-                let wait = if is_old { 0 } else { taken.route.group_wait };
-                let run = Arc::clone(self).run_group(id.clone(), Arc::clone(&config), taken.route.clone(), wait);
-                Group { alerts: BTreeMap::new(), task: tokio::spawn(run).abort_handle() }
-            });
+                let (route, wait) = (taken.route.clone(), if is_old { 0 } else { taken.route.group_wait });
+                let run = Arc::clone(self).run_group(id.clone(), Arc::clone(&config), route.clone(), wait, None);
+                let (task, next_flush) = (tokio::spawn(run).abort_handle(), self.now() + wait.cast_signed());
+                let (alerts, kept) =
+                    state.groups.get(&id).map(|old| (old.alerts.clone(), old.kept.clone())).unwrap_or_default();
+                state.groups.insert(id.clone(), Group { alerts, kept, route, flushed_at: None, next_flush, task });
+            }
+            let group = state.groups.get_mut(&id).expect("it was made");
+            group.kept.remove(&alert.hash);
             group.alerts.insert(alert.hash, alert.clone());
         }
     }
 
-    async fn run_group(self: Arc<Self>, id: GroupId, config: Arc<Config>, route: Route, wait: Ms) {
+    /// After a reload that keeps the timers: a group that is past its `group_wait` gets one extra flush.
+    pub(super) fn resume_groups(self: &Arc<Self>, state: &mut State) {
+        for (id, group) in &mut state.groups {
+            let tick = group.flushed_at.map(|_| group.next_flush - group.route.group_interval.cast_signed());
+            let wait = if tick.is_some() { 0 } else { (group.next_flush - self.now()).cast_unsigned() };
+            let run =
+                Arc::clone(self).run_group(id.clone(), Arc::clone(&state.config), group.route.clone(), wait, tick);
+            std::mem::replace(&mut group.task, tokio::spawn(run).abort_handle()).abort();
+        }
+    }
+
+    /// The last flush, and the next one of each group, as far as they notify anybody.
+    pub fn flush_times(&self) -> Vec<Wall> {
+        let state = self.state.lock();
+        let groups = state.groups.values().filter(|group| !state.config.receivers[&group.route.receiver].is_empty());
+        groups.map(|group| group.next_flush).chain(state.flushed_at).collect()
+    }
+
+    async fn run_group(
+        self: Arc<Self>,
+        id: GroupId,
+        config: Arc<Config>,
+        route: Route,
+        wait: Ms,
+        mut tick: Option<Wall>,
+    ) {
         let (lag, mut shift, interval) = match self.setup.luck {
             Luck::Usual | Luck::Drifting(_) => (0, 0, route.group_interval),
             Luck::Shifted { lag, percent } => (lag, route.group_interval * percent / 100, route.group_interval),
@@ -67,88 +123,183 @@ impl Alertmanager {
             || if let Luck::Drifting(most) = self.setup.luck { self.state.lock().rng.between(0, most) } else { 0 };
         sleep(duration(wait + lag + drift())).await;
         loop {
-            let next = sleep(duration(interval + std::mem::take(&mut shift) + drift()));
-            let flush = Flush { config: &config, route: &route, group_key: &id.1, at: self.now() };
-            let batch: Vec<Alert> = self.state.lock().groups[&id].alerts.values().cloned().collect();
-            let limit = route.group_interval.max(FLUSH_TIME_MIN) + self.wait();
-            if timeout(duration(limit), self.flush(&flush, &batch)).await == Ok(true) {
-                let groups = &mut self.state.lock().groups;
-                let alerts = &mut groups.get_mut(&id).expect("its task ends with it").alerts;
-                for resolved in batch.iter().filter(|alert| alert.ends_at <= flush.at) {
-                    if alerts[&resolved.hash].version == resolved.version {
-                        alerts.remove(&resolved.hash);
-                    }
-                }
-                if alerts.is_empty() {
-                    groups.remove(&id);
-                    return;
-                }
+            let at = self.now();
+            let flush = Flush { config: &config, route: &route, id: &id, at, tick: tick.take().unwrap_or(at) };
+            let spent = (at - flush.tick).cast_unsigned();
+            let next = sleep(duration(interval.saturating_sub(spent) + std::mem::take(&mut shift) + drift()));
+            let batch = self.begin(&flush);
+            let limit = route.group_interval.max(FLUSH_TIME_MIN).saturating_sub(spent) + self.wait();
+            if timeout(duration(limit), self.flush(&flush, &batch)).await == Ok(true) && !self.sweep(&flush, &batch) {
+                return;
             }
             next.await;
         }
     }
 
+    fn batch(&self, id: &GroupId) -> Batch {
+        self.state.lock().groups[id].alerts.values().map(|alert| (alert.clone(), alert.ends_at > self.now())).collect()
+    }
+
+    fn begin(&self, flush: &Flush<'_>) -> Batch {
+        let (batch, state) = (self.batch(flush.id), &mut *self.state.lock());
+        let group = state.groups.get_mut(flush.id).expect("its task ends with it");
+        (group.flushed_at, group.next_flush) = (Some(flush.at), flush.tick + flush.route.group_interval.cast_signed());
+        for index in 0..flush.config.receivers[&flush.route.receiver].len() {
+            state.flushed_at = Some(flush.at);
+            let ended = batch.iter().filter(|(_, fires)| !fires).map(|(alert, _)| alert.hash);
+            state.told.entry((flush.id.clone(), index)).or_default().ended.extend(ended);
+        }
+        batch
+    }
+
+    /// Removes the resolved alerts of a flush that has succeeded. Returns whether the group lives on.
+    fn sweep(&self, flush: &Flush<'_>, batch: &Batch) -> bool {
+        let State { groups, told, .. } = &mut *self.state.lock();
+        let group = groups.get_mut(flush.id).expect("its task ends with it");
+        for (alert, fires) in batch {
+            if *fires || group.alerts[&alert.hash].version != alert.version {
+                continue;
+            }
+            let mut webhooks = flush.config.receivers[&flush.route.receiver].iter().enumerate();
+            let is_open = |index| told[&(flush.id.clone(), index)].open.contains_key(&alert.hash);
+            if self.differences.has(ResolvedAfterMute)
+                && webhooks.any(|(index, one)| one.send_resolved && is_open(index))
+            {
+                group.kept.insert(alert.hash);
+            } else {
+                group.kept.remove(&alert.hash);
+                group.alerts.remove(&alert.hash);
+            }
+        }
+        !group.alerts.is_empty() || groups.remove(flush.id).is_none()
+    }
+
+    fn unmuted(&self, flush: &Flush<'_>, mut batch: Batch) -> Batch {
+        let (state, now) = (self.state.lock(), self.now());
+        batch.retain(|(alert, _)| {
+            !flush.route.is_muted(flush.at)
+                && !state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
+                && !state.records.is_silenced(&alert.labels, now)
+        });
+        batch
+    }
+
     /// Returns whether all integrations succeeded.
-    async fn flush(&self, flush: &Flush<'_>, batch: &[Alert]) -> bool {
+    async fn flush(&self, flush: &Flush<'_>, batch: &Batch) -> bool {
         drop(self.is_settled.subscribe().wait_for(|is_settled| *is_settled).await);
-        let is_muted = |alert: &Alert| {
-            let (state, now) = (self.state.lock(), self.now());
-            flush.route.is_muted(flush.at)
-                || state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
-                || state.records.is_silenced(&alert.labels, now)
-        };
-        let batch: Vec<&Alert> = batch.iter().filter(|alert| !is_muted(alert)).collect();
+        let batch = self.unmuted(flush, batch.clone());
         let integrations = 0..flush.config.receivers[&flush.route.receiver].len();
         if batch.is_empty() || integrations.is_empty() {
             return true;
         }
         sleep(duration(self.wait())).await;
-        !join_all(integrations.map(|index| self.notify(flush, index, &batch))).await.contains(&false)
-    }
-
-    async fn notify(&self, flush: &Flush<'_>, index: usize, batch: &[&Alert]) -> bool {
-        let Route { receiver, repeat_interval, .. } = flush.route;
-        let send_resolved = flush.config.receivers[receiver][index].send_resolved;
-        let mut entry = Entry::new(flush.group_key, receiver, index);
-        for alert in batch {
-            (if alert.ends_at > flush.at { &mut entry.firing } else { &mut entry.resolved }).push(alert.hash);
-        }
-        let repeat_before = flush.at - repeat_interval.cast_signed();
-        let reason = reason(self.state.lock().records.entry(&entry), &entry, send_resolved, repeat_before);
-        let Some(reason) = reason else { return true };
-        let statuses = batch.iter().map(|alert| ((*alert).clone(), alert.ends_at > flush.at));
-        let alerts: Vec<(Alert, bool)> = statuses.filter(|(_, fires)| *fires || send_resolved).collect();
-        let message = || Message {
-            config: Arc::clone(flush.config),
-            receiver: receiver.clone(),
-            index,
-            group_key: Arc::clone(flush.group_key),
-            reason,
-            alerts: alerts.clone(),
-            flushed_at: flush.at,
+        let notify = async |index| {
+            let is_done = self.notify(flush, index, batch.clone()).await;
+            self.state.lock().told.entry((flush.id.clone(), index)).or_default().owed.clear();
+            is_done
         };
-        if !alerts.is_empty() && !self.retry(message).await {
-            return false;
-        }
-        let (now, kept) = (self.now(), self.setup.timers.retention.min(2 * repeat_interval));
-        self.state.lock().merge(&entry.logged(now, now + kept.cast_signed()), now);
-        self.wake.notify_one();
-        true
+        !join_all(integrations.map(notify)).await.contains(&false)
     }
 
     /// Sends until the receiver accepts or refuses for good. The back-off counts from the start of an attempt.
-    async fn retry(&self, message: impl Fn() -> Message) -> bool {
-        let mut back_off = BACK_OFF_FIRST;
-        loop {
-            let next = sleep(duration(self.state.lock().rng.between(back_off / 2, back_off * 3 / 2)));
-            match (self.setup.send)(message()).await {
-                Ok(()) => return true,
+    async fn notify(&self, flush: &Flush<'_>, index: usize, batch: Batch) -> bool {
+        let send_resolved = flush.config.receivers[&flush.route.receiver][index].send_resolved;
+        let longest = if self.differences.has(ShortBackOff) { BACK_OFF_MAX / 2 } else { Ms::MAX };
+        let (mut due, mut back_off) = (self.dedup(flush, index, batch, true), BACK_OFF_FIRST);
+        while let Some((reason, batch)) = &due {
+            let message = Message {
+                config: Arc::clone(flush.config),
+                receiver: flush.route.receiver.clone(),
+                index,
+                group_key: Arc::clone(&flush.id.1),
+                reason,
+                alerts: batch.iter().filter(|(_, fires)| *fires || send_resolved).cloned().collect(),
+                flushed_at: flush.at,
+                retries_429: self.differences.has(Retry429),
+            };
+            if message.alerts.is_empty() {
+                break;
+            }
+            let next = sleep(duration(self.state.lock().rng.between(back_off / 2, back_off * 3 / 2).min(longest)));
+            match (self.setup.send)(message).await {
+                Ok(()) => break,
                 Err(refusal) if !refusal.retry => return false,
                 Err(_) => next.await,
             }
             back_off = (back_off * 3 / 2).min(BACK_OFF_MAX);
+            if self.differences.has(CurrentContent) {
+                due = self.dedup(flush, index, self.unmuted(flush, self.batch(flush.id)), false);
+            }
         }
+        due.inspect(|(_, batch)| self.log(flush, index, batch));
+        true
     }
+
+    /// Compares the batch with the log. Returns why it is sent, and what.
+    fn dedup(
+        &self,
+        flush: &Flush<'_>,
+        index: usize,
+        mut batch: Batch,
+        is_first: bool,
+    ) -> Option<(&'static str, Batch)> {
+        let (State { records, told, .. }, now) = (&mut *self.state.lock(), self.now());
+        let (told, has) = (told.entry((flush.id.clone(), index)).or_default(), |switch| self.differences.has(switch));
+        let send_resolved = flush.config.receivers[&flush.route.receiver][index].send_resolved;
+        let logged = records.entry(&entry_of(flush, index, &batch));
+        if has(CurrentContent) {
+            // A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
+            for (Alert { hash, .. }, fires) in &mut batch {
+                let is_new = logged.is_none_or(|logged| !logged.firing.contains(hash)) || told.ended.contains(hash);
+                told.owed.extend((is_first && *fires && is_new).then_some((flush.tick, *hash)));
+                *fires |= told.owed.contains(&(flush.tick, *hash));
+            }
+        }
+        if has(EndOnce) {
+            batch.retain(|(alert, fires)| *fires || !told.ends.contains(&alert.version));
+        }
+        let is_new_firing = |(alert, fires): &(Alert, bool)| *fires && told.ended.contains(&alert.hash);
+        let is_open_end = |(alert, fires): &(Alert, bool)| !fires && told.open.contains_key(&alert.hash);
+        let outlasts_silence = |(alert, fires): &(Alert, bool)| {
+            let since = told.open.get(&alert.hash).map_or(now, |at| *at.max(&(now - REMINDS_WITHIN)));
+            let least = flush.route.group_interval.cast_signed();
+            *fires && records.silences_of(&alert.labels).any(|(from, to)| since < to && to <= now && to - from >= least)
+        };
+        let is_added = (has(NewFiring) && batch.iter().any(is_new_firing))
+            || (has(ResolvedAfterMute) && send_resolved && batch.iter().any(is_open_end))
+            || (has(ReminderAfterSilence) && batch.iter().any(outlasts_silence));
+        let repeat_before =
+            flush.tick - flush.route.repeat_interval.cast_signed() + if has(RepeatOnTime) { ON_TIME } else { 0 };
+        let reason = reason(logged, &entry_of(flush, index, &batch), send_resolved, repeat_before);
+        Some((reason.or(is_added.then_some("a deliberate difference")).filter(|_| !batch.is_empty())?, batch))
+    }
+
+    fn log(&self, flush: &Flush<'_>, index: usize, batch: &Batch) {
+        let (state, now) = (&mut *self.state.lock(), self.now());
+        let told = state.told.entry((flush.id.clone(), index)).or_default();
+        for (alert, fires) in batch {
+            if *fires {
+                told.open.insert(alert.hash, now);
+                told.ended.remove(&alert.hash);
+            } else {
+                told.open.remove(&alert.hash);
+                told.ends.insert(alert.version);
+            }
+        }
+        // A mute may last longer than twice `repeat_interval`.
+        let needed = if self.differences.has(ResolvedAfterMute) { Ms::MAX } else { 2 * flush.route.repeat_interval };
+        let kept = self.setup.timers.retention.min(needed);
+        state.merge(&entry_of(flush, index, batch).logged(now, now + kept.cast_signed()), now);
+        self.wake.notify_one();
+    }
+}
+
+fn entry_of(flush: &Flush<'_>, index: usize, batch: &Batch) -> Entry {
+    let mut entry = Entry::new(&flush.id.1, &flush.route.receiver, index);
+    for (alert, fires) in batch {
+        (if *fires { &mut entry.firing } else { &mut entry.resolved }).push(alert.hash);
+    }
+    entry
 }
 
 fn reason(logged: Option<&Entry>, batch: &Entry, send_resolved: bool, repeat_before: Wall) -> Option<&'static str> {

@@ -14,7 +14,7 @@ use prost::Message;
 use prost_types::Timestamp;
 
 use crate::{
-    process::{Wall, time_of},
+    process::{Wall, time_of, wall_of},
     routing::{self, Labels},
 };
 
@@ -153,15 +153,34 @@ impl Records {
         self.silences.contains_key(id)
     }
 
+    /// The matchers and the start of a silence.
+    pub fn terms_of(&self, id: &str) -> (Vec<routing::Matcher>, Wall) {
+        let (silence, _) = &self.silences[id];
+        (silence.matchers(), silence.span().0)
+    }
+
+    /// The start and the end of each silence that matches.
+    pub fn silences_of(&self, labels: &Labels) -> impl Iterator<Item = (Wall, Wall)> {
+        let all = self.silences.values().map(|(silence, _)| silence);
+        all.filter(|silence| routing::all_match(&silence.matchers(), labels)).map(Silence::span)
+    }
+
     pub fn is_silenced(&self, labels: &Labels, now: Wall) -> bool {
-        let matches = |matcher: &Matcher| {
+        self.silences_of(labels).any(|(from, until)| (from..until).contains(&now))
+    }
+}
+
+impl Silence {
+    fn matchers(&self) -> Vec<routing::Matcher> {
+        let matcher = |matcher: &Matcher| {
             let operator = OPERATORS[matcher.operator as usize].to_owned();
-            routing::Matcher(matcher.name.clone(), operator, matcher.value.clone()).matches(labels)
+            routing::Matcher(matcher.name.clone(), operator, matcher.value.clone())
         };
-        self.silences.values().any(|(silence, _)| {
-            let is_active = !is_before(stamp(now), silence.starts_at) && is_before(stamp(now), silence.ends_at);
-            is_active && silence.matchers.iter().all(matches)
-        })
+        self.matchers.iter().map(matcher).collect()
+    }
+
+    fn span(&self) -> (Wall, Wall) {
+        (wall_of(to_time(self.starts_at.as_ref())), wall_of(to_time(self.ends_at.as_ref())))
     }
 }
 

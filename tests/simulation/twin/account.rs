@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     destinations::{AlertId, Delivery, Said},
+    incidents::Incidents,
     judge::{Harm, SLACK},
     life::HOUR,
     play::Heard,
@@ -33,6 +34,7 @@ pub struct Account {
     pub copies: BTreeMap<(String, String), Vec<(Ms, AlertId)>>,
     /// What each destination heard last of each alert.
     pub last: BTreeMap<(String, AlertId), Said>,
+    pub incidents: Incidents,
 }
 
 impl Account {
@@ -98,7 +100,7 @@ impl Account {
             let reminds = ways
                 .iter()
                 .any(|way| delivery.sent + way.route.group_interval + SLACK >= *last + way.route.repeat_interval);
-            if !news.contains(&true) && !reminds {
+            if !self.incidents.add(delivery) && !news.contains(&true) && !reminds {
                 self.copies.entry(group).or_default().push((delivery.sent, delivery.alerts[0].alert));
             }
             *last = delivery.sent;

@@ -1,6 +1,6 @@
 //! The people's side: what happens to a request, and what each destination got.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use carillon::pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt};
 use parking_lot::Mutex;
@@ -44,6 +44,8 @@ pub struct Destinations {
     /// The true time.
     pub now: Mutex<Ms>,
     pub deliveries: Mutex<Vec<Delivery>>,
+    /// What the integrations with an index answer, apart from the outages of the life.
+    statuses: Mutex<BTreeMap<usize, u16>>,
 }
 
 /// One host's way to one integration.
@@ -57,7 +59,20 @@ pub struct Client {
 
 impl Destinations {
     pub fn new(life: &Arc<Life>) -> Arc<Self> {
-        Arc::new(Destinations { life: Arc::clone(life), now: Mutex::default(), deliveries: Mutex::default() })
+        Arc::new(Destinations {
+            life: Arc::clone(life),
+            now: Mutex::default(),
+            deliveries: Mutex::default(),
+            statuses: Mutex::default(),
+        })
+    }
+
+    pub fn status_of(&self, index: usize) -> u16 {
+        self.statuses.lock().get(&index).copied().unwrap_or(200)
+    }
+
+    pub fn set_status(&self, index: usize, status: u16) {
+        self.statuses.lock().insert(index, status);
     }
 
     fn alert(&self, name: &str, instance: &str) -> AlertId {
@@ -67,7 +82,8 @@ impl Destinations {
 
     /// A request of the model.
     pub async fn send(self: Arc<Self>, host: usize, message: Message) -> Result<(), Refusal> {
-        let Message { config, receiver, index, group_key, alerts, .. } = message;
+        let Message { config, receiver, index, group_key, mut alerts, retries_429, .. } = message;
+        alerts.sort_by_key(|(alert, _)| (alert.labels["instance"].clone(), Arc::clone(&alert.labels)));
         let said = alerts.iter().map(|(alert, fires)| Said {
             alert: self.alert(&alert.labels["alertname"], &alert.labels["instance"]),
             firing: alert.note,
@@ -76,8 +92,7 @@ impl Destinations {
         let said = said.collect();
         let client = Client { destinations: self, host, config, receiver, index };
         // Alertmanager's webhook tries again after anything but a 4xx.
-        let retry =
-            |error: NotifyError| !matches!(error.reason, FailureReason::ClientError | FailureReason::RateLimited);
+        let retry = |error: NotifyError| error.retry && (retries_429 || error.reason != FailureReason::RateLimited);
         client.request(group_key, said).await.map_err(|error| Refusal { retry: retry(error) })
     }
 }
@@ -96,8 +111,12 @@ fn error(reason: FailureReason, progress: Progress) -> NotifyError {
 }
 
 impl Client {
-    async fn request(&self, group_key: Arc<str>, alerts: Vec<Said>) -> Result<(), NotifyError> {
-        let limit = self.config.receivers[&self.receiver][self.index].timeout.unwrap_or(NEVER);
+    async fn request(&self, group_key: Arc<str>, mut alerts: Vec<Said>) -> Result<(), NotifyError> {
+        let webhook = self.config.receivers[&self.receiver][self.index];
+        if webhook.max_alerts > 0 {
+            alerts.truncate(webhook.max_alerts);
+        }
+        let limit = webhook.timeout.unwrap_or(NEVER);
         let answer = timeout(duration(limit), self.answer(group_key, alerts)).await;
         answer.unwrap_or_else(|_| Err(error(FailureReason::ContextDeadlineExceeded, Progress::Ambiguous)))
     }
@@ -109,19 +128,34 @@ impl Client {
             What::Outage { receiver, how, team: only, host } if *receiver == self.receiver => {
                 let applies =
                     only.as_ref().is_none_or(|only| only == team) && host.is_none_or(|host| host == self.host);
-                (applies && (event.at..event.end()).contains(&sent)).then(|| (*how, event.end() - sent))
+                let minds = match how {
+                    Trouble::TakesOnly(count) => alerts.len() > *count,
+                    Trouble::ChokesOn(number) => {
+                        alerts.iter().any(|said| life.problems[said.alert.0].name == format!("P{number}"))
+                    }
+                    _ => true,
+                };
+                (applies && minds && (event.at..event.end()).contains(&sent)).then(|| (*how, event.end() - sent))
             }
             _ => None,
         };
-        let (trouble, left) = life.events.iter().find_map(trouble_of).unwrap_or((Trouble::Slow(QUICK), 0));
+        let usual = match self.destinations.status_of(self.index) {
+            200 => Trouble::Slow(QUICK),
+            status => Trouble::Status(status),
+        };
+        let (trouble, left) = life.events.iter().find_map(trouble_of).unwrap_or((usual, 0));
         let refused = |status| error(FailureReason::from_status(status), Progress::Refused);
+        let deliver = |takes: Ms| {
+            let url = self.config.url(&self.receiver, self.index, team);
+            let delivery = Delivery { sent, at: sent + takes, host: self.host, url, group_key, alerts };
+            self.destinations.deliveries.lock().push(delivery);
+            takes
+        };
         let (takes, answer) = match trouble {
-            Trouble::Slow(takes) => {
-                let url = self.config.url(&self.receiver, self.index, team);
-                let delivery = Delivery { sent, at: sent + takes, host: self.host, url, group_key, alerts };
-                self.destinations.deliveries.lock().push(delivery);
-                (takes, Ok(()))
-            }
+            Trouble::Slow(takes) => (deliver(takes), Ok(())),
+            Trouble::DeliversAnd(status) => (deliver(QUICK), Err(refused(status))),
+            Trouble::TakesOnly(_) => (QUICK, Err(refused(413))),
+            Trouble::ChokesOn(_) => (QUICK, Err(refused(400))),
             Trouble::NoConnection => (QUICK, Err(error(FailureReason::Other, Progress::NotSent))),
             Trouble::Status(status) => (QUICK, Err(refused(status))),
             Trouble::Maintenance => {
@@ -142,6 +176,9 @@ impl Notifier for Client {
             firing: alert.annotations.get("firing").and_then(|text| text.parse().ok()).expect("all have one"),
             fires: !alert.resolved_at(notification.now),
         });
+        if self.destinations.life.has_planted_fault && !said.clone().any(|said| said.fires) {
+            return Box::pin(std::future::ready(Ok(Receipt::default())));
+        }
         let request = self.request(Arc::clone(&notification.group_key), said.collect());
         Box::pin(async move { request.await.map(|()| Receipt::default()) })
     }

@@ -32,8 +32,13 @@ pub fn life(seed: u64) -> Life {
         (false, _) => rng.between(2 * MINUTE, 6 * MINUTE),
     };
     let gc_interval = rng.pick(&[30 * SECOND, 30 * MINUTE]);
-    let (files, hosts, problems, events) = Default::default();
-    let mut dice = Dice { rng, has_defaults, busy, life: Life { seed, gc_interval, files, hosts, problems, events } };
+    let (files, hosts, problems, events, has_planted_fault) = Default::default();
+    let mut dice = Dice {
+        rng,
+        has_defaults,
+        busy,
+        life: Life { seed, gc_interval, files, hosts, problems, events, has_planted_fault },
+    };
     dice.file();
     dice.hosts();
     for _ in 0..dice.rng.pick(&[0, 1, 1, 2, 2, 3, 4]) {
@@ -48,6 +53,7 @@ pub fn life(seed: u64) -> Life {
     } else if dice.busy < HOUR && dice.rng.chance(9) {
         dice.coincidence();
     }
+    dice.real_receivers();
     dice.life.events.sort_by_key(|event| event.at);
     dice.life
 }
@@ -109,6 +115,7 @@ impl Dice {
                 send_resolved: self.rng.chance(resolves),
                 is_by_team: self.rng.chance(30),
                 timeout: self.rng.pick(&[None, None, None, Some(10 * SECOND), Some(3 * MINUTE)]),
+                max_alerts: 0,
             };
             (0..count).map(webhook).collect()
         };
@@ -346,6 +353,22 @@ impl Dice {
                 spans,
             });
         }
+    }
+
+    fn real_receivers(&mut self) {
+        let receiver = self.rng.pick(&["pager", "pager", "mail"]).to_owned();
+        let limit = self.rng.pick(&[1, 3, 5, 20]);
+        let (at, lasts, how) = match self.rng.below(25) {
+            0 => (0, self.life.calm(), Trouble::TakesOnly(limit)),
+            1 => (0, self.life.calm(), Trouble::ChokesOn(self.rng.below(2))),
+            2 => (self.moment(), self.length(), Trouble::DeliversAnd(self.rng.pick(&[400, 500]))),
+            3 => {
+                let webhooks = self.life.files.iter_mut().filter_map(|file| file.receivers.get_mut(&receiver));
+                return webhooks.flatten().for_each(|webhook| webhook.max_alerts = limit);
+            }
+            _ => return,
+        };
+        self.event(at, lasts, What::Outage { receiver, how, team: None, host: None });
     }
 
     fn coincidence(&mut self) {

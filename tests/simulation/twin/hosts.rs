@@ -18,11 +18,11 @@ use serde_json::{Value, json};
 
 use super::{
     destinations::{Client, Destinations},
-    life::{Advertised, Host, Life, Problem},
+    life::{Advertised, Host, Life, Problem, Sender},
     senders::Posting,
 };
 use crate::{
-    alertmanager::{self, Luck, Post, Timers},
+    alertmanager::{self, Differences, Luck, Post, Timers},
     chance::Rng,
     process::{Process, Wall, address_of, time_of, wall},
     routing::{Config, Matcher},
@@ -36,6 +36,8 @@ const NOWHERE: usize = 200;
 pub enum Program {
     Carillon,
     Model(Luck),
+    /// The model with these switches on.
+    Specified(Differences),
 }
 
 /// What all hosts of a run share.
@@ -54,6 +56,7 @@ pub struct Station {
     pub host: Host,
     pub disk: MemoryDisk,
     pub clock_error: Correction,
+    pub peer_timeout: Ms,
     file: Arc<Mutex<Arc<Config>>>,
     pub process: Option<Process>,
 }
@@ -62,7 +65,15 @@ impl Station {
     pub fn new(life: &Life, index: usize) -> Self {
         let host = life.hosts[index].clone();
         let file = Arc::new(Mutex::new(Arc::new(life.files[host.file].clone())));
-        Station { index, host, disk: MemoryDisk::new(), clock_error: Correction::default(), file, process: None }
+        Station {
+            index,
+            host,
+            disk: MemoryDisk::new(),
+            clock_error: Correction::default(),
+            peer_timeout: 15 * SECOND,
+            file,
+            process: None,
+        }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -86,8 +97,10 @@ impl Station {
             Program::Carillon => {
                 process.run_carillon(&self.flags(&around.life), self.machine(around, clock, rng.next()))
             }
-            Program::Model(luck) => {
-                process.run_alertmanager(self.model(around, clock, luck, now, Rng::new(rng.next(), 0)))
+            Program::Model(luck) => process
+                .run_alertmanager(self.model(around, clock, luck, now, Rng::new(rng.next(), 0)), Differences::NONE),
+            Program::Specified(differences) => {
+                process.run_alertmanager(self.model(around, clock, Luck::Usual, now, rng.clone()), differences)
             }
         }
         self.process = Some(process);
@@ -98,6 +111,7 @@ impl Station {
             format!("--alerts.gc-interval={}ms --decisions.max-age=0 --cluster.listen-address=", life.gc_interval);
         if let Some(peers) = &self.host.peers {
             flags += &format!("{} --cluster.advertise-address={}", self.address(), self.advertised());
+            flags += &format!(" --cluster.peer-timeout={}ms", self.peer_timeout);
             flags.extend(peers.iter().map(|peer| format!(" --cluster.peer={}", address_of(*peer))));
             flags.extend(self.host.is_named.then(|| format!(" --cluster.peer-name=n{}", self.index)));
         }
@@ -131,7 +145,7 @@ impl Station {
             address: self.address(),
             advertised: self.advertised(),
             peers: peers.iter().filter(|peer| **peer != self.host.address).map(|peer| address_of(*peer)).collect(),
-            peer_timeout: 15 * SECOND,
+            peer_timeout: self.peer_timeout,
             network: around.net.host(self.address().ip()),
         });
         alertmanager::Setup {
@@ -177,9 +191,11 @@ impl Station {
             let post = |labels| model.post(&Post { labels: Arc::new(labels), note: firing, starts_at, ends_at });
             return process.inside(|| instances.for_each(post));
         }
+        let link = matches!(problem.sender, Sender::Prometheus { .. }).then_some("http://prometheus/graph");
         let alert = |labels| {
             let (starts_at, ends_at) = (starts_at.map(text), ends_at.map(text));
-            json!({"labels": labels, "annotations": {"firing": firing.to_string()}, "startsAt": starts_at, "endsAt": ends_at})
+            json!({"labels": labels, "annotations": {"firing": firing.to_string()}, "startsAt": starts_at, "endsAt": ends_at,
+                "generatorURL": link})
         };
         self.request("POST", "/alerts".to_owned(), &instances.map(alert).collect(), drop);
     }
@@ -210,7 +226,7 @@ impl Station {
         if let Some(model) = process.alertmanager() {
             let is_known = model.has_silence(id);
             if is_known {
-                process.inside(|| model.silence(Some(id), &[], (model.now(), model.now())));
+                process.inside(|| model.expire(id));
             }
             return is_known;
         }

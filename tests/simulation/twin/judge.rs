@@ -25,6 +25,7 @@ pub enum Harm {
     /// The program panicked or hung.
     Crash,
     Lost,
+    LeftClosed,
     Late,
     Misdelivered,
     Muted,
@@ -41,6 +42,7 @@ impl Harm {
         match self {
             Harm::Crash => "a crash",
             Harm::Lost => "a firing is never notified",
+            Harm::LeftClosed => "an incident stays closed while its alert fires",
             Harm::Late => "a firing is notified late",
             Harm::Misdelivered => "an alert reaches somebody else",
             Harm::Muted => "a muted alert is notified",
@@ -102,6 +104,7 @@ impl Judge<'_> {
             findings.push(Finding { trade: trades[worst], ..Finding::of(*harm, case, times[worst]) });
         }
         findings.extend(self.ends(other));
+        findings.extend(self.incidents(&other.incidents));
         for (group, copies) in &self.account.copies {
             let theirs = other.copies.get(group).map_or(0, Vec::len);
             let trades = Trade::for_copies(self.truth, self.heard, &group.0, copies);
@@ -150,7 +153,7 @@ impl Judge<'_> {
         match learned {
             Some(ours) if ours <= at || (may_be_missed && ours > firings[*number].to) => None,
             Some(ours) => {
-                let trade = Trade::for_late_page(self.truth, &ways[0], (theirs, at), ours);
+                let trade = Trade::for_late_page(self.truth, case, &ways[0], (theirs, at), ours);
                 Some(Finding { trade, ..Finding::of(Harm::Late, case, at) })
             }
             None => (!may_be_missed && at < self.end).then(|| Finding::of(Harm::Lost, case, at)),
@@ -159,15 +162,22 @@ impl Judge<'_> {
 
     /// Whether every phase has an undisturbed flush within the span.
     fn must_see(&self, alert: AlertId, way: &Way<'_>, span: Span) -> bool {
+        without(span, &self.disturbances(alert, way))
+            .iter()
+            .any(|(from, to)| to - from > way.route.group_interval + SLACK)
+    }
+
+    /// When the alert may be muted, or a fault may keep a flush from getting through.
+    pub fn disturbances(&self, alert: AlertId, way: &Way<'_>) -> Vec<Span> {
         let mut holes = self.truth.mutes(alert, way, &self.heard.silences).perhaps;
         let disturbs = |what: &What| !matches!(what, What::Remove { .. } | What::Add { .. });
         holes.extend(
             self.truth
-                .faults()
+                .faults_on(alert, std::slice::from_ref(way))
                 .filter(|event| disturbs(&event.what))
                 .map(|event| (event.at, event.end() + RETRY_PHASE)),
         );
-        without(span, &holes).iter().any(|(from, to)| to - from > way.route.group_interval + SLACK)
+        holes
     }
 
     /// `None` if the firing is too short, or too much muted, for every phase of the flushes to see it.
@@ -182,15 +192,18 @@ impl Judge<'_> {
         };
         let (due, unmuted_until) = without((firing.from, firing.to), &mutes).into_iter().find_map(due)?;
         let is_outage = |what: &What| matches!(what, What::Outage { receiver, .. } if *receiver == route.receiver);
-        let retries =
-            self.truth.faults().any(|event| is_outage(&event.what) && event.at < theirs && firing.from < event.end());
+        let retries = self
+            .truth
+            .faults_on(*alert, std::slice::from_ref(way))
+            .any(|event| is_outage(&event.what) && event.at < theirs && firing.from < event.end());
         let mut at = if theirs <= due {
             due.max(theirs + SLACK)
         } else {
             theirs + SLACK + phase.max(if retries { RETRY_PHASE } else { 0 })
         };
         // A fault that begins between their message and ours did not hit them.
-        let (mut is_interrupted, mut faults) = (false, self.truth.faults().collect::<Vec<_>>());
+        let (mut is_interrupted, mut faults) =
+            (false, self.truth.faults_on(*alert, std::slice::from_ref(way)).collect::<Vec<_>>());
         faults.sort_by_key(|event| event.at);
         for event in faults {
             if theirs.min(due) < event.at + SLACK && event.at < at {
@@ -215,13 +228,14 @@ impl Judge<'_> {
             let Some(theirs) = other.closed.get(case) else { continue };
             let ways = self.truth.ways_to(case.1, &case.0);
             let phase = ways.iter().map(|way| way.route.group_interval).max().unwrap_or(0) + SLACK;
-            let mut holes: Vec<Span> = self.truth.faults().map(|event| (event.at, event.end() + RETRY_PHASE)).collect();
+            let mut holes: Vec<Span> =
+                self.truth.faults_on(case.1, ways).map(|event| (event.at, event.end() + RETRY_PHASE)).collect();
             holes.extend(ways.iter().flat_map(|way| self.truth.mutes(case.1, way, &self.heard.silences).perhaps));
             let since = *theirs.max(&self.account.told[case]).max(&self.truth.firings(case.1)[case.2].said_over);
             let waits = without((since, *ours), &holes).into_iter().map(|(from, to)| (to - from).saturating_sub(phase));
             if let Some(wait) = waits.max().filter(|wait| *wait > 0) {
                 findings.push(Finding {
-                    trade: Trade::for_late_end(self.truth, wait),
+                    trade: Trade::for_late_end(self.truth, case, *ours, wait),
                     ..Finding::of(Harm::LateResolved, case, *ours)
                 });
             }

@@ -22,6 +22,9 @@ pub struct Life {
     pub hosts: Vec<Host>,
     pub problems: Vec<Problem>,
     pub events: Vec<Event>,
+    /// Carillon's client drops each message that has no firing alert. A suite has to notice that.
+    #[serde(default)]
+    pub has_planted_fault: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -207,6 +210,12 @@ pub enum Trouble {
     Hangs,
     /// Requests never end.
     Swallows,
+    /// 413 for a message with more alerts than this.
+    TakesOnly(usize),
+    /// 400 for a message with an alert of the problem `P` and this number.
+    ChokesOn(usize),
+    /// It does its work, and answers with this status.
+    DeliversAnd(u16),
 }
 
 impl Event {

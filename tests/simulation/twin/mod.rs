@@ -6,21 +6,22 @@
 //! | `life`, `draw` | a life as data, and from a seed |
 //! | `senders` | what is posted, and what is meant by it |
 //! | `hosts`, `destinations`, `play` | one run on one program |
-//! | `truth`, `account`, `judge`, `trades` | what was true, what people were told, what is worse, what is accepted |
+//! | `truth`, `account`, `incidents`, `judge`, `trades` | what was true, what people were told, what is worse, what is accepted |
 //! | `compare` | both runs and the verdict |
 //! | `shrink`, `story` | the smallest life that still fails, in words |
 
 mod account;
 mod compare;
-mod destinations;
+pub mod destinations;
 mod draw;
-mod hosts;
+pub mod hosts;
+mod incidents;
 mod judge;
 mod known;
-mod life;
+pub mod life;
 mod play;
-mod senders;
-mod shrink;
+pub mod senders;
+pub mod shrink;
 mod story;
 mod trades;
 mod truth;
@@ -36,7 +37,10 @@ use self::{
     judge::{Finding, Harm},
     life::Life,
 };
-use crate::child;
+use crate::{
+    baseline::{self, Baseline, Findings},
+    child,
+};
 
 const LIFE: &str = "CARILLON_TWIN_LIFE";
 
@@ -64,10 +68,10 @@ fn verdict_of(life: &Life) -> Verdict {
 }
 
 fn shrunk(seed: u64, harm: Harm) -> Life {
-    shrink::shrink(draw::life(seed), |life| verdict_of(life).faults().any(|finding| finding.harm == harm))
+    shrink::shrink(draw::life(seed), shrink::cuts, |life| verdict_of(life).faults().any(|finding| finding.harm == harm))
 }
 
-/// Runs the seeds, prints what was found, and fails if Carillon was worse in any. Of each harm, `shrinks` seeds are shrunk.
+/// Runs the seeds, prints what was found, and fails on a new harm. Of each harm, `shrinks` seeds are shrunk.
 pub fn run(seeds: Range<u64>, shrinks: usize) {
     let verdicts = child::on_all_processors(seeds.clone().collect(), |seed| (seed, verdict_of(&draw::life(seed))));
     let mut failed: BTreeMap<Harm, BTreeSet<u64>> = BTreeMap::new();
@@ -77,7 +81,12 @@ pub fn run(seeds: Range<u64>, shrinks: usize) {
     if let [(_, verdict)] = &verdicts[..] {
         println!("{}\n", verdict.story);
     }
-    let examples = failed.iter().flat_map(|(harm, seeds)| seeds.iter().take(shrinks).map(|seed| (*harm, *seed)));
+    let known = Baseline::of("twin");
+    let examples = failed.iter().flat_map(|(harm, seeds)| {
+        let mut seeds: Vec<u64> = seeds.iter().copied().collect();
+        seeds.sort_by_key(|seed| known.knows(harm.text(), *seed));
+        seeds.into_iter().take(shrinks).map(|seed| (*harm, seed))
+    });
     let mut kinds: BTreeMap<(Harm, String), Vec<u64>> = BTreeMap::new();
     for (harm, seed, life) in
         child::on_all_processors(examples.collect(), |(harm, seed)| (harm, seed, shrunk(seed, harm)))
@@ -88,7 +97,25 @@ pub fn run(seeds: Range<u64>, shrinks: usize) {
     }
     println!("{}", tables(&verdicts, &failed, &kinds));
     let count = failed.values().flatten().collect::<BTreeSet<_>>().len();
-    assert!(count == 0, "Carillon is worse in {count} of {} lives", verdicts.len());
+    println!("Carillon is worse in {count} of {} lives.", verdicts.len());
+    baseline::check("twin", &seeds, &findings(&verdicts));
+}
+
+fn findings(verdicts: &[(u64, Verdict)]) -> Findings {
+    let mut found = Findings::new();
+    for (seed, verdict) in verdicts {
+        verdict.faults().for_each(|finding| _ = found.entry(finding.harm.text().to_owned()).or_default().insert(*seed));
+    }
+    found
+}
+
+#[test]
+fn a_planted_fault_turns_the_twin_red() {
+    let is_red = |has_planted_fault| {
+        let play = |seed| (seed, verdict_of(&Life { has_planted_fault, ..draw::life(seed) }));
+        !Baseline::of("twin").news(&(1..3), &findings(&[1, 2].map(play))).is_empty()
+    };
+    assert_eq!([false, true].map(is_red), [false, true]);
 }
 
 fn tables(

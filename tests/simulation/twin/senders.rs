@@ -31,6 +31,8 @@ pub struct Firing {
     pub said_over: Ms,
     /// Its last firing post runs out.
     pub valid_until: Ms,
+    /// When that post was made.
+    pub last_post: Ms,
 }
 
 #[derive(Default)]
@@ -80,8 +82,11 @@ impl Reports {
     fn by_prometheus(&mut self, life: &Life, problem: &Problem, until: Ms) {
         let Sender::Prometheus { evaluates, resends, pending, replicas } = problem.sender else { return };
         let lifetime = 4 * evaluates.max(resends);
-        self.firings =
-            problem.spans.iter().map(|&(_, to)| Firing { from: to, to, said_over: 0, valid_until: 0 }).collect();
+        self.firings = problem
+            .spans
+            .iter()
+            .map(|&(_, to)| Firing { from: to, to, said_over: 0, valid_until: 0, last_post: 0 })
+            .collect();
         for replica in 0..replicas {
             let downtimes = downtimes(life, Some(replica));
             // The alert as this replica has it, and when it was last posted.
@@ -119,6 +124,7 @@ impl Reports {
                     if known.ends_at.is_none() {
                         (firing.from, firing.valid_until) =
                             (firing.from.min(at), firing.valid_until.max(at + lifetime));
+                        firing.last_post = firing.last_post.max(at);
                     } else {
                         firing.said_over = firing.said_over.max(known.at);
                     }
@@ -158,8 +164,13 @@ impl Reports {
                 (last, valid_until) = (at, at + lifetime.unwrap_or(life.files[0].resolve_timeout));
                 at = repeats.map_or(NEVER, |every| next_up(&downtimes, at + every));
             }
-            let mut over =
-                Firing { from, to: if at < to { to } else { valid_until }, said_over: valid_until, valid_until };
+            let mut over = Firing {
+                from,
+                to: if at < to { to } else { valid_until },
+                said_over: valid_until,
+                valid_until,
+                last_post: last,
+            };
             let at = next_up(&downtimes, to);
             if resolves != Resolves::Never && at < valid_until {
                 let now = clock(life, at);

@@ -3,7 +3,7 @@
 use super::life::{Advertised, Disk, Ends, Life, MINUTE, NEVER, Resolves, Sender, Starts, Target, What};
 use crate::{routing::Webhook, scenario::SECOND};
 
-pub fn shrink(mut life: Life, still_fails: impl Fn(&Life) -> bool) -> Life {
+pub fn shrink<L: Clone + PartialEq>(mut life: L, cuts: fn(&L) -> Vec<L>, still_fails: impl Fn(&L) -> bool) -> L {
     loop {
         let before = life.clone();
         // The list of cuts changes with each one that is taken; going on at the same place tries each about once.
@@ -18,7 +18,7 @@ pub fn shrink(mut life: Life, still_fails: impl Fn(&Life) -> bool) -> Life {
 }
 
 /// Lives that are simpler by one step, the largest steps first.
-fn cuts(life: &Life) -> Vec<Life> {
+pub fn cuts(life: &Life) -> Vec<Life> {
     let mut all = Vec::new();
     let mut cut = |change: &dyn Fn(&mut Life)| {
         let mut smaller = life.clone();
@@ -72,6 +72,7 @@ fn cuts(life: &Life) -> Vec<Life> {
             cut(&|life| life.files.iter_mut().filter_map(|file| file.receivers.get_mut(receiver)).for_each(change));
         };
         change(&|webhooks| webhooks.truncate(1));
+        change(&|webhooks| webhooks.iter_mut().for_each(|webhook| webhook.max_alerts = 0));
         change(&|webhooks| drop(webhooks.drain(..webhooks.len() - 1)));
         change(&|webhooks| {
             webhooks.iter_mut().for_each(|webhook| (webhook.is_by_team, webhook.timeout) = (false, None))

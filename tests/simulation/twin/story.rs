@@ -97,7 +97,9 @@ fn file(index: usize, config: &Config) -> String {
         let times = [route.group_wait, route.group_interval, route.repeat_interval].map(length).join(", ");
         let webhook = |webhook: &crate::routing::Webhook| {
             let timeout = webhook.timeout.map(|time| format!(", timeout {}", length(time))).unwrap_or_default();
-            format!("{}{timeout}", if webhook.send_resolved { "with ends" } else { "without ends" })
+            let most =
+                if webhook.max_alerts > 0 { format!(", max_alerts {}", webhook.max_alerts) } else { String::new() };
+            format!("{}{timeout}{most}", if webhook.send_resolved { "with ends" } else { "without ends" })
         };
         let webhooks: Vec<String> = config.receivers[&route.receiver].iter().map(webhook).collect();
         let spans = |word, spans: &[(i64, i64)]| -> String {
@@ -200,6 +202,9 @@ fn event(event: &Event) -> String {
                 Trouble::Status(status) => format!("answers {status}"),
                 Trouble::Maintenance => "answers 503 with Retry-After: 600".to_owned(),
                 Trouble::Slow(takes) => format!("takes {}", length(*takes)),
+                Trouble::TakesOnly(count) => format!("answers 413 to more than {count} alerts"),
+                Trouble::ChokesOn(number) => format!("answers 400 to P{number}"),
+                Trouble::DeliversAnd(status) => format!("delivers and answers {status}"),
                 Trouble::Hangs => "hangs".to_owned(),
                 Trouble::Swallows => "swallows requests".to_owned(),
             };
@@ -246,6 +251,8 @@ pub fn ingredients(life: &Life) -> String {
             What::Reload { .. } => "reload",
             What::Silence { .. } => "silence",
             What::Outage { how: Trouble::Slow(_), .. } => "slow receiver",
+            What::Outage { how: Trouble::TakesOnly(_) | Trouble::ChokesOn(_), .. } => "refused content",
+            What::Outage { how: Trouble::DeliversAnd(_), .. } => "error after the delivery",
             What::Outage { host: Some(_), .. } => "outage for one node",
             What::Outage { team: Some(_), .. } => "outage for one team",
             What::Outage { .. } => "outage",
@@ -258,6 +265,7 @@ pub fn ingredients(life: &Life) -> String {
         (life.hosts.iter().any(|host| host.advertises != Advertised::Own), "wrong address"),
         (life.hosts.iter().any(|host| host.file != life.hosts[0].file), "files differ"),
         (!life.files[0].inhibit.is_empty(), "inhibition"),
+        (life.files[0].receivers.values().flatten().any(|webhook| webhook.max_alerts > 0), "max_alerts"),
         (any(&|problem| problem.instances > 3), "storm"),
         (any(&|problem| problem.target != Target::All), "posts to one node"),
         (any(&|problem| matches!(problem.sender, Sender::Prometheus { replicas: 2, .. })), "two Prometheus"),

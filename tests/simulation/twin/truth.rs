@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     destinations::AlertId,
-    life::{Advertised, Event, Life, NEVER, What},
+    life::{Advertised, Event, Life, NEVER, Sender, What},
     senders::{Firing, Reports},
 };
 use crate::{
@@ -114,9 +114,18 @@ impl<'a> Truth<'a> {
         self.life.hosts.len() > 1 && self.life.hosts.iter().any(|host| host.advertises != Advertised::Own)
     }
 
-    /// The events that can delay a notification.
-    pub fn faults(&self) -> impl Iterator<Item = &'a Event> {
-        self.life.events.iter().filter(|event| !matches!(event.what, What::Silence { .. }))
+    /// The events that can touch a notification of this alert on these ways.
+    pub fn faults_on(&self, alert: AlertId, ways: &[Way<'_>]) -> impl Iterator<Item = &'a Event> {
+        let problem = &self.life.problems[alert.0];
+        self.life.events.iter().filter(move |event| match &event.what {
+            What::Silence { .. } => false,
+            What::Outage { receiver, team, .. } => {
+                team.as_ref().is_none_or(|team| *team == problem.team)
+                    && ways.iter().any(|way| way.route.receiver == *receiver)
+            }
+            What::PrometheusDown { .. } => matches!(problem.sender, Sender::Prometheus { .. }),
+            _ => true,
+        })
     }
 }
 

@@ -1,0 +1,70 @@
+//! Carillon's deliberate differences, as switches of the model. With none the model is Alertmanager, and with all it is
+//! Carillon's specification.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::process::Wall;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Difference {
+    NewFiring,
+    ReminderAfterSilence,
+    ResolvedAfterMute,
+    EndOnce,
+    RepeatOnTime,
+    ReloadKeepsTimers,
+    CurrentContent,
+    ShortBackOff,
+    Retry429,
+}
+
+/// Each switch with the subject of its row in docs/differences.md.
+pub const ROWS: [(Difference, &str); 9] = [
+    (Difference::NewFiring, "alert fires again, and the receiver was not notified of its end"),
+    (Difference::ReminderAfterSilence, "alert still fires when its silence ends"),
+    (Difference::ResolvedAfterMute, "notified alert resolves while muted"),
+    (Difference::EndOnce, "a resolution is posted again, or another integration of the receiver fails"),
+    (Difference::RepeatOnTime, "`repeat_interval` that is a multiple of `group_interval`"),
+    (Difference::ReloadKeepsTimers, "reload"),
+    (Difference::CurrentContent, "retries"),
+    (Difference::ShortBackOff, "wait between retries"),
+    (Difference::Retry429, "status 429"),
+];
+
+/// The switches that are on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Differences(u16);
+
+impl Differences {
+    pub const NONE: Self = Differences(0);
+    pub const ALL: Self = Differences(u16::MAX);
+
+    pub fn has(self, difference: Difference) -> bool {
+        self.0 & (1 << difference as u16) != 0
+    }
+
+    pub fn without(self, difference: Difference) -> Self {
+        Differences(self.0 & !(1 << difference as u16))
+    }
+}
+
+/// What the switches remember of one group and integration, beyond its last message. Alerts are named by their hashes.
+#[derive(Default)]
+pub struct Told {
+    /// The alerts that the receiver got last as firing, each with the time.
+    pub open: BTreeMap<u64, Wall>,
+    /// A flush has seen these alerts resolved since the receiver got them as firing.
+    pub ended: BTreeSet<u64>,
+    /// The versions of alerts that the receiver got as resolved.
+    pub ends: BTreeSet<u64>,
+    /// The new firings that are not delivered yet, each with the time of the flush that found it.
+    pub owed: BTreeSet<(Wall, u64)>,
+}
+
+#[test]
+fn each_switch_has_its_row_in_the_manual() {
+    let page = include_str!("../../../docs/differences.md");
+    for (difference, subject) in ROWS {
+        assert!(page.contains(&format!("\n| {subject} |")), "{difference:?}");
+    }
+}

@@ -1,0 +1,110 @@
+//! The classes `mirror` and `mirror-short`: where no node, network or clock fails, the messages of one or three Carillon
+//! nodes equal those of one model of Alertmanager with all its switches on (docs/developing/testing.md).
+
+mod compare;
+mod life;
+mod play;
+
+use std::ops::Range;
+
+use self::{
+    compare::{Mismatch, compare},
+    life::{Life, Setting},
+};
+use crate::{
+    alertmanager::{Differences, ROWS},
+    baseline::{self, Baseline, Findings},
+    child,
+    twin::{hosts::Program, shrink::shrink},
+};
+
+const LIVES: &str = "CARILLON_MIRROR_LIVES";
+/// A short life takes less time than the start of a process.
+const LIVES_PER_PROCESS: usize = 20;
+
+#[test]
+#[ignore = "some lives, for the other tests"]
+fn some_lives() {
+    let Ok(lives) = std::env::var(LIVES) else { return };
+    let (panics, lives) = (child::prepare(), serde_json::from_str::<Vec<Life>>(&lives).expect("lives"));
+    // A new thread has new hash seeds, so that the lives before do not decide the course of this one.
+    let play = |life: Life| std::thread::spawn(move || compare(&life, Program::Carillon)).join().expect("no panic");
+    let mismatches: Vec<_> = lives.into_iter().map(play).collect();
+    assert_eq!(panics(), 0, "a task has panicked");
+    println!("{}{}", child::RESULT, serde_json::to_string(&mismatches).expect("plain data"));
+}
+
+fn mismatches(lives: &[Life]) -> Vec<Option<Mismatch>> {
+    let (result, output) =
+        child::run("mirror::some_lives", &[(LIVES, serde_json::to_string(lives).expect("plain data"))]);
+    if std::env::var("CARILLON_LOG").is_ok() {
+        println!("{output}");
+    }
+    serde_json::from_str(&result.unwrap_or_else(|| panic!("{output}\nin one of {lives:?}"))).expect("a result")
+}
+
+/// The lives are numbered from `first`.
+fn findings(first: u64, lives: &[Life]) -> Findings {
+    let all = child::on_all_processors(lives.chunks(LIVES_PER_PROCESS).collect(), mismatches);
+    let mut found = Findings::new();
+    for (number, mismatch) in (first..).zip(all.into_iter().flatten()) {
+        if let Some(mismatch) = mismatch {
+            found.entry(mismatch.kind).or_default().insert(number);
+        }
+    }
+    found
+}
+
+/// Plays the lives, and prints the smallest form of `shrinks` lives for each kind of difference.
+fn check(suite: &str, first: u64, lives: &[Life], shrinks: usize) {
+    let (found, known) = (findings(first, lives), Baseline::of(suite));
+    let life_of = |number: u64| &lives[(number - first) as usize];
+    let examples = found.iter().flat_map(|(kind, numbers)| {
+        let mut numbers: Vec<u64> = numbers.iter().copied().collect();
+        numbers.sort_by_key(|number| (known.knows(kind, *number), life_of(*number).has(Setting::ThreeNodes)));
+        numbers.into_iter().take(shrinks).map(move |number| (kind, number))
+    });
+    let tell = |(kind, number): (&String, u64)| {
+        let shown = |life: &Life| mismatches(std::slice::from_ref(life)).remove(0).filter(|found| found.kind == *kind);
+        let smallest = shrink(life_of(number).clone(), Life::cuts, |life| shown(life).is_some());
+        format!("Life {number}, shrunk for: {kind}\n{}", shown(&smallest).map(|found| found.story).unwrap_or_default())
+    };
+    child::on_all_processors(examples.collect(), tell).iter().for_each(|story| println!("{story}"));
+    println!("{suite}: {} of {} lives differ", found.values().flatten().count(), lives.len());
+    found.iter().for_each(|(kind, numbers)| println!("{:7} {kind}", numbers.len()));
+    baseline::check(suite, &(first..first + lives.len() as u64), &found);
+}
+
+pub fn run(seeds: Range<u64>, shrinks: usize) {
+    check("mirror", seeds.start, &seeds.map(Life::drawn).collect::<Vec<_>>(), shrinks);
+}
+
+/// Three nodes cost as much as two more steps on one.
+pub fn run_short(depth: u64, shrinks: usize) {
+    use Setting::{LoadBalancer, Prometheus, ThreeNodes};
+    let less = depth.saturating_sub(2);
+    check("mirror-short", 0, &Life::all_short(&[], depth), shrinks);
+    check("mirror-short-three", 0, &Life::all_short(&[ThreeNodes], less), shrinks);
+    check("mirror-short-balanced", 0, &Life::all_short(&[ThreeNodes, LoadBalancer, Prometheus], less), shrinks);
+}
+
+#[test]
+fn some_random_lives_and_the_shortest_equal_the_specification() {
+    run(0..30, 0);
+    run_short(2, 0);
+}
+
+#[test]
+fn a_planted_fault_turns_the_mirror_red() {
+    let lives = Life::all_short(&[Setting::PlantedFault], 1);
+    assert!(!Baseline::of("mirror-short").news(&(0..lives.len() as u64), &findings(0, &lives)).is_empty());
+}
+
+#[test]
+fn the_random_lives_need_each_switch() {
+    for (switch, _) in ROWS {
+        let without = Program::Specified(Differences::ALL.without(switch));
+        assert!((0..2000).any(|seed| compare(&Life::drawn(seed), without).is_some()), "{switch:?}");
+    }
+    assert!((0..20).all(|seed| compare(&Life::drawn(seed), Program::Specified(Differences::ALL)).is_none()));
+}
