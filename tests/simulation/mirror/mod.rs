@@ -96,7 +96,7 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
 
 #[test]
 fn a_planted_fault_turns_the_mirror_red() {
-    let lives = Life::all_short(&[Setting::PlantedFault], 1);
+    let lives = Life::all_short(&[Setting::PlantedFault], 2);
     assert!(!Baseline::of("mirror-short").news(&(0..lives.len() as u64), &findings(0, &lives)).is_empty());
 }
 
