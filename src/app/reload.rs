@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
@@ -33,7 +33,7 @@ use crate::{
         notify::Integration,
         on_call::RouteFault,
     },
-    state::alert_store::Alerts,
+    state::{alert_store::Alerts, replication::ConfigHashes},
     template::{TemplateError, Templates},
 };
 
@@ -220,7 +220,7 @@ pub(super) struct Reloader {
     planner: Planner,
     current: Arc<ArcSwap<Loaded>>,
     alerts: Arc<Alerts>,
-    config_hash: Arc<AtomicU64>,
+    config_hash: Arc<ConfigHashes>,
     dispatcher: Dispatcher,
     /// One reload at a time.
     reloading: Mutex<()>,
@@ -230,7 +230,7 @@ pub(super) struct Reloader {
 
 impl Reloader {
     pub fn new(planner: Planner, loaded: Loaded, state: &State, dispatcher: &Dispatcher) -> Self {
-        state.config_hash.store(loaded.hash, Ordering::Relaxed);
+        state.config_hash.set(loaded.hash, loaded.content_hash);
         Reloader {
             planner,
             current: Arc::new(ArcSwap::from_pointee(loaded)),
@@ -288,7 +288,7 @@ impl Reloader {
     fn replace(&self) -> Result<(), ReloadError> {
         let loaded = self.planner.load()?;
         let plan = self.planner.plan(&loaded)?;
-        self.config_hash.store(loaded.hash, Ordering::Relaxed);
+        self.config_hash.set(loaded.hash, loaded.content_hash);
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());
         Ok(())

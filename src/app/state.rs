@@ -1,6 +1,6 @@
 //! Opens the state that survives reloads and restarts: alerts, silences and the notification log.
 
-use std::sync::{Arc, atomic::AtomicU64};
+use std::sync::Arc;
 
 use super::{Env, StartError};
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
         alert_store::{Alerts, AlertsConfig},
         nflog::{Nflog, NflogConfig, Writer},
         outbox::Outbox,
-        replication::{AlertKeeper, Replica},
+        replication::{AlertKeeper, ConfigHashes, Replica},
         silence::{Dependencies, Silences, SilencesConfig},
     },
 };
@@ -20,7 +20,7 @@ pub struct State {
     pub nflog: Arc<Nflog>,
     pub keeper: AlertKeeper,
     /// See [`Replica::config_hash`].
-    pub config_hash: Arc<AtomicU64>,
+    pub config_hash: Arc<ConfigHashes>,
 }
 
 impl State {

@@ -10,6 +10,7 @@
 //! No error and no dump repeats a secret. Files that the configuration names are read where they are used.
 
 mod absent;
+mod content;
 mod convert;
 mod deprecations;
 pub mod environment;
@@ -67,6 +68,9 @@ pub struct Loaded {
     pub original: Arc<str>,
     /// Hash of the file: `alertmanager_config_hash`.
     pub hash: u64,
+    /// Hash of what the file says, secrets included; never 0. Comments, spacing, quotes, the order of keys and values from
+    /// the environment do not change it.
+    pub content_hash: u64,
     /// For the log: what was accepted but is likely meant otherwise.
     pub warnings: Vec<String>,
     /// For the log: files of secrets and certificates that cannot be read now.
@@ -139,9 +143,10 @@ pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, Co
     let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
     let read = || {
         let mut tree = Tree::parse(text)?;
+        let content_hash = content::hash(&tree);
         let expansion = options.environment.map(|environment| Expansion::apply(&mut tree, environment));
         let expansion = Arc::new(expansion.transpose()?.unwrap_or_default());
-        decode(text, &tree, context, &expansion).map_err(|error| expansion.hide_from(error, text))
+        decode(text, &tree, content_hash, context, &expansion).map_err(|error| expansion.hide_from(error, text))
     };
     with_deep_stack(read).unwrap_or_else(no_thread)
 }
@@ -192,7 +197,7 @@ fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), Co
     Err(ConfigError::Invalid { message, faults: decoder.faults.drain(..).chain(others).take(FAULTS_MAX).collect() })
 }
 
-fn decode(text: &str, tree: &Tree, context: Context<'_>, expansion: &Arc<Expansion>) -> Result<Loaded, ConfigError> {
+fn decode(text: &str, tree: &Tree, content_hash: u64, context: Context<'_>, expansion: &Arc<Expansion>) -> Result<Loaded, ConfigError> {
     let mut decoder = Decoder::new(tree, context);
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
@@ -213,6 +218,7 @@ fn decode(text: &str, tree: &Tree, context: Context<'_>, expansion: &Arc<Expansi
         config: Arc::new(config),
         original: yaml::emit::to_text(&dump).into(),
         hash: hash(text, expansion),
+        content_hash,
         warnings: decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect(),
         absent_files: Vec::new(),
         expansion: Arc::clone(expansion),

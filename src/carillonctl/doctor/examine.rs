@@ -281,7 +281,7 @@ impl Found {
             let groups: Vec<String> = hashes.values().map(list).collect();
             self.add(
                 format!("the nodes have different configurations ({})", groups.join(" / ")),
-                "Give all nodes the same file, byte for byte, and reload. Until then each node notifies only the alerts that are posted to it.",
+                "Give all nodes the same file and reload. If more than comments, spacing or values from the environment differ (the Cluster page tells), each node notifies only the alerts that are posted to it.",
             );
         }
     }

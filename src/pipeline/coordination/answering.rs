@@ -63,7 +63,7 @@ impl Handler for Answerer {
                 return decision_queries::answer(self.decisions.clone(), Subject::SilenceActivity, question);
             }
             Some(Request::Reachability) => self.membership.view().map(|view| {
-                reachability::answer(&view, self.records.replica.config_hash.load(std::sync::atomic::Ordering::Relaxed))
+                reachability::answer(&view, &self.records.replica.config_hash)
             }),
             Some(Request::Expiring(list)) => {
                 Some(Response::Expiring(expiring::answer(&self.records, &list, self.clock.now())))

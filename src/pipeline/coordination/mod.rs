@@ -211,8 +211,7 @@ impl Coordinator {
 
     /// Which peers each known node reaches, sorted by name and including this node. Takes at most a second.
     pub async fn reachability(&self) -> Vec<Reachability> {
-        reachability::collect(&self.membership, self.replica.config_hash.load(std::sync::atomic::Ordering::Relaxed))
-            .await
+        reachability::collect(&self.membership, &self.replica.config_hash).await
     }
 
     /// Lets the decision log query the peers' logs.

@@ -9,7 +9,10 @@ use super::{
     membership::Membership,
     message::{Request, Response},
 };
-use crate::cluster::{Member, MemberState, View, codec::Blob};
+use crate::{
+    cluster::{Member, MemberState, View, codec::Blob},
+    state::replication::ConfigHashes,
+};
 
 /// Short, because a user is waiting.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
@@ -22,7 +25,7 @@ pub struct Reachability {
     pub node: String,
     /// `None` if the node is down, did not answer in time, or does not support the request.
     pub sees: Option<Vec<SeenMember>>,
-    /// Of its configuration. `None` also from releases that do not say.
+    /// Equal to the asking node's if their configurations are the same. `None` also from releases that do not say.
     pub config_hash: Option<u64>,
 }
 
@@ -44,6 +47,9 @@ struct ReachabilityMessage {
     sees: Vec<SeenMessage>,
     #[prost(fixed64, optional, tag = "2")]
     config_hash: Option<u64>,
+    /// Absent from releases that know only the hash of the text.
+    #[prost(fixed64, optional, tag = "3")]
+    content_hash: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -65,7 +71,7 @@ struct SeenMessage {
     tcp_microseconds: Option<u64>,
 }
 
-pub(super) async fn collect(membership: &Membership, config_hash: u64) -> Vec<Reachability> {
+pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<Reachability> {
     let Some((view, me)) = membership.cluster().map(|cluster| (cluster.view(), cluster.name().to_owned())) else {
         return Vec::new();
     };
@@ -74,20 +80,20 @@ pub(super) async fn collect(membership: &Membership, config_hash: u64) -> Vec<Re
         .into_iter()
         .map(|(node, response)| {
             let answer = match response {
-                Some(Response::Reachability(Blob(bytes))) => read(&bytes, &node),
+                Some(Response::Reachability(Blob(bytes))) => read(&bytes, &node, own),
                 _ => None,
             };
             let (sees, config_hash) = answer.unzip();
             Reachability { node: (*node).to_owned(), sees, config_hash: config_hash.flatten() }
         })
         .collect();
-    all.push(Reachability { node: me, sees: Some(seen_members(&view)), config_hash: Some(config_hash) });
+    all.push(Reachability { node: me, sees: Some(seen_members(&view)), config_hash: Some(own.text()) });
     all.sort_by(|a, b| a.node.cmp(&b.node));
     all
 }
 
-pub(super) fn answer(view: &View, config_hash: u64) -> Response {
-    Response::Reachability(Blob(write(&seen_members(view), Some(config_hash))))
+pub(super) fn answer(view: &View, own: &ConfigHashes) -> Response {
+    Response::Reachability(Blob(write(&seen_members(view), own)))
 }
 
 fn seen_members(view: &View) -> Vec<SeenMember> {
@@ -102,7 +108,7 @@ fn seen_members(view: &View) -> Vec<SeenMember> {
     view.all().into_iter().map(|(member, _)| member).filter(|member| !member.is_self).map(seen).collect()
 }
 
-fn write(seen_members: &[SeenMember], config_hash: Option<u64>) -> Bytes {
+fn write(seen_members: &[SeenMember], own: &ConfigHashes) -> Bytes {
     let microseconds = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
     let message = |seen: &SeenMember| SeenMessage {
         name: seen.name.clone(),
@@ -116,11 +122,12 @@ fn write(seen_members: &[SeenMember], config_hash: Option<u64>) -> Bytes {
         udp_microseconds: seen.udp_took.map(microseconds),
         tcp_microseconds: seen.tcp_took.map(microseconds),
     };
-    ReachabilityMessage { sees: seen_members.iter().map(message).collect(), config_hash }.encode_to_vec().into()
+    let sees = seen_members.iter().map(message).collect();
+    ReachabilityMessage { sees, config_hash: Some(own.text()), content_hash: Some(own.content()) }.encode_to_vec().into()
 }
 
 /// `None` if malformed.
-fn read(bytes: &[u8], node: &str) -> Option<(Vec<SeenMember>, Option<u64>)> {
+fn read(bytes: &[u8], node: &str, own: &ConfigHashes) -> Option<(Vec<SeenMember>, Option<u64>)> {
     let message = ReachabilityMessage::decode(bytes).ok()?;
     let seen_members = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node);
     Some((
@@ -139,13 +146,27 @@ fn read(bytes: &[u8], node: &str) -> Option<(Vec<SeenMember>, Option<u64>)> {
                 tcp_took: seen.tcp_microseconds.map(Duration::from_micros),
             })
             .collect(),
-        message.config_hash,
+        if message.content_hash == Some(own.content()) { Some(own.text()) } else { message.config_hash },
     ))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn hashes(text: u64, content: u64) -> ConfigHashes {
+        let hashes = ConfigHashes::default();
+        hashes.set(text, content);
+        hashes
+    }
+
+    #[test]
+    fn configurations_are_compared_by_content_and_with_an_earlier_release_by_text() {
+        let is_same = |bytes: &[u8]| read(bytes, "a", &hashes(7, 70)).unwrap().1 == Some(7);
+        let earlier = |text| ReachabilityMessage { sees: Vec::new(), config_hash: Some(text), content_hash: None };
+        assert!(is_same(&write(&[], &hashes(8, 70))) && !is_same(&write(&[], &hashes(8, 80))));
+        assert!(is_same(&earlier(7).encode_to_vec()) && !is_same(&earlier(8).encode_to_vec()));
+    }
 
     #[test]
     fn a_view_round_trips_and_garbage_is_rejected() {
@@ -162,9 +183,9 @@ mod tests {
             seen("c ü", MemberState::Suspect, None, Some(false)),
             seen("d", MemberState::Down, Some(false), Some(false)),
         ];
-        let bytes = write(&seen_members, Some(7));
-        assert_eq!(read(&bytes, "a"), Some((seen_members.clone(), Some(7))));
-        assert_eq!(read(&bytes, "b"), Some((seen_members[1..].to_vec(), Some(7))), "a node does not see itself");
-        assert_eq!((read(b"", "a"), read(b"\xff\xff", "a")), (Some((vec![], None)), None));
+        let (bytes, own) = (write(&seen_members, &hashes(7, 70)), hashes(8, 80));
+        assert_eq!(read(&bytes, "a", &own), Some((seen_members.clone(), Some(7))));
+        assert_eq!(read(&bytes, "b", &own), Some((seen_members[1..].to_vec(), Some(7))), "a node does not see itself");
+        assert_eq!((read(b"", "a", &own), read(b"\xff\xff", "a", &own)), (Some((vec![], None)), None));
     }
 }
