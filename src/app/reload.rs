@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -12,6 +12,7 @@ use std::{
 
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
+use xxhash_rust::xxh64::xxh64;
 
 use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch};
 use crate::{
@@ -20,12 +21,16 @@ use crate::{
         metrics::Metrics,
     },
     config::{self, ConfigError, LoadOptions, Loaded, Receiver, Route, environment::Expansion},
-    go::text::format_go_duration,
+    go::{
+        text::format_go_duration,
+        yaml::emit::{self, Doc},
+    },
     history::event_recorder::Events,
     integrations::{self, BuildContext, BuildError, Pacers},
     net::{
-        http_client::ClientOptions,
+        http_client::{ClientOptions, read_secret_now},
         otlp::{self, TraceExport},
+        settings::SecretSource,
     },
     pipeline::{
         dispatch::{Dispatcher, Plan},
@@ -209,10 +214,26 @@ fn build(
             index: config.index,
             send_resolved: config.send_resolved,
             timeout,
+            settings_hash: settings_hash(config),
             notifier: expansion.around(notifier),
         })
     };
     receiver.integrations.iter().map(one).collect()
+}
+
+/// Covers secrets, what is inherited from `global`, and the address that a `*url_file` holds now.
+fn settings_hash(config: &integrations::IntegrationConfig) -> u64 {
+    let settings = config.settings.unmasked();
+    let mut text = emit::to_text(&settings);
+    for entry in settings.into_entries() {
+        if let (Doc::Text(key), Doc::Text(path)) = entry
+            && key.ends_with("url_file")
+            && Path::new(&path).is_file()
+        {
+            text.push_str(&read_secret_now(&SecretSource::File(path.into())).unwrap_or_default());
+        }
+    }
+    xxh64(text.as_bytes(), 0)
 }
 
 /// Replaces the running configuration.
@@ -292,5 +313,45 @@ impl Reloader {
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hash(global: &str, lists: &str) -> u64 {
+        let text = format!("global: {{{global}}}\nroute: {{receiver: r}}\nreceivers: [{{name: r, {lists}}}]");
+        let loaded = config::parse(&text, Path::new(""), &LoadOptions::default()).unwrap();
+        settings_hash(&loaded.config.receivers[0].integrations[0])
+    }
+
+    #[test]
+    fn the_hash_follows_the_effective_settings_with_their_secrets() {
+        let hook = "webhook_configs: [{url: 'http://a/'}]";
+        for (global, lists, changes) in [
+            ("", "webhook_configs: [{url: 'http://a/X'}]", true),
+            ("", "webhook_configs: [{url: 'http://a/', max_alerts: X}]", true),
+            ("slack_api_url: 'http://a/X'", "slack_configs: [{channel: c}]", true),
+            ("http_config: {basic_auth: {username: u, password: pX}}", hook, true),
+            ("http_config: {http_headers: {Key: {secrets: [sX]}}}", hook, true),
+            ("http_config: {proxy_url: 'http://u:X@proxy'}", hook, true),
+            ("slack_api_url: 'http://a/X'", hook, false),
+            ("", "webhook_configs: [{url: 'http://a/'}, {url: 'http://a/X'}]", false),
+        ] {
+            let with = |value: &str| hash(&global.replace('X', value), &lists.replace('X', value));
+            assert_eq!(with("1") != with("2"), changes, "{global} {lists}");
+        }
+    }
+
+    #[test]
+    fn the_address_in_a_file_counts() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let with = |url: &str| {
+            std::fs::write(file.path(), url).unwrap();
+            hash("", &format!("webhook_configs: [{{url_file: '{}'}}]", file.path().display()))
+        };
+        assert_eq!(with("http://a/"), with("http://a/\n"));
+        assert_ne!(with("http://a/"), with("http://b/"));
     }
 }

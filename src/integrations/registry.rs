@@ -10,7 +10,7 @@ use crate::go::yaml::{
 };
 
 /// The settings of an integration: one entry of a receiver's `NAME_configs`, declared with `structure!`.
-pub trait Settings: Any + Debug + Send + Sync {
+pub trait Settings: Any + Debug + Dump + Send + Sync {
     /// Its keys in `global`; `()` if it has none.
     type Global: GlobalKeys
     where

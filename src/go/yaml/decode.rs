@@ -97,6 +97,11 @@ pub trait Decode {
 /// What can be written back; the counterpart of [`Decode`].
 pub trait Dump {
     fn dump(&self) -> Doc;
+    /// The dump with its secrets, to compare settings; never to be shown. A type that masks something, or that holds
+    /// other types, overrides it.
+    fn unmasked(&self) -> Doc {
+        self.dump()
+    }
     /// Left out of a dump unless its key is always printed.
     fn is_zero(&self) -> bool;
 }

@@ -297,6 +297,10 @@ impl<T: Dump> Dump for Option<T> {
         self.as_ref().map_or(Doc::Null, Dump::dump)
     }
 
+    fn unmasked(&self) -> Doc {
+        self.as_ref().map_or(Doc::Null, Dump::unmasked)
+    }
+
     fn is_zero(&self) -> bool {
         self.is_none()
     }
@@ -305,6 +309,10 @@ impl<T: Dump> Dump for Option<T> {
 impl<T: Dump> Dump for Box<T> {
     fn dump(&self) -> Doc {
         (**self).dump()
+    }
+
+    fn unmasked(&self) -> Doc {
+        (**self).unmasked()
     }
 
     fn is_zero(&self) -> bool {
@@ -317,6 +325,10 @@ impl<T: Dump> Dump for Vec<T> {
         Doc::List(self.iter().map(Dump::dump).collect())
     }
 
+    fn unmasked(&self) -> Doc {
+        Doc::List(self.iter().map(Dump::unmasked).collect())
+    }
+
     fn is_zero(&self) -> bool {
         self.is_empty()
     }
@@ -325,6 +337,10 @@ impl<T: Dump> Dump for Vec<T> {
 impl<T: Dump> Dump for BTreeMap<String, T> {
     fn dump(&self) -> Doc {
         Doc::Map(self.iter().map(|(key, value)| (Doc::Text(key.clone()), value.dump())).collect())
+    }
+
+    fn unmasked(&self) -> Doc {
+        Doc::Map(self.iter().map(|(key, value)| (Doc::Text(key.clone()), value.unmasked())).collect())
     }
 
     fn is_zero(&self) -> bool {

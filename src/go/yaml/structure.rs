@@ -83,6 +83,13 @@ macro_rules! structure {
                 $crate::go::yaml::emit::Doc::Map(entries)
             }
 
+            fn unmasked(&self) -> $crate::go::yaml::emit::Doc {
+                $crate::go::yaml::emit::Doc::Map(vec![
+                    $( (stringify!($field).into(), $crate::go::yaml::decode::Dump::unmasked(&self.$field)), )*
+                    $( (stringify!($included).into(), $crate::go::yaml::decode::Dump::unmasked(&self.$included)), )?
+                ])
+            }
+
             fn is_zero(&self) -> bool {
                 true $( && $crate::go::yaml::decode::Dump::is_zero(&self.$field) )*
                     $( && $crate::go::yaml::decode::Dump::is_zero(&self.$included) )?

@@ -182,6 +182,10 @@ impl Dump for Headers {
         self.0.dump()
     }
 
+    fn unmasked(&self) -> Doc {
+        self.0.unmasked()
+    }
+
     fn is_zero(&self) -> bool {
         self.0.is_empty()
     }

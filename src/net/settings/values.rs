@@ -186,6 +186,10 @@ impl Dump for HttpUrl {
         Doc::Text(self.0.masked())
     }
 
+    fn unmasked(&self) -> Doc {
+        Doc::Text(self.0.to_string())
+    }
+
     fn is_zero(&self) -> bool {
         self.0 == Url::default()
     }
@@ -234,6 +238,10 @@ impl Dump for SecretUrl {
         Doc::from(MASK)
     }
 
+    fn unmasked(&self) -> Doc {
+        Doc::Text(self.0.to_string())
+    }
+
     fn is_zero(&self) -> bool {
         self.0 == Url::default()
     }
@@ -252,6 +260,10 @@ impl FromText for ProxyUrl {
 impl Dump for ProxyUrl {
     fn dump(&self) -> Doc {
         Doc::Text(self.0.redacted())
+    }
+
+    fn unmasked(&self) -> Doc {
+        Doc::Text(self.0.to_string())
     }
 
     fn is_zero(&self) -> bool {
@@ -278,6 +290,10 @@ impl Dump for UrlText {
         })
     }
 
+    fn unmasked(&self) -> Doc {
+        self.0.dump()
+    }
+
     fn is_zero(&self) -> bool {
         self.0.is_empty()
     }
@@ -300,6 +316,10 @@ impl Dump for Parameters {
             (name.clone(), value)
         };
         self.0.iter().map(masked).collect::<BTreeMap<_, _>>().dump()
+    }
+
+    fn unmasked(&self) -> Doc {
+        self.0.dump()
     }
 
     fn is_zero(&self) -> bool {
@@ -352,6 +372,10 @@ impl Decode for SecretText {
 impl Dump for SecretText {
     fn dump(&self) -> Doc {
         if self.is_empty() { Doc::Null } else { Doc::from(MASK) }
+    }
+
+    fn unmasked(&self) -> Doc {
+        Doc::from(&*self.0.0)
     }
 
     fn is_zero(&self) -> bool {
