@@ -3,7 +3,7 @@
 //! Alertmanagers share no alerts, and pods can be replaced faster than Prometheus repeats them. So this node keeps a copy
 //! of an Alertmanager's list, and uses it only when none is left to notify those alerts.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::HashMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::{task::JoinSet, time::Instant};
@@ -42,6 +42,7 @@ pub(super) struct Place {
 
 /// The answer to `GET /api/v2/alerts`.
 struct List {
+    from: String,
     body: Bytes,
     read_at: Time,
     expires: Instant,
@@ -53,6 +54,8 @@ struct Handover {
     coordinator: Coordinator,
     client: Client,
     place: Place,
+    /// By name: whether an Alertmanager has been seen with this node's file, or only with another.
+    same_file: HashMap<String, bool>,
 }
 
 /// Runs until the result is dropped.
@@ -71,7 +74,7 @@ pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
             }
             let http = HttpConfig { follow_redirects: false, ..config::default_http_config() };
             match Client::new(&http, "handover", &options) {
-                Ok(client) => Handover { clock: options.clock, api, coordinator, client, place }.run().await,
+                Ok(client) => Handover { clock: options.clock, api, coordinator, client, place, same_file: HashMap::new() }.run().await,
                 Err(error) => tracing::warn!(component = "cluster", %error, "cannot read Alertmanagers' alerts"),
             }
         });
@@ -80,15 +83,15 @@ pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
 }
 
 impl Handover {
-    async fn run(self) {
+    async fn run(mut self) {
         let began = self.clock.monotonic();
-        let (mut copy, mut read_at, mut turn) = (None, began, 0);
+        let (mut copy, mut read_at, mut turn) = (None::<List>, began, 0);
         while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
             // Another may be of a different installation that has only got a peer's address.
             let peers: Vec<_> =
                 view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();
             if let Some(peer) = peers.get(turn % peers.len().max(1)).filter(|_| read_at <= self.clock.monotonic()) {
-                let checked = self.check_name(peer).await;
+                let checked = self.check(peer).await;
                 let asked_at = self.clock.monotonic();
                 let list = match checked {
                     Ok(()) => self.read(peer).await,
@@ -99,6 +102,10 @@ impl Handover {
                     Err(error) => {
                         tracing::debug!(component = "cluster", peer = peer.name, error, "cannot read its alerts");
                         turn += 1;
+                        // It was read while its file was not known.
+                        if self.same_file.get(&peer.name) == Some(&false) {
+                            copy = copy.filter(|list| list.from != peer.name);
+                        }
                     }
                 }
                 let now = self.clock.monotonic();
@@ -118,9 +125,30 @@ impl Handover {
         }
     }
 
+    /// Refuses an Alertmanager that is known to have another file: its alerts may be another team's. One that has had
+    /// this node's file stays accepted, because a change does not reach all nodes at once.
+    async fn check(&mut self, peer: &Member) -> Result<(), String> {
+        self.check_name(peer).await?;
+        if self.same_file.get(&peer.name) == Some(&true) {
+            return Ok(());
+        }
+        let metrics = self.get(peer, "metrics", STATUS_LIMIT).await.unwrap_or_default();
+        if let Some(is_same) = has_same_file(&String::from_utf8_lossy(&metrics), &self.api.config.load_full()) {
+            let is_first = self.same_file.insert(peer.name.clone(), is_same).is_none();
+            if is_first && !is_same {
+                tracing::warn!(
+                    component = "cluster",
+                    peer = peer.name,
+                    "this Alertmanager has another configuration file, so its alerts will not be taken over"
+                );
+            }
+        }
+        if self.same_file.get(&peer.name) == Some(&false) { Err("it has another file".to_owned()) } else { Ok(()) }
+    }
+
     /// Several servers may share a machine.
     async fn check_name(&self, peer: &Member) -> Result<(), String> {
-        let body = self.get(peer, "status", STATUS_LIMIT).await?;
+        let body = self.get(peer, "api/v2/status", STATUS_LIMIT).await?;
         let status: serde_json::Value = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
         let is_member = status["cluster"]["name"] == *peer.name;
         if is_member { Ok(()) } else { Err("another server has this node's web port there".to_owned()) }
@@ -128,12 +156,12 @@ impl Handover {
 
     async fn read(&self, peer: &Member) -> Result<List, String> {
         let (read_at, expires) = (self.clock.now(), self.clock.monotonic() + COPY_AGE_MAX);
-        Ok(List { body: self.get(peer, "alerts", LIST_LIMIT).await?, read_at, expires })
+        Ok(List { from: peer.name.clone(), body: self.get(peer, "api/v2/alerts", LIST_LIMIT).await?, read_at, expires })
     }
 
     async fn get(&self, peer: &Member, resource: &str, limit: Duration) -> Result<Bytes, String> {
         let address = SocketAddr::new(peer.address.ip(), self.place.port);
-        let url = format!("http://{address}{}/api/v2/{resource}", self.place.route_prefix);
+        let url = format!("http://{address}{}/{resource}", self.place.route_prefix);
         let request = Request { timeout: Some(limit), ..Request::get(url) };
         let response = self.client.fetch(request, self.api.body_bytes_max).await.map_err(|error| error.to_string())?;
         match (response.status, response.body_complete) {
@@ -141,5 +169,43 @@ impl Handover {
             (200, false) => Err("the answer broke off, or is longer than --web.max-request-size".to_owned()),
             (status, _) => Err(format!("status {status}")),
         }
+    }
+}
+
+/// Goes by an Alertmanager's metrics, since its status masks the addresses of receivers. `None` if they have no hash, or
+/// if this node expands variables, which Alertmanager cannot.
+fn has_same_file(metrics: &str, own: &config::Loaded) -> Option<bool> {
+    let value = metrics.lines().find_map(|line| line.strip_prefix("alertmanager_config_hash "))?;
+    let hash = value.trim().parse::<f64>().ok().filter(|hash| *hash > 0.0)?;
+    own.expansion.is_empty().then(|| format!("{hash:.0}") == own.hash.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    const METRICS: &str = "# TYPE alertmanager_config_hash gauge\nalertmanager_config_hash 2.81474976710655e+14\n";
+
+    fn own(receiver: &str, hash: u64) -> config::Loaded {
+        let environment: config::environment::Environment = |_| Some("team".to_owned());
+        let options = config::LoadOptions { environment: Some(environment), ..config::LoadOptions::default() };
+        let text = format!("route: {{receiver: '{receiver}'}}\nreceivers: [{{name: team}}]");
+        config::Loaded { hash, ..config::parse(&text, Path::new(""), &options).unwrap() }
+    }
+
+    #[test]
+    fn files_are_compared_by_the_hash_as_go_writes_it() {
+        assert_eq!(has_same_file(METRICS, &own("team", 281_474_976_710_655)), Some(true));
+        assert_eq!(has_same_file(METRICS, &own("team", 281_474_976_710_654)), Some(false));
+    }
+
+    #[test]
+    fn what_cannot_be_compared_is_no_difference() {
+        for metrics in ["", "alertmanager_config_hash 0", "alertmanager_config_hash NaN"] {
+            assert_eq!(has_same_file(metrics, &own("team", 7)), None, "{metrics}");
+        }
+        assert_eq!(has_same_file(METRICS, &own("$(TEAM)", 7)), None);
     }
 }

@@ -73,6 +73,12 @@ impl Expansion {
         Ok(expansion)
     }
 
+    /// Whether nothing was replaced.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.scalars.is_empty()
+    }
+
     /// The values, for the hash of the configuration.
     pub(super) fn values(&self) -> impl Iterator<Item = &str> {
         self.scalars.iter().map(|(expanded, _)| expanded.as_str())
