@@ -21,8 +21,7 @@ pub type Time = DateTime<Utc>;
 
 /// How far clocks may differ that count as the same: those of synchronized machines, and of nodes after their correction.
 pub const TOLERANCE: TimeDelta = TimeDelta::milliseconds(250);
-/// A difference from which one of two clocks is plainly wrong. Without a majority no clock is corrected by more, and a
-/// time that is further in the future is not believed.
+/// A difference from which one of two clocks is plainly wrong. A time that is further in the future is not believed.
 pub const WRONG: TimeDelta = TimeDelta::minutes(3);
 
 /// Whether `at` is more than `margin` after `other`. For each alert of a post or flush: comparing is far cheaper than
@@ -182,13 +181,6 @@ impl Clock {
                 *start + delta(Instant::now().saturating_duration_since(*origin)) + error.get()
             }
         }
-    }
-
-    /// What is added to the machine's clock.
-    #[must_use]
-    pub fn correction(&self) -> TimeDelta {
-        let correction = self.correction.as_ref().filter(|correction| !correction.get().is_zero());
-        correction.map(|correction| correction.at(self.own(), || self.monotonic())).unwrap_or_default()
     }
 
     /// The monotonic time, as tokio's type so that it can be passed to `sleep_until`.

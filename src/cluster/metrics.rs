@@ -293,7 +293,7 @@ impl ClusterMetrics {
             )),
             clock_correction_seconds: m.add(Gauge::new(
                 "alertmanager_cluster_clock_correction_seconds",
-                "Offset from this node's clock to the members' median.",
+                "Offset from this node's clock to that of the majority.",
             )),
             peer_clock_offset_milliseconds: m.gauges(
                 "cluster_peer_clock_offset_milliseconds",
@@ -302,7 +302,7 @@ impl ClusterMetrics {
             ),
             clock_correction_milliseconds: m.gauge(
                 "cluster_clock_correction_milliseconds",
-                "Offset from this node's clock to the members' median.",
+                "Offset from this node's clock to that of the majority.",
             ),
             alertmanagers: m.gauge("cluster_alertmanagers", "Live members that run Alertmanager."),
             alertmanager_reads_total: reads,

@@ -12,6 +12,7 @@
 //! [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has Alertmanagers.
 
 mod calls;
+mod clocks;
 pub(crate) mod codec;
 mod delivery;
 mod digest;
@@ -53,7 +54,7 @@ pub use self::{
     },
 };
 use crate::base::{
-    clock::{Clock, WRONG},
+    clock::Clock,
     host_port::HostPort,
     random::Random,
 };
@@ -384,30 +385,5 @@ impl View {
     #[must_use]
     pub fn position(&self) -> usize {
         self.all().iter().filter(|(member, _)| member.is_live()).position(|(member, _)| member.is_self).unwrap_or(0)
-    }
-
-    /// How far the corrected clock is ahead of the slowest live peer's, if one of the two is plainly wrong.
-    #[must_use]
-    pub fn clock_lead(&self) -> Duration {
-        let slowest = self.live().filter_map(|member| member.clock_offset).min().filter(|offset| -*offset > WRONG);
-        let lead = slowest.map(|offset| self.clock_correction() - offset).filter(|lead| *lead > WRONG);
-        lead.and_then(|lead| lead.to_std().ok()).unwrap_or_default()
-    }
-
-    /// What to add to this node's clock: the median of the members' offsets, or the lower of the two middle ones.
-    /// Only a majority begins a large correction. It then lasts while any peer bears it out, as in a rolling restart.
-    #[must_use]
-    pub fn clock_correction(&self) -> TimeDelta {
-        let offset = |member: &Member| if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset };
-        let mut offsets: Vec<_> = self.members.iter().filter_map(offset).collect();
-        offsets.sort_unstable();
-        let middle = offsets.len().saturating_sub(1) / 2;
-        let median = offsets.get(middle).copied().unwrap_or_default();
-        let near = |time: TimeDelta| offsets.iter().copied().filter(move |offset| (*offset - time).abs() <= WRONG);
-        if 2 * near(median).count() > self.members.len() {
-            return median;
-        }
-        let kept = near(self.last_correction).find(|offset| offset.abs() > WRONG && self.last_correction.abs() > WRONG);
-        kept.unwrap_or(if median.abs() <= WRONG { median } else { TimeDelta::zero() })
     }
 }

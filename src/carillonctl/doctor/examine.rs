@@ -224,7 +224,7 @@ impl Found {
                         if offset > 0 { (&member.name, &node.name) } else { (&node.name, &member.name) };
                     self.add(
                         format!("the clock of {ahead} is {seconds} s ahead of that of {behind}"),
-                        "Set both by NTP. The log of the one with the wrong clock says so.",
+                        "Set both by NTP. With three nodes or more, the log of the one with the wrong clock says so.",
                     );
                 }
             }

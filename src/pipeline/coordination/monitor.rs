@@ -1,6 +1,6 @@
 //! Reacts to changes of membership and to the passing of time: positions, claim renewals, pauses, clock correction.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::{Arc, atomic::{AtomicBool, Ordering}}, time::Duration};
 
 use chrono::TimeDelta;
 
@@ -22,6 +22,7 @@ pub(super) struct Monitor {
     pub claims: Arc<ClaimDriver>,
     pub records: Arc<Records>,
     pub gate: Arc<Gate>,
+    pub clock_is_disputed: AtomicBool,
 }
 
 impl Monitor {
@@ -57,11 +58,25 @@ impl Monitor {
             self.claims.on_new_order().iter().for_each(|key| self.records.wake_group(key));
         }
         self.correct_clock(&view);
+        self.warn_of_disputed_clock(&view);
         self.membership.save_peers(&view);
         self.gate.wake_if_open();
     }
 
-    /// Follows the median of the members' clocks.
+    fn warn_of_disputed_clock(&self, view: &View) {
+        let peer = view.disputed_clock(self.correction.get()).filter(|_| view.settled);
+        let has_warned = self.clock_is_disputed.swap(peer.is_some(), Ordering::Relaxed);
+        if let Some(peer) = peer.filter(|_| !has_warned) {
+            tracing::warn!(
+                component = "cluster",
+                peer = peer.name,
+                offset_ms = peer.clock_offset.unwrap_or_default().num_milliseconds(),
+                "a peer's clock differs and no majority says which is right; this node keeps its time"
+            );
+        }
+    }
+
+    /// Applies [`View::clock_correction`].
     fn correct_clock(&self, view: &View) {
         // The correction from before the restart holds while the peers that it came from are looked for.
         let is_measured = view.members.iter().any(|member| member.clock_offset.is_some());
@@ -70,16 +85,23 @@ impl Monitor {
         {
             return;
         }
-        let (wanted, current) = (view.clock_correction(), self.correction.get());
+        // The view does not know that correction. A pair drops it, since no majority can have made it.
+        let is_pair = view.settled && view.members.len() + view.absent.len() < 3;
+        let current = self.correction.get();
+        let wanted = if is_pair { view.clock_correction() } else { view.clock_correction_after(current) };
         let wanted = if wanted.abs() < clock::TOLERANCE { TimeDelta::zero() } else { wanted };
         if wanted == current || ((wanted - current).abs() < clock::TOLERANCE && !wanted.is_zero()) {
             return;
         }
-        tracing::warn!(
-            component = "cluster",
-            correction_ms = wanted.num_milliseconds(),
-            "this node's clock differs from the cluster's median; using the median for deadlines"
-        );
+        if wanted.is_zero() {
+            tracing::info!(component = "cluster", "this node goes by its own clock again");
+        } else {
+            tracing::warn!(
+                component = "cluster",
+                correction_ms = wanted.num_milliseconds(),
+                "this node's clock differs from the majority's; using the majority's time"
+            );
+        }
         self.correction.set(wanted);
     }
 }

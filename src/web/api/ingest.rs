@@ -164,8 +164,6 @@ impl Ingest {
     ) -> Vec<Posted<'a>> {
         let mut batch = Vec::with_capacity(drafts.len());
         let (mut firing, mut resolved) = (0, 0);
-        // A sender's start must not lie after the default end because this node follows a peer's slow clock.
-        let resolve_timeout = resolve_timeout.saturating_add((-self.clock.correction()).to_std().unwrap_or_default());
         for draft in drafts {
             let posted = draft.complete(now, resolve_timeout);
             *(if posted.ends_at > now { &mut firing } else { &mut resolved }) += 1;

@@ -1,0 +1,101 @@
+//! Decides whether this node's clock is corrected (docs/cluster.md).
+
+use chrono::TimeDelta;
+
+use super::{Member, View};
+use crate::base::clock::TOLERANCE;
+
+/// Clocks that are this close agree. It leaves room for the error of measuring them.
+const AGREEMENT: TimeDelta = TimeDelta::seconds(1);
+
+impl View {
+    /// What to add to this node's clock. Only a majority whose clocks agree begins a correction, so it takes three
+    /// nodes. Without a majority it lasts while any peer bears it out, as in a rolling restart.
+    #[must_use]
+    pub fn clock_correction(&self) -> TimeDelta {
+        self.clock_correction_after(self.last_correction)
+    }
+
+    /// The same, if the correction has been `last` until now.
+    #[must_use]
+    pub fn clock_correction_after(&self, last: TimeDelta) -> TimeDelta {
+        let kept = || self.members.iter().filter_map(offset_of).find(|offset| bears_out(*offset, last));
+        self.majority_offset().or_else(kept).unwrap_or_default()
+    }
+
+    /// A live peer whose clock agrees neither with this node's nor with its `correction`, while no majority says which
+    /// is right.
+    #[must_use]
+    pub fn disputed_clock(&self, correction: TimeDelta) -> Option<&Member> {
+        let differs = |offset: TimeDelta| offset.abs().min((offset - correction).abs()) > AGREEMENT;
+        self.live().find(|member| member.clock_offset.is_some_and(differs)).filter(|_| self.majority_offset().is_none())
+    }
+
+    /// A member that is down has no vote: its successor may run on the same wrong clock.
+    fn majority_offset(&self) -> Option<TimeDelta> {
+        let mut offsets: Vec<TimeDelta> = self.live().filter_map(offset_of).collect();
+        offsets.sort_unstable();
+        let median = *offsets.get(offsets.len().saturating_sub(1) / 2)?;
+        let is_majority = |votes: usize| 2 * votes > self.members.len();
+        if is_majority(offsets.iter().filter(|offset| bears_out(**offset, median)).count()) {
+            return Some(median);
+        }
+        is_majority(offsets.iter().filter(|offset| offset.abs() <= AGREEMENT).count()).then(TimeDelta::zero)
+    }
+}
+
+fn offset_of(member: &Member) -> Option<TimeDelta> {
+    if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset }
+}
+
+/// Whether a clock agrees with the corrected time, and better than with this node's own.
+fn bears_out(offset: TimeDelta, correction: TimeDelta) -> bool {
+    correction.abs() >= TOLERANCE && (offset - correction).abs() < AGREEMENT.min(offset.abs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::MemberState;
+
+    /// Times are in milliseconds.
+    fn view(last: i64, peers: &[i64]) -> View {
+        let member = || Member::new(String::new(), ([127, 0, 0, 1], 9094).into());
+        let mut members = vec![Member { is_self: true, ..member() }];
+        members.extend(peers.iter().map(|ms| Member { clock_offset: Some(TimeDelta::milliseconds(*ms)), ..member() }));
+        View { members, last_correction: TimeDelta::milliseconds(last), ..View::default() }
+    }
+
+    /// The correction, and whether the node warns.
+    fn outcome(view: &View) -> (i64, bool) {
+        let correction = view.clock_correction();
+        (correction.num_milliseconds(), view.disputed_clock(correction).is_some())
+    }
+
+    #[test]
+    fn only_a_majority_that_agrees_begins_a_correction() {
+        assert_eq!(outcome(&view(0, &[])), (0, false));
+        assert_eq!(outcome(&view(0, &[-45_000])), (0, true));
+        assert_eq!(outcome(&view(0, &[-600])), (0, false));
+        assert_eq!(outcome(&view(0, &[-45_000, 3])), (0, false));
+        assert_eq!(outcome(&view(0, &[-45_000, -90_000])), (0, true));
+        assert_eq!(outcome(&view(0, &[-45_000, -45_000, 3])), (0, true));
+        assert_eq!(outcome(&view(0, &[-45_000, -45_300])), (-45_000, false));
+        assert_eq!(outcome(&view(0, &[600, 610])), (600, false));
+    }
+
+    #[test]
+    fn a_member_that_is_down_begins_no_correction() {
+        let mut view = view(0, &[-45_000, -45_000]);
+        view.members[1].state = MemberState::Down;
+        assert_eq!(outcome(&view), (0, true));
+    }
+
+    #[test]
+    fn a_correction_lasts_while_a_peer_bears_it_out_and_no_majority_objects() {
+        assert_eq!(outcome(&view(-45_000, &[-45_010])), (-45_010, false));
+        assert_eq!(outcome(&view(-45_000, &[-90_000])), (0, true));
+        assert_eq!(outcome(&view(-45_000, &[-45_000, 3])), (0, false));
+        assert_eq!(outcome(&view(-45_000, &[])), (0, false));
+    }
+}
