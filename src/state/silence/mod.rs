@@ -598,7 +598,7 @@ impl Silences {
     }
 
     /// The silence whose end makes an alert due again: it matches these labels, ended after `notified` (the last
-    /// notification that the alert fires), and was active for at least `least` since then. Of several, the one that
+    /// notification that the alert fires), and was active for at least `least` in all. Of several, the one that
     /// ended last. Ends are kept for an hour, or until the silence is removed.
     ///
     /// Another silence may still be active: see [`Silences::silenced_by`].

@@ -222,11 +222,11 @@ impl Silence {
         self.ends_at <= self.updated_at
     }
 
-    /// Whether it was active for at least `least` between the notification at `notified` and its end.
+    /// Whether it was active for at least `least` in all, and ended after the notification at `notified`.
     pub(super) fn kept_quiet(&self, notified: Time, least: TimeDelta) -> bool {
-        let quiet = self.ends_at - self.starts_at.max(notified);
+        let quiet = self.ends_at - self.starts_at;
         // One that was expired before it began ends where it starts.
-        quiet > TimeDelta::zero() && quiet >= least
+        quiet > TimeDelta::zero() && quiet >= least && self.ends_at > notified
     }
 
     #[must_use]

@@ -378,7 +378,7 @@ fn an_end_counts_if_it_came_after_the_notification_and_within_the_hour() {
     for (now, expected) in [(1999, false), (2000, true), (2001, true), (5600, true), (5601, false), (2000, true)] {
         assert_eq!(lifted("b", 900, 1000, now), expected, "asked at {now}");
     }
-    for (notified, least, expected) in [(900, 1001, false), (1500, 500, true), (1500, 501, false), (2000, 0, false)] {
+    for (notified, least, expected) in [(900, 1001, false), (1999, 1000, true), (1999, 1001, false), (2000, 0, false)] {
         assert_eq!(lifted("b", notified, least, 2100), expected, "told at {notified}, at least {least} s");
     }
     assert!(!lifted("c", 900, 1000, 2100));
@@ -549,7 +549,7 @@ proptest! {
             let (labels, notified, least) = (an_alert(alert), now - minutes(notified_before), minutes(least));
             let ended = plain.values().filter(|s| s.ends_at <= now && now - s.ends_at <= minutes(60));
             let counting = ended.filter(|s| {
-                s.starts_at < s.ends_at && s.ends_at > notified && s.ends_at - s.starts_at.max(notified) >= least
+                s.starts_at < s.ends_at && s.ends_at > notified && s.ends_at - s.starts_at >= least
             });
             let last = counting.filter(|s| s.matches(&labels)).max_by_key(|s| (s.ends_at, &s.id)).map(|s| &s.id);
             // A flush calls this first.

@@ -17,7 +17,7 @@ pub struct Member {
     pub is_wanted: bool,
     pub is_resolved: bool,
     pub silences: Vec<Window>,
-    /// `None` if the receiver does not know its status.
+    /// `None` if the last notification lacked it.
     pub notified: Option<Time>,
     pub unconfirmed_until: Option<Time>,
 }
@@ -52,11 +52,12 @@ impl Flushes<'_> {
                 self.next = self.first_flush(from)?;
             }
             let next = members.iter().filter_map(|member| self.caused_by(member)).min()?;
-            for member in members.iter_mut().filter(|member| member.is_sent_at(next.at)) {
-                if member.is_wanted && next.at >= from {
+            for member in &mut members {
+                let is_sent = member.is_sent_at(next.at);
+                if is_sent && member.is_wanted && next.at >= from {
                     return Some(next);
                 }
-                member.notified = Some(next.at);
+                member.notified = is_sent.then_some(next.at);
             }
             members.retain(|member| !member.is_resolved || member.notified.is_none());
             self.next = next.at.checked_add_signed(self.group_interval)?;
@@ -110,11 +111,52 @@ impl Member {
         self.silenced_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
-    /// Whether it is new, or a silence has ended that lasted for `least` since its last notification.
+    /// Whether the last notification lacked it, or a silence that lasted for `least` has ended since then.
     fn is_due_at(&self, at: Time, least: TimeDelta) -> bool {
         let Some(notified) = self.notified else { return true };
         self.silences.iter().any(|&Window { starts_at, ends_at }| {
-            ends_at <= at && at - ends_at <= END_KEPT_FOR && ends_at - starts_at.max(notified) >= least
+            let was_long = starts_at < ends_at && ends_at - starts_at >= least;
+            was_long && notified < ends_at && ends_at <= at && at - ends_at <= END_KEPT_FOR
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(minute: i64) -> Time {
+        Time::UNIX_EPOCH + TimeDelta::minutes(minute)
+    }
+
+    /// Notified at minute 20.
+    fn silenced(from: i64, until: i64) -> Member {
+        let silences = vec![Window { starts_at: at(from), ends_at: at(until) }];
+        Member { is_wanted: true, is_resolved: false, silences, notified: Some(at(20)), unconfirmed_until: None }
+    }
+
+    fn first(members: Vec<Member>) -> Option<Time> {
+        let flushes = Flushes {
+            next: at(25),
+            group_interval: TimeDelta::minutes(5),
+            repeat_interval: TimeDelta::minutes(100),
+            repeat_at: at(120),
+            unmuted_from: &Some::<Time>,
+        };
+        flushes.first_notification(members, at(25)).map(|next| next.at)
+    }
+
+    #[test]
+    fn a_silence_counts_with_its_whole_length_if_it_ends_after_the_notification() {
+        assert_eq!(first(vec![silenced(16, 21)]), Some(at(25)));
+        assert_eq!(first(vec![silenced(17, 21)]), Some(at(120)));
+        assert_eq!(first(vec![silenced(0, 20)]), Some(at(120)));
+    }
+
+    #[test]
+    fn an_alert_that_a_notification_lacked_is_due_again() {
+        let new = Member { is_wanted: false, silences: Vec::new(), notified: None, ..silenced(0, 0) };
+        assert_eq!(first(vec![silenced(24, 26)]), Some(at(120)));
+        assert_eq!(first(vec![silenced(24, 26), new]), Some(at(30)));
     }
 }
