@@ -32,6 +32,7 @@ impl State {
                 retention: options.retention,
                 count_max: options.max_silences,
                 size_bytes_max: options.max_silence_size_bytes,
+                acknowledgements: options.acknowledgements,
                 log_changes: options.log_silences,
                 mode: options.features.parse_mode(),
             },

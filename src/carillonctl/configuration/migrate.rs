@@ -55,10 +55,11 @@ const FLAG_NOTES: [(&str, &str); 18] = [
 ];
 
 /// Flags that Alertmanager refuses.
-const OWN_FLAGS: [&str; 13] = [
+const OWN_FLAGS: [&str; 14] = [
     "config.auto-reload",
     "config.auto-reload-interval",
     "config.expand-env",
+    "silences.disable-acknowledgements",
     "alerts.max-memory",
     "decisions.max-size",
     "decisions.max-age",
@@ -306,6 +307,14 @@ impl Report {
             );
             self.add(Severity::Good, "silences", text);
         }
+        let acknowledgements = state.silences.all().iter().filter(|each| each.acknowledgement().is_some()).count();
+        if acknowledgements > 0 {
+            let text = format!(
+                "{acknowledgements} found. Such a silence is extended while its alerts fire, and notifications still list \
+                 them (docs/on-call.md). With --silences.disable-acknowledgements it stays an ordinary silence"
+            );
+            self.add(Severity::Note, "silences with ACK!", text);
+        }
         for silence in state.silences.all().iter().filter(|silence| !silence.is_usable()) {
             let text = "its matchers are invalid: it is kept, but silences nothing";
             self.add(Severity::Note, format!("silence {}", silence.id), text);
@@ -429,6 +438,37 @@ mod tests {
             assert!(good, "{text}");
         }
         assert!(!dir.path().join("data").exists());
+    }
+
+    #[test]
+    fn acknowledgements_are_mentioned_with_the_flag_that_turns_them_off() {
+        use crate::{
+            alert::matcher::{MatchOp, Matcher},
+            state::silence::{Silence, Silences},
+        };
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("am.yml");
+        fs::write(&config, "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
+        let (now, off) = (Clock::system().now(), "--silences.disable-acknowledgements");
+        let matchers = vec![Matcher::new(MatchOp::Equal, "a", "b").unwrap()];
+        let mut silence = Silence::with_matchers("id", matchers, now, now + chrono::TimeDelta::hours(1), now);
+        for (comment, flag, is_mentioned) in
+            [("ACK! mine", None, true), ("see ACK!", None, false), ("ACK!", Some(off), false)]
+        {
+            silence.comment = comment.into();
+            let (record, mut snapshot) = (Silences::encode(&silence), Vec::<u8>::new());
+            prost::encode_length_delimiter(record.len(), &mut snapshot).unwrap();
+            snapshot.extend(record);
+            fs::write(dir.path().join("silences"), snapshot).unwrap();
+            let mut flags = vec![
+                "--cluster.listen-address=".to_owned(),
+                format!("--config.file={}", config.display()),
+                format!("--storage.path={}", dir.path().display()),
+            ];
+            flags.extend(flag.map(str::to_owned));
+            let (text, good) = migrate(&flags);
+            assert_eq!((good, text.contains(&format!("With {off}"))), (true, is_mentioned), "{text}");
+        }
     }
 
     #[test]

@@ -54,6 +54,12 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
     flag("silences.max-silences", Number, "0", "Limit of silences, expired ones included; 0 or less: none."),
     flag("silences.max-silence-size-bytes", Number, "0", "Limit of one silence's size in bytes; 0 or less: none."),
+    flag(
+        "silences.disable-acknowledgements",
+        Bool("no-silences.disable-acknowledgements"),
+        "",
+        "Treat a silence whose comment begins with ACK! as an ordinary silence.",
+    ),
     flag("log.silences", Bool("no-log.silences"), "", "Log each change of a silence."),
     flag("alerts.gc-interval", Duration, "30m", "Time between removals of resolved alerts."),
     flag("alerts.per-alertname-limit", Number, "0", "Limit of alerts of one alertname; 0 or less: none."),

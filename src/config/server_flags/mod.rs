@@ -51,6 +51,7 @@ pub struct Options {
     pub max_silences: usize,
     /// 0: no limit.
     pub max_silence_size_bytes: usize,
+    pub acknowledgements: bool,
     pub log_silences: bool,
     pub alerts_gc_interval: Duration,
     /// 0: no limit.
@@ -418,6 +419,7 @@ impl Options {
             maintenance_interval: values.positive("data.maintenance-interval")?,
             max_silences: values.limit("silences.max-silences")?,
             max_silence_size_bytes: values.limit("silences.max-silence-size-bytes")?,
+            acknowledgements: !values.bool("silences.disable-acknowledgements"),
             log_silences: values.bool("log.silences"),
             alerts_gc_interval: values.positive("alerts.gc-interval")?,
             per_alertname_limit: values.limit("alerts.per-alertname-limit")?,

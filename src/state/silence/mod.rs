@@ -72,6 +72,8 @@ pub struct SilencesConfig {
     pub count_max: usize,
     /// `--silences.max-silence-size-bytes`, as stored; 0: no limit.
     pub size_bytes_max: usize,
+    /// False with `--silences.disable-acknowledgements`.
+    pub acknowledgements: bool,
     /// `--log.silences`: an INFO line for each change, also for those of users without a name.
     pub log_changes: bool,
     /// Which label names are valid.
@@ -222,7 +224,7 @@ impl Silences {
             let silence = wire::decode(&bytes).map_err(|error| self.store.damaged(&error))?;
             self.note_broken(&silence, "load_snapshot");
             self.hold(&silence);
-            ledger.put(Arc::new(silence), now);
+            ledger.put(self.adopted(silence), now);
             stored.add(&bytes);
         }
         Ok(stored)
@@ -241,7 +243,7 @@ impl Silences {
                 self.note_broken(&silence, "load_snapshot");
                 changes.push(change(&silence));
                 self.hold(&silence);
-                ledger.put(Arc::new(silence), now);
+                ledger.put(self.adopted(silence), now);
             }
         }
         drop(ledger);
@@ -249,6 +251,17 @@ impl Silences {
             self.store.write_unwatched(Table::Silences, changes);
         }
         Ok(())
+    }
+
+    /// The record as this node holds it, wherever it came from.
+    fn adopted(&self, silence: Silence) -> Arc<Silence> {
+        Arc::new(Silence { may_acknowledge: self.config.acknowledgements, ..silence })
+    }
+
+    /// Whether a comment that begins with [`ACK_PREFIX`] makes an acknowledgement.
+    #[must_use]
+    pub fn may_acknowledge(&self) -> bool {
+        self.config.acknowledgements
     }
 
     fn note_broken(&self, silence: &Silence, stage: &str) {
@@ -388,6 +401,7 @@ impl Silences {
             annotations: checked.annotations,
             update: None,
             foreign: None,
+            may_acknowledge: self.config.acknowledgements,
         };
         self.check_size(&made)?;
         Ok(made)
@@ -448,7 +462,7 @@ impl Silences {
         for silence in changed {
             changes.push(change(&silence));
             self.hold(&silence);
-            ledger.put(Arc::new(silence), now);
+            ledger.put(self.adopted(silence), now);
         }
         self.note_sizes(ledger);
         self.store.write(Table::Silences, changes)

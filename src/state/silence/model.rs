@@ -146,6 +146,8 @@ pub struct Silence {
     /// See [`Silence::last_update`].
     pub(super) update: Option<Box<Update>>,
     pub(super) foreign: Option<Box<Foreign>>,
+    /// Whether `ACK!` has its meaning on the node that holds this record. It is neither stored nor sent.
+    pub(super) may_acknowledge: bool,
 }
 
 #[cfg(test)]
@@ -170,6 +172,7 @@ impl Silence {
             annotations: BTreeMap::new(),
             update: None,
             foreign: None,
+            may_acknowledge: true,
         }
     }
 }

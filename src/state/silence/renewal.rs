@@ -30,7 +30,7 @@ impl Silence {
     /// The text after `ACK!`, if this is an acknowledgement.
     #[must_use]
     pub fn acknowledgement(&self) -> Option<&str> {
-        self.comment.strip_prefix(ACK_PREFIX).map(str::trim)
+        self.comment.strip_prefix(ACK_PREFIX).filter(|_| self.may_acknowledge).map(str::trim)
     }
 
     /// The schedule and the text after it, if this is a recurring silence.
@@ -40,7 +40,7 @@ impl Silence {
     }
 
     pub(super) fn is_renewable(&self) -> bool {
-        [ACK_PREFIX, EVERY_PREFIX].iter().any(|prefix| self.comment.starts_with(prefix)) && self.is_usable()
+        (self.acknowledgement().is_some() || self.comment.starts_with(EVERY_PREFIX)) && self.is_usable()
     }
 
     fn derived(&self, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {

@@ -40,6 +40,7 @@ fn silence(id: &str, text: &str, starts_at: i64, ends_at: i64, updated_at: i64) 
         annotations: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
         update: None,
         foreign: None,
+        may_acknowledge: true,
     }
 }
 
@@ -69,6 +70,7 @@ fn config() -> SilencesConfig {
         retention: RETENTION,
         count_max: 0,
         size_bytes_max: 0,
+        acknowledgements: true,
         log_changes: false,
         mode: ParseMode::Fallback,
     }
@@ -618,4 +620,27 @@ fn a_name_counts_only_for_the_change_that_it_was_stored_with() {
     assert_eq!(read.expired(at(1001), RETENTION).last_update(), None);
     let passed_on = Silence { update: None, ..read.clone() };
     assert!(is_newer(&read, &passed_on) && !is_newer(&passed_on, &read));
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_acknowledgements_off_they_are_ordinary_silences_wherever_they_come_from() {
+    let (disk, alert) = (MemoryDisk::new(), labels(&[("a", "b")]));
+    let ack = Draft { comment: "ACK!".to_owned(), ..plain(60) };
+    let earlier = open(&disk);
+    earlier
+        .merge(&wire::encode(&Silence { comment: "ACK!".into(), ..silence("disk", "a=b", 1000, 1060, 1000) }))
+        .unwrap();
+    assert_eq!(earlier.silencing(alert.fingerprint(), &alert, at(1000)).1, Some(at(1000)));
+    earlier.store.close().await.unwrap();
+    drop(earlier);
+
+    let silences = open_with(&disk, SilencesConfig { acknowledgements: false, ..config() }).unwrap();
+    silences.set(ack, &ANYBODY).await.unwrap();
+    let record = wire::encode(&Silence { comment: "ACK!".into(), ..silence("peer", "a=b", 1000, 1060, 1000) });
+    assert!(silences.merge(&record).unwrap());
+    assert!(!silences.merge(&record).unwrap());
+    silences.renew(at(1010), || vec![alert.clone()]);
+    assert!(silences.all().iter().all(|each| each.acknowledgement().is_none() && each.ends_at == at(1060)));
+    let (ids, acknowledged_at) = silences.silencing(alert.fingerprint(), &alert, at(1010));
+    assert_eq!((ids.len(), acknowledged_at), (3, None));
 }

@@ -183,6 +183,7 @@ pub fn read(message: MeshSilence) -> Result<Silence, SnapshotError> {
             Box::new(Update { by: update.by.into(), act, at: to_time(update.at.as_ref()) })
         }),
         foreign,
+        may_acknowledge: true,
     })
 }
 

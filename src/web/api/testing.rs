@@ -24,17 +24,22 @@ pub(crate) fn api(config: &str) -> Arc<Api> {
 
 /// The same, with tracing.
 pub(crate) fn traced_api(config: &str, tracer: &Tracer) -> Arc<Api> {
-    api_of(Machine { tracer: tracer.clone(), ..machine(MemoryDisk::new(), config) }, ClusterStatus::default())
+    api_of(Machine { tracer: tracer.clone(), ..machine(MemoryDisk::new(), config) }, ClusterStatus::default(), "")
 }
 
 /// The same, on this disk, which a thread writes as in production.
 pub(crate) fn api_on(disk: MemoryDisk, config: &str) -> Arc<Api> {
-    api_of(Machine { writer: WriterMode::Thread, ..machine(disk, config) }, ClusterStatus::default())
+    api_of(Machine { writer: WriterMode::Thread, ..machine(disk, config) }, ClusterStatus::default(), "")
 }
 
 /// The same, showing this cluster.
 pub(crate) fn clustered_api(config: &str, cluster: ClusterStatus) -> Arc<Api> {
-    api_of(machine(MemoryDisk::new(), config), cluster)
+    api_of(machine(MemoryDisk::new(), config), cluster, "")
+}
+
+/// The same, with one more flag.
+pub(crate) fn api_with(config: &str, flag: &str) -> Arc<Api> {
+    api_of(machine(MemoryDisk::new(), config), ClusterStatus::default(), flag)
 }
 
 fn machine(disk: MemoryDisk, config: &str) -> Machine {
@@ -42,11 +47,10 @@ fn machine(disk: MemoryDisk, config: &str) -> Machine {
     Machine::in_memory(Clock::system(), 1, disk, move || config.clone())
 }
 
-fn api_of(machine: Machine, cluster: ClusterStatus) -> Arc<Api> {
-    let options = Options::of_line(
-        "--cluster.listen-address= --data.retention=1h --decisions.max-age=0 --alerts.max-memory=64MB",
-    )
-    .unwrap();
+fn api_of(machine: Machine, cluster: ClusterStatus, flag: &str) -> Arc<Api> {
+    let line =
+        format!("--cluster.listen-address= --data.retention=1h --decisions.max-age=0 --alerts.max-memory=64MB {flag}");
+    let options = Options::of_line(line.trim_end()).unwrap();
     let node = Node::open(options, machine, "http://am.example").unwrap();
     Api::new(Handles { cluster: Arc::new(move || cluster.clone()), ..node.api.handles.clone() })
 }

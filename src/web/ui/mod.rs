@@ -236,6 +236,9 @@ impl Ui {
             }
             (_, Some(false)) => saving::refused(cx, (StatusCode::FORBIDDEN, saving::stale_form())),
             (Endpoint::RestoreSilences, Some(true)) => undo::restore(cx, silences, dispatcher).await,
+            (Endpoint::Acknowledge, _) if !snapshot.may_acknowledge => {
+                cx.not_found("Acknowledgements are turned off on this server. Use a silence instead.")
+            }
             (Endpoint::Acknowledge, None) => acknowledge::page(cx),
             (Endpoint::Acknowledge, Some(true)) => acknowledge::submit(cx, silences).await,
             (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,

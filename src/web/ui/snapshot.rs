@@ -38,6 +38,8 @@ const STALE_AGE_MAX: Duration = Duration::from_secs(300);
 /// All unresolved alerts, each once, and their groups.
 pub struct Snapshot {
     pub now: Time,
+    /// See [`Silences::may_acknowledge`].
+    pub may_acknowledge: bool,
     pub alerts: Vec<ShownAlert>,
     pub groups: Vec<Group>,
     by_fingerprint: FingerprintMap<usize>,
@@ -189,6 +191,7 @@ impl Snapshot {
         let inhibitor = sources.dispatcher.inhibitor();
         let mut snapshot = Snapshot {
             now,
+            may_acknowledge: sources.silences.may_acknowledge(),
             alerts: Vec::with_capacity(sources.alerts.len()),
             groups: Vec::new(),
             by_fingerprint: FingerprintMap::with_capacity_and_hasher(sources.alerts.len(), Default::default()),

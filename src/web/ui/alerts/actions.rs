@@ -65,7 +65,11 @@ fn render(writer: &RowWriter<'_>, members: &[Member<'_>], question: Option<Addre
         let acknowledge =
             Action { text: "Acknowledge", url: question.unwrap_or_else(named).done(), is_post, covers: None };
         let silence = Action { text: "Silence", url: silence.done(), is_post: false, covers: None };
-        (!ids.is_empty()).then_some(acknowledge).into_iter().chain([silence]).collect()
+        (writer.snapshot.may_acknowledge && !ids.is_empty())
+            .then_some(acknowledge)
+            .into_iter()
+            .chain([silence])
+            .collect()
     };
     Some(Html(Actions { actions }.to_string()))
 }

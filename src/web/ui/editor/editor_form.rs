@@ -186,7 +186,7 @@ impl Form {
 
     /// Also records each line's effect or error.
     pub fn preview(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Preview {
-        let (times, errors) = self.times(&cx.request.time, subject);
+        let (times, errors) = self.times(cx, subject);
         let mut preview = if self.each.is_empty() {
             Preview::of(cx, dispatcher, &mut self.lines, times, subject.silence().map(|old| &old.id))
         } else {
@@ -199,7 +199,7 @@ impl Form {
     /// Validates the form. Returns all errors at once, except those that are recorded in the lines.
     pub fn draft(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Result<Draft, Vec<Html>> {
         let source = subject.source();
-        let (times, _) = self.times(&cx.request.time, subject);
+        let (times, _) = self.times(cx, subject);
         let comment = self.full_comment(subject, times.schedule);
         let mut errors = Vec::from_iter(self.drop_resolved(cx.snapshot));
         if self.comment.trim().is_empty() && self.repeat != Repeat::Unchanged {
@@ -339,12 +339,13 @@ impl Form {
     }
 
     /// The times that the silence would get, as far as they are valid, and what is wrong with them.
-    fn times(&self, time: &LocalTime, subject: &Subject) -> (Times, Vec<Html>) {
-        let (old, mut errors) = (subject.silence(), Vec::new());
+    fn times(&self, cx: &Context<'_>, subject: &Subject) -> (Times, Vec<Html>) {
+        let (time, old, mut errors) = (&cx.request.time, subject.silence(), Vec::new());
         let start = self.start(time, old).map_err(|error| errors.push(error)).unwrap_or_default();
         let end = self.end(time, start, old).map_err(|error| errors.push(error)).ok();
         let comment = self.comment.trim();
-        let mut times = Times { start, end, schedule: None, is_acknowledgement: comment.starts_with(ACK_PREFIX) };
+        let is_acknowledgement = cx.snapshot.may_acknowledge && comment.starts_with(ACK_PREFIX);
+        let mut times = Times { start, end, schedule: None, is_acknowledgement };
         let Some(end) = end else { return (times, errors) };
         let schedule = match Schedule::parse(comment) {
             _ if end <= time.now => Err(Html(format!("<b>It would end in the past</b>, {}.", time.clock(end)))),

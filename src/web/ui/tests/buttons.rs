@@ -173,3 +173,20 @@ async fn several_teams_and_heartbeats_are_acknowledged_only_after_a_question() {
         assert_eq!(press(&browser, &path, &[MIRA, ("sure", "1")]).await.status, 303);
     }
 }
+
+#[tokio::test]
+async fn with_acknowledgements_off_no_page_offers_or_makes_one() {
+    use crate::web::{api::testing::api_with, server::WebOptions, ui::testing::CONFIG};
+    let browser = Browser::of(api_with(CONFIG, "--silences.disable-acknowledgements"), &WebOptions::default(), "");
+    browser.post_labels(&[&[("alertname", "A")]]).await;
+    let why = format!("/why/{}", crate::alert::Labels::from_pairs([("alertname", "A")]).fingerprint());
+    for path in ["/", why.as_str()] {
+        let page = browser.page(path).await;
+        assert!(page.contains("silences/new?") && !page.contains("silences/acknowledge"), "{page}");
+    }
+    let path = "/silences/acknowledge?filter=alertname%3DA";
+    for reply in [browser.get(path).await, press(&browser, path, &[MIRA]).await] {
+        assert_eq!((reply.status, reply.text.contains("turned off")), (404, true));
+    }
+    assert!(browser.silences(State::Active).is_empty());
+}

@@ -277,7 +277,7 @@ impl Explanation<'_> {
         }
         let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
         let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
-        actions.extend(match (self.cx.snapshot.acknowledgement(shown), silences.max_by_key(|each| each.ends_at)) {
+        let pair = match (self.cx.snapshot.acknowledgement(shown), silences.max_by_key(|each| each.ends_at)) {
             (Some(silence), _) => [post("Hand back", "silences/expire", "id", silence.id.as_str()), editor],
             (None, Some(silence)) => {
                 let id = silence.id.as_str();
@@ -292,10 +292,15 @@ impl Explanation<'_> {
                 };
                 [post("Extend 2 h", &extend, "id", id), end]
             }
+            (None, None) if !self.cx.snapshot.may_acknowledge => {
+                actions.push(editor);
+                return actions;
+            }
             (None, None) => {
                 [post("Acknowledge", "silences/acknowledge", "from", &self.fingerprint.to_string()), editor]
             }
-        });
+        };
+        actions.extend(pair);
         actions
     }
 
