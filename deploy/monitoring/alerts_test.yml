@@ -70,7 +70,7 @@ tests:
           - exp_labels: {severity: warning, job: am, instance: a, integration: email}
             exp_annotations:
               summary: email fails on a
-              description: Over a tenth of the attempts to deliver by email fail. Undelivered notifications are kept and retried; the log says why it fails.
+              description: Over a tenth of the attempts to deliver by email fail. Undelivered notifications are retried while their alerts fire; the log says why it fails.
 
   - name: two configurations in one cluster are reported
     interval: 1m
@@ -152,3 +152,23 @@ tests:
             exp_annotations:
               summary: a does not take the alerts of a peer
               description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
+
+  - name: a firing that all nodes gave up is reported once, for an hour
+    interval: 1m
+    input_series:
+      - series: 'alertmanager_alerts_undelivered_total{job="am",instance="a"}'
+        values: 0x4 1x70
+      - series: 'alertmanager_alerts_undelivered_total{job="am",instance="b"}'
+        values: 0x4 1x70
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CarillonAlertsNeverDelivered
+      - eval_time: 5m
+        alertname: CarillonAlertsNeverDelivered
+        exp_alerts:
+          - exp_labels: {severity: warning, job: am}
+            exp_annotations:
+              summary: Some alerts were never delivered
+              description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
+      - eval_time: 66m
+        alertname: CarillonAlertsNeverDelivered

@@ -133,6 +133,7 @@ metrics! { |options|
     alerts_memory_limit_bytes: IntGauge = gauge("--alerts.max-memory; 0 means no limit.");
     alerts_refused_total: IntCounter = counter("Posts of new firing alerts that were refused because --alerts.max-memory is full.");
     alerts_evicted_total: IntCounter = counter("Alerts of the largest alertname that were dropped to make room for others.");
+    alerts_undelivered_total: IntCounter = counter("Firings that ended and were never delivered, once for each integration.");
     /// 1 while writes to the durable store fail.
     store_degraded: IntGauge = gauge("1 while the durable store cannot be written, else 0.");
     store_write_errors_total: IntCounter = counter("Failed commits of the durable store.");

@@ -135,6 +135,17 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
     if report.subjects.len() > shown {
         writeln!(out, "and {} more: -o extended has all", report.subjects.len() - shown)?;
     }
+    for row in report.subjects.iter().filter(|row| row.never_delivered > 0).take(shown) {
+        let value = row.value.as_deref().unwrap_or_default();
+        writeln!(
+            out,
+            "Firings of {}={value:?} never delivered to {}: {}",
+            report.by, row.receiver, row.never_delivered
+        )?;
+    }
+    if report.total.never_delivered > 0 {
+        writeln!(out, "Firings never delivered in all: {}", report.total.never_delivered)?;
+    }
     Ok(report
         .acknowledgements_from
         .iter()

@@ -7,7 +7,7 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{Account, Failure, Firing, Gap, Mute, Notified, Past, Target};
+use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -59,6 +59,17 @@ impl Collector {
             self.account.gaps.push(Gap::Unlisted);
         }
         alerts.iter().for_each(|alert| self.add_alert(decision, alert));
+        if decision.why == Why::NeverDelivered
+            && let Some(target) = self.target(decision)
+        {
+            self.bytes += alerts.len() * size_of::<NeverDelivered>();
+            self.account.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
+                at,
+                target: Arc::clone(&target),
+                alert: alert.fingerprint,
+                start: alert.starts_at.unwrap_or(at),
+            }));
+        }
         let sent_as = |status| {
             alerts.iter().filter(move |alert| alert.notified && alert.status == status).map(|alert| alert.fingerprint)
         };
@@ -117,8 +128,8 @@ impl Collector {
         }
     }
 
-    fn add_attempt(&mut self, decision: &Decision, at: Time, firing: Box<[Fingerprint]>, resolved: Box<[Fingerprint]>) {
-        let Some(integration) = decision.integration.clone() else { return };
+    fn target(&mut self, decision: &Decision) -> Option<Arc<Target>> {
+        let integration = decision.integration.clone()?;
         let target = Target {
             receiver: Arc::clone(&decision.receiver),
             integration,
@@ -130,6 +141,11 @@ impl Collector {
             self.targets.insert(Arc::clone(&target));
             target
         });
+        Some(target)
+    }
+
+    fn add_attempt(&mut self, decision: &Decision, at: Time, firing: Box<[Fingerprint]>, resolved: Box<[Fingerprint]>) {
+        let Some(target) = self.target(decision) else { return };
         let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).map(Box::<str>::from);
         self.bytes +=
             size_of::<Notified>() + 8 * (firing.len() + resolved.len()) + error.as_ref().map_or(0, |text| text.len());
@@ -180,6 +196,7 @@ impl Collector {
             let from = *middle + TimeDelta::microseconds(1);
             account.notifications.retain(|notified| notified.at >= from);
             account.failures.retain(|failure| failure.last >= from);
+            account.never_delivered.retain(|lost| lost.at >= from);
             self.witnessed.retain(|(_, at), _| *at >= from);
             account.alerts.retain(|_, past| {
                 past.firings.retain(|firing| firing.seen >= from);
@@ -217,6 +234,7 @@ impl Collector {
         }
         account.failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
         account.alerts.values_mut().for_each(|past| past.firings = joined(&past.firings));
+        account.never_delivered = each_once(std::mem::take(&mut account.never_delivered), &account, &by_target);
         account.note_gaps(nodes);
         account
     }
@@ -256,6 +274,28 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
             _ => all.push(*firing),
         }
     }
+    all
+}
+
+/// Every node records a firing that it gives up, even one that was cut off while another node delivered it.
+fn each_once(
+    mut all: Vec<NeverDelivered>,
+    account: &Account,
+    by_target: &HashMap<*const Target, Vec<usize>>,
+) -> Vec<NeverDelivered> {
+    all.sort_by_key(|lost| lost.at);
+    let mut seen = HashSet::new();
+    all.retain_mut(|lost| {
+        let Some(past) = account.alerts.get(&lost.alert) else { return false };
+        let Some(firing) = past.firing_at(lost.start) else { return false };
+        lost.start = firing.start;
+        let indices = by_target.get(&Arc::as_ptr(&lost.target)).map(Vec::as_slice).unwrap_or_default();
+        let first = indices.partition_point(|index| account.notifications[*index].at < firing.start);
+        let later = indices[first..].iter().map(|index| &account.notifications[*index]);
+        let mut during = later.take_while(|sent| sent.at <= lost.at + STALE && past.firing_at(sent.at) == Some(firing));
+        seen.insert((Arc::as_ptr(&lost.target), lost.alert, lost.start))
+            && !during.any(|sent| sent.firing.contains(&lost.alert))
+    });
     all
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Account, Failure, Firing, Mute, Notified};
+use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -24,6 +24,7 @@ pub enum What<'a> {
     Notified(&'a Notified, Status, Option<&'a Failure>),
     /// No retry has delivered it.
     Failed(&'a Failure),
+    NeverDelivered(&'a NeverDelivered),
     /// While it still fired.
     SilenceEnded(&'a Silence),
     Resolved(&'a Firing),
@@ -67,6 +68,9 @@ impl Account {
                 .iter()
                 .find(|failure| failure.delivered_at == Some(notified.at) && failure.target == notified.target);
             add(notified.at, What::Notified(notified, status, retried.copied()));
+        }
+        for lost in self.never_delivered.iter().filter(|lost| lost.alert == alert) {
+            add(lost.at, What::NeverDelivered(lost));
         }
         events.sort_by_key(|event| event.at);
         events

@@ -35,6 +35,8 @@ pub struct Account {
     /// Oldest first.
     pub notifications: Vec<Notified>,
     pub failures: Vec<Failure>,
+    /// Oldest first, and once for each firing and target.
+    pub never_delivered: Vec<NeverDelivered>,
     pub alerts: FingerprintMap<Past>,
     pub gaps: Vec<Gap>,
 }
@@ -91,6 +93,16 @@ pub struct Failure {
     pub alerts: Vec<Fingerprint>,
     /// When a retry delivered these alerts.
     pub delivered_at: Option<Time>,
+}
+
+/// A firing that was given up.
+#[derive(Debug)]
+pub struct NeverDelivered {
+    pub at: Time,
+    pub target: Arc<Target>,
+    pub alert: Fingerprint,
+    /// The start of the firing.
+    pub start: Time,
 }
 
 /// What is known of one alert.

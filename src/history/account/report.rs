@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     fmt,
     str::FromStr,
     sync::Arc,
@@ -75,6 +75,8 @@ pub struct Row {
     pub failed_attempts: u64,
     /// Failures that no retry made up for.
     pub undelivered: usize,
+    /// Firings that were given up, each once.
+    pub never_delivered: usize,
     /// The firings that were notified, and those of them that were over within 10 minutes.
     pub firings: usize,
     pub short_firings: usize,
@@ -144,6 +146,7 @@ struct Tally {
     row: Row,
     /// The first notification of each firing, by alert and start.
     firings: HashMap<(Fingerprint, Time), Time>,
+    never_delivered: HashSet<(Fingerprint, Time)>,
 }
 
 impl Tally {
@@ -186,6 +189,7 @@ impl Tally {
         };
         Row {
             firings: self.firings.len(),
+            never_delivered: self.never_delivered.len(),
             flapping: by_alert.values().filter(flaps).count(),
             most_firings: by_alert.values().map(Vec::len).max().unwrap_or_default(),
             acknowledged: waits.len(),
@@ -237,6 +241,14 @@ impl Report {
                 count(subjects.entry((subject, receiver, slot)).or_default());
             }
         }
+        let mut lost_by_subject: HashMap<(&str, &str), HashSet<_>> = HashMap::new();
+        for lost in account.never_delivered.iter().filter(|lost| lost.at >= from) {
+            let (receiver, slot, firing) = (&*lost.target.receiver, &lost.target.integration, (lost.alert, lost.start));
+            total.never_delivered.insert(firing);
+            receivers.entry((receiver, slot)).or_default().never_delivered.insert(firing);
+            subjects.entry((value(&lost.alert), receiver, slot)).or_default();
+            lost_by_subject.entry((value(&lost.alert), receiver)).or_default().insert(firing);
+        }
         let mut acknowledgements: Vec<&Silence> =
             silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
         acknowledgements.sort_by_key(|each| each.starts_at);
@@ -247,9 +259,11 @@ impl Report {
         let receivers = receivers
             .into_iter()
             .map(|((receiver, slot), tally)| Row { integration: slot.to_string(), ..row(tally, receiver) });
-        let subjects = subjects
-            .into_iter()
-            .map(|((value, receiver, _), tally)| Row { value: Some(value.to_owned()), ..row(tally, receiver) });
+        let subjects = subjects.into_iter().map(|((value, receiver, _), tally)| Row {
+            value: Some(value.to_owned()),
+            never_delivered: lost_by_subject.get(&(value, receiver)).map_or(0, HashSet::len),
+            ..row(tally, receiver)
+        });
         let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
         let gaps = account.gaps.iter().filter(|gap| !is_cut(gap) || account.from > from);
         Report {
@@ -271,7 +285,7 @@ impl Report {
     pub fn csv(&self) -> String {
         let mut out = String::from(
             "by,value,receiver,integration,firing,at_night,repeats,resolved,failed_attempts,undelivered,firings,short_firings,\
-             flapping,acknowledged,seconds_to_acknowledge,from,until,gaps\r\n",
+             flapping,acknowledged,seconds_to_acknowledge,from,until,gaps,never_delivered\r\n",
         );
         let rows =
             self.receivers.iter().map(|row| ("", row)).chain(self.subjects.iter().map(|row| (self.by.as_str(), row)));
@@ -296,8 +310,9 @@ impl Report {
             out +=
                 &format!("{texts},{firing},{at_night},{repeats},{resolved},{failed_attempts},{undelivered},{firings},");
             out += &format!(
-                "{short_firings},{flapping},{acknowledged},{wait},{from},{until},{}\r\n",
-                cell(&self.gaps.join(" "))
+                "{short_firings},{flapping},{acknowledged},{wait},{from},{until},{},{}\r\n",
+                cell(&self.gaps.join(" ")),
+                row.never_delivered
             );
         }
         out

@@ -78,6 +78,7 @@ fn story(account: &Account, name: &str) -> Vec<String> {
             )
         }
         What::Failed(run) => format!("failed {}", run.attempts),
+        What::NeverDelivered(_) => "never delivered".to_owned(),
         _ => "other".to_owned(),
     };
     events.iter().map(|event| format!("{} {}", (event.at - at(0)).num_minutes(), text(event))).collect()
@@ -162,4 +163,33 @@ fn too_much_cuts_the_period_and_says_so() {
 fn labels_stay_text_in_csv() {
     let csv = report(&account(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
     assert!(csv.contains("\"alertname\",\"'=cmd|\"\"x\"\",\n\",\"pager\",\"\",1,1,0,0,"), "{csv}");
+}
+
+fn given_up(node: &str, minute: i64, start: i64, end: i64) -> Decision {
+    let mut decision = sent(node, minute, "A", start, Some(end));
+    decision.alerts[0].notified = false;
+    Decision { outcome: Outcome::NotDue, why: Why::NeverDelivered, log: None, ..decision }
+}
+
+#[test]
+fn a_firing_that_was_never_delivered_counts_once_for_all_nodes_and_integrations() {
+    let mut decisions = vec![given_up("b", 7, 1, 4), given_up("a", 6, 0, 4), given_up("a", 26, 20, 24)];
+    assert_eq!(
+        story(&account(&decisions, &[]), "A"),
+        ["0 fired", "4 resolved", "6 never delivered", "20 fired", "24 resolved", "26 never delivered"]
+    );
+    let integration = Some(Slot { kind: "webhook".into(), index: 1 });
+    decisions.push(Decision { integration, ..given_up("a", 6, 0, 4) });
+    let report = report(&account(&decisions, &[]));
+    let rows = [&report.total].into_iter().chain(&report.receivers).chain(&report.subjects);
+    assert_eq!(rows.map(|row| row.never_delivered).collect::<Vec<_>>(), [2, 2, 1, 2]);
+    assert_eq!(serde_json::json!(report)["total"]["neverDelivered"], 2);
+    assert!(report.csv().ends_with(",2\r\n"));
+}
+
+#[test]
+fn only_a_delivery_of_the_same_firing_makes_up_for_giving_up() {
+    for (delivered, expected) in [(sent("b", 1, "A", 0, None), 0), (sent("b", 6, "A", 5, None), 1)] {
+        assert_eq!(account(&[given_up("a", 6, 0, 4), delivered], &[]).never_delivered.len(), expected);
+    }
 }

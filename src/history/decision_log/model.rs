@@ -186,11 +186,13 @@ pub enum Why {
     ProgramEnds,
     /// An alert has timed out, and nodes that may have a newer version of it cannot be reached.
     PeersUnreachable,
+    /// The listed alerts ended before the integration accepted their firing, and are not tried again.
+    NeverDelivered,
 }
 
 impl Why {
     /// As [`Outcome::ALL`].
-    pub const ALL: [Why; 14] = [
+    pub const ALL: [Why; 15] = [
         Why::FirstNotification,
         Why::NewAlertsAdded,
         Why::SomeAlertsResolved,
@@ -205,6 +207,7 @@ impl Why {
         Why::BackOff,
         Why::ProgramEnds,
         Why::PeersUnreachable,
+        Why::NeverDelivered,
     ];
 
     #[must_use]
@@ -224,6 +227,7 @@ impl Why {
             Why::BackOff => "back-off",
             Why::ProgramEnds => "program ends",
             Why::PeersUnreachable => "peers out of sight",
+            Why::NeverDelivered => "never delivered",
         }
     }
 

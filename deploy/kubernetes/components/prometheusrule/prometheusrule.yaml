@@ -34,7 +34,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
-            description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are kept and retried; the log says why it fails."
+            description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are retried while their alerts fire; the log says why it fails."
 
         - alert: CarillonNothingDelivered
           expr: |
@@ -46,6 +46,14 @@ spec:
           annotations:
             summary: "Nothing is delivered by {{ $labels.integration }}"
             description: "Every attempt of the last half hour failed, on every node. People are not notified through this integration."
+
+        # Every node counts the same firings.
+        - alert: CarillonAlertsNeverDelivered
+          expr: max by (job) (increase(alertmanager_alerts_undelivered_total[1h])) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: Some alerts were never delivered
+            description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
 
         - alert: CarillonNotificationsWait
           expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[10m])) > 0

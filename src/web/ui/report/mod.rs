@@ -156,6 +156,10 @@ fn figures(report: &Report, terms: &Terms) -> Vec<(String, String)> {
         (wait(total), format!("to acknowledge, median of {}{since}", number(total.acknowledged))),
     ];
     figures.extend((total.undelivered > 0).then(|| (number(total.undelivered), "not delivered".to_owned())));
+    if total.never_delivered > 0 {
+        let firings = if total.never_delivered == 1 { "firing" } else { "firings" };
+        figures.push((number(total.never_delivered), format!("{firings} never delivered")));
+    }
     figures
 }
 

@@ -152,6 +152,9 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             (Icon(icon, "suppressed"), format!("Not sent to {to}{by}"))
         }
         Outcome::Deferred => deferred(request, decision, &to, &mut small),
+        Outcome::NotDue if decision.why == Why::NeverDelivered => {
+            (Icon("fail", "crit"), format!("<b>Gave up</b>: never delivered to {to}"))
+        }
         Outcome::NotDue => {
             small.extend(until("not due before").filter(|_| decision.outcome == Outcome::NotDue));
             let words = if decision.why == Why::NoLongerDue { "no longer due" } else { "nothing new" };

@@ -89,6 +89,7 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
     match event.what {
         What::Notified(notified, ..) => Some(&notified.target.receiver),
         What::Failed(failure) => Some(&failure.target.receiver),
+        What::NeverDelivered(lost) => Some(&lost.target.receiver),
         What::Muted(mute) => Some(&mute.receiver),
         _ => None,
     }
@@ -160,6 +161,10 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
             last = Some(failure.last);
             small.push(attempts(failure));
             (Icon("fail", "crit"), format!("<b>Not delivered to {}</b>: {}", target(&failure.target), error(failure)))
+        }
+        What::NeverDelivered(lost) => {
+            small.push("it ended before the receiver accepted it".to_owned());
+            (Icon("fail", "crit"), format!("<b>The firing was never delivered to {}</b>", target(&lost.target)))
         }
         What::Notified(notified, status, retried) => {
             let integrations = same.iter().rev().filter_map(|event| match event.what {

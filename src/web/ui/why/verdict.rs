@@ -76,7 +76,7 @@ impl Explanation<'_> {
             )));
         }
         if !texts.is_empty() {
-            texts.push(Html("Carillon keeps trying until it is accepted.".to_owned()));
+            texts.push(Html("Carillon keeps trying as long as the alert fires.".to_owned()));
         }
         texts
     }
@@ -169,6 +169,7 @@ impl Explanation<'_> {
                 What::Notified(sent, Status::Firing, _) => (&sent.target, "good", "ok", "notified"),
                 What::Notified(sent, Status::Resolved, _) => (&sent.target, "good", "ok", "notified as resolved"),
                 What::Failed(failure) => (&failure.target, "crit", "fail", "not delivered"),
+                What::NeverDelivered(lost) => (&lost.target, "crit", "fail", "never delivered"),
                 _ => continue,
             };
             let tag = format!("<span class=\"tag {class}\">{}{words} {}</span>", Icon(icon, ""), time.short(event.at));

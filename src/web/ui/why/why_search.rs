@@ -81,7 +81,8 @@ struct Finding<'a> {
     checked: Time,
     notified: Option<(Time, Status)>,
     muted: Option<(Time, &'a Muted)>,
-    failed: Option<Time>,
+    /// With the words for it.
+    failed: Option<(Time, &'static str)>,
 }
 
 impl Finding<'_> {
@@ -174,8 +175,15 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
     for failure in account.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
         for alert in &failure.alerts {
             all.entry((*alert, &*failure.target.receiver))
-                .and_modify(|finding| finding.failed = finding.failed.max(Some(failure.last)));
+                .and_modify(|finding| finding.failed = finding.failed.max(Some((failure.last, "not delivered"))));
         }
+    }
+    for lost in &account.never_delivered {
+        all.entry((lost.alert, &*lost.target.receiver)).and_modify(|finding| {
+            if finding.failed.is_none_or(|(at, _)| at <= lost.at) {
+                finding.failed = Some((lost.at, "never delivered"));
+            }
+        });
     }
     all.into_values().collect()
 }
@@ -200,7 +208,7 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
         Muted::Inhibited { .. } => (at, "inhibited", "suppressed", "inhibited"),
         _ => (at, "muted", "suppressed", "muted by time"),
     });
-    let mut outcomes: Vec<_> = [notified, muted, finding.failed.map(|at| (at, "fail", "crit", "not delivered"))]
+    let mut outcomes: Vec<_> = [notified, muted, finding.failed.map(|(at, words)| (at, "fail", "crit", words))]
         .into_iter()
         .flatten()
         .collect();
