@@ -172,7 +172,8 @@ impl Judge<'_> {
                 && paths.reaches(silence.process, silence.acknowledged, message.process(), muted)
         });
         let is_wrong = |(status, standing): &(&Status, Standing)| {
-            matches!(standing, Standing::Stale(_)) || self.is_false_end_by_alertmanager(message, status)
+            matches!(standing, Standing::Stale(_))
+                || (self.knowledge.is_alertmanager(message) && self.is_false_end(message, status))
         };
         if let Some(copied) = copied {
             self.verdict.duplicates += 1;
@@ -185,19 +186,27 @@ impl Judge<'_> {
         }
     }
 
-    /// After a pause, Alertmanager resolves alerts before it reads the posts that have waited.
-    fn is_false_end_by_alertmanager(&self, message: &Request, status: &Status) -> bool {
+    /// Such a message is judged by itself. The "firing" that corrects it is news.
+    fn is_false_end(&self, message: &Request, status: &Status) -> bool {
         let period = &self.facts.alerts[status.alert].periods[status.period as usize];
         let expires = period.accepted.iter().map(|post| post.ends_at).max().filter(|_| !period.is_explicit);
-        self.knowledge.is_alertmanager(message) && !status.firing && message.sent < expires.unwrap_or(period.ends)
+        !status.firing && message.sent < expires.unwrap_or(period.ends)
     }
 
     fn standing(&self, message: &Request, status: &Status) -> Standing {
+        // Alertmanager compares with the last message. It sends a firing alert that this lacked, and any new end in an open group.
+        let group = |alert: usize| self.facts.alerts[alert].group;
+        let beliefs = self.beliefs.iter().filter(|((integration, alert), _)| {
+            *integration == message.integration && group(*alert) == group(status.alert)
+        });
+        let last = beliefs.map(|(_, belief)| belief.by).max().map_or(&[][..], |id| &self.requests[id].statuses);
+        let (is_open, was_in_last) =
+            (last.iter().any(|told| told.firing), last.iter().any(|told| told.alert == status.alert));
         let Some(belief) = self.beliefs.get(&(message.integration, status.alert)) else {
-            return if status.firing || self.was_due(status) { Standing::News } else { Standing::Unheard };
+            return if status.firing || self.was_due(status) || is_open { Standing::News } else { Standing::Unheard };
         };
         let known = belief.status;
-        if status.rank() < known.rank() && self.is_false_end_by_alertmanager(&self.requests[belief.by], known) {
+        if status.rank() < known.rank() && self.is_false_end(&self.requests[belief.by], known) {
             return Standing::News;
         }
         if status.rank() < known.rank() {
@@ -205,10 +214,11 @@ impl Judge<'_> {
         }
         let is_news = match (known.firing, status.firing) {
             (true, true) => {
-                self.was_seen_to_end(status.alert, known.period, status.period)
+                !was_in_last
+                    || self.was_seen_to_end(status.alert, known.period, status.period)
                     || self.was_silenced(status.alert, self.requests[belief.by].sent, message.sent)
             }
-            (false, false) => status.period > known.period && self.was_due(status),
+            (false, false) => status.period > known.period && (self.was_due(status) || is_open),
             (true, false) | (false, true) => true,
         };
         if is_news { Standing::News } else { Standing::Repeated(belief.by) }
@@ -238,7 +248,7 @@ impl Judge<'_> {
     /// fires is notified again.
     fn was_silenced(&self, alert: usize, notified: Ms, now: Ms) -> bool {
         let least = self.scenario.group_interval.saturating_sub(MARGIN);
-        let ended = |from: Ms, until: Ms| until <= now + MARGIN && until >= from.max(notified) + least;
+        let ended = |from: Ms, until: Ms| until <= now + MARGIN && until > notified && until >= from + least;
         let silences = self.facts.silences.iter().filter(|s| s.alert == alert).map(|s| (s.acknowledged, s.until));
         // One that was ended early where nobody knew it runs out.
         let planned = self.facts.quiet.iter().filter(|(of, ..)| *of == alert).map(|(_, from, until)| (*from, *until));

@@ -76,12 +76,22 @@ impl Course<'_> {
             if self.notified.iter().any(|(_, status)| status.period as usize == number) || !self.was_due(period) {
                 continue;
             }
-            if newest.is_some() {
+            if newest.is_some() || self.was_given_up(number, period) {
                 self.verdict.coalesced += 1;
             } else {
                 self.violation(format!("LOST a{}.{number} was never told", self.alert));
             }
         }
+    }
+
+    /// Whether the retries of the firing's last flush have failed. Alertmanager gives up then too.
+    fn was_given_up(&self, number: usize, period: &Period) -> bool {
+        let is_it = |status: &Status| status.firing && (status.alert, status.period as usize) == (self.alert, number);
+        let mut failed = self
+            .requests
+            .iter()
+            .filter(|request| request.integration == self.integration && request.statuses.iter().any(is_it));
+        failed.any(|request| request.until().saturating_add(self.scenario.group_interval) >= period.ends)
     }
 
     /// Whether a flush must have seen this firing, on a node that runs, and found that the receiver does not know.

@@ -262,12 +262,13 @@ impl Scenario {
         } else {
             (rng.between(3, 10) * SECOND, rng.between(15, 30) * SECOND)
         };
+        // Only a majority corrects a clock. The twin has pairs with wrong clocks.
+        let nodes = if class.skew { nodes.max(3) } else { nodes };
         let mut skew = vec![0; nodes];
         if class.skew {
             let wrong = rng.below(nodes);
             let error = i64::try_from(rng.between(2, 120) * SECOND).unwrap_or(0);
-            // With two, the slower clock counts.
-            skew[wrong] = if rng.chance(50) || nodes == 2 { error } else { -error };
+            skew[wrong] = if rng.chance(50) { error } else { -error };
         }
         Scenario {
             seed,
