@@ -31,6 +31,8 @@ pub struct Alert {
     pub(super) hash: u64,
     pub(super) starts_at: Wall,
     pub(super) ends_at: Wall,
+    /// When this firing was first posted.
+    pub(super) came_at: Wall,
     /// Counts the posts; stands for `updatedAt`.
     pub(super) version: u64,
     is_timeout: bool,
@@ -54,6 +56,7 @@ impl Alerts {
             hash: xxh64(&pairs.collect::<Vec<_>>().concat(), 0),
             starts_at: post.starts_at.or(post.ends_at).unwrap_or(now),
             ends_at: post.ends_at.unwrap_or(now + resolve_timeout.cast_signed()),
+            came_at: now,
             version: self.posts,
             is_timeout: post.ends_at.is_none(),
         };
@@ -69,6 +72,7 @@ impl Alerts {
                 new.ends_at = new.ends_at.max(old.ends_at);
             }
         }
+        new.came_at = self.by_hash.get(&new.hash).filter(|old| old.ends_at > now).map_or(now, |old| old.came_at);
         self.by_hash.insert(new.hash, new.clone());
         Some(new)
     }

@@ -88,11 +88,19 @@ impl Alertmanager {
         }
     }
 
-    /// After a reload that keeps the timers: a group that is past its `group_wait` gets one extra flush.
+    /// After a reload that keeps the timers: a group that is past its `group_wait` gets one extra flush. As after
+    /// any reload, an alert that is older than `group_wait` ends the wait.
     pub(super) fn resume_groups(self: &Arc<Self>, state: &mut State) {
         for (id, group) in &mut state.groups {
             let tick = group.flushed_at.map(|_| group.next_flush - group.route.group_interval.cast_signed());
-            let wait = if tick.is_some() { 0 } else { (group.next_flush - self.now()).cast_unsigned() };
+            let is_old = |alert: &Alert| {
+                alert.ends_at > self.now() && alert.starts_at + group.route.group_wait.cast_signed() < self.now()
+            };
+            let wait = if tick.is_some() || group.alerts.values().any(is_old) {
+                0
+            } else {
+                (group.next_flush - self.now()).cast_unsigned()
+            };
             let run =
                 Arc::clone(self).run_group(id.clone(), Arc::clone(&state.config), group.route.clone(), wait, tick);
             std::mem::replace(&mut group.task, tokio::spawn(run).abort_handle()).abort();
@@ -178,6 +186,7 @@ impl Alertmanager {
         let (state, now) = (self.state.lock(), self.now());
         batch.retain(|(alert, _)| {
             !flush.route.is_muted(flush.at)
+                && (alert.came_at <= flush.at || !flush.route.is_muted(now))
                 && !state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
                 && !state.records.is_silenced(&alert.labels, now)
         });

@@ -15,6 +15,7 @@ use crate::{
 pub const ALERTS: [&str; 5] = ["A", "B", "I", "C", "D"];
 pub const GROUP_WAIT: Ms = 20 * SECOND;
 pub const GROUP_INTERVAL: Ms = 2 * MINUTE;
+pub const QUIET_FROM: Ms = 4 * MINUTE;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Life {
@@ -168,7 +169,7 @@ impl Life {
             active: None,
             routes: Vec::new(),
         };
-        let quiet = self.has(Setting::QuietHours).then_some((4 * MINUTE.cast_signed(), 8 * MINUTE.cast_signed()));
+        let quiet = self.has(Setting::QuietHours).then_some((QUIET_FROM.cast_signed(), 2 * QUIET_FROM.cast_signed()));
         let teams = vec![Matcher("team".to_owned(), "=~".to_owned(), "a|b".to_owned())];
         let routes = vec![Route { mute: quiet.into_iter().collect(), ..route("team", teams) }];
         let webhook = |send_resolved| Webhook { send_resolved, ..Webhook::default() };

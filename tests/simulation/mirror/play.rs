@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use carillon::cluster::sim::SimNet;
 
-use super::life::{ALERTS, GROUP_INTERVAL, GROUP_WAIT, Life, Setting, Step};
+use super::life::{ALERTS, GROUP_INTERVAL, GROUP_WAIT, Life, QUIET_FROM, Setting, Step};
 use crate::{
     alertmanager::Differences,
     chance::Rng,
@@ -188,7 +188,8 @@ impl<'a> Stage<'a> {
             // A silence of exactly `group_interval` is on the edge of getting a reminder.
             let is_on_edge =
                 matches!(step, Step::EndSilence(alert) if self.sources[alert].silenced_at + GROUP_INTERVAL == self.now);
-            if !is_on_edge && !self.flush_times().iter().any(is_near) {
+            let meets_quiet_hours = self.life.has(Setting::QuietHours) && is_near(&QUIET_FROM);
+            if !meets_quiet_hours && !is_on_edge && !self.flush_times().iter().any(is_near) {
                 return true;
             }
             self.wait(BEAT);
