@@ -6,8 +6,12 @@
 
 use chrono::TimeDelta;
 
-use super::{Alert, Posted};
+use super::{Alert, Posted, merge::SHORT_LIFE};
 use crate::base::clock::Time;
+
+/// An older end may have been overtaken by the next firing, unless its sender is known to move its start, or gives a
+/// longer life than Prometheus does.
+const DATED_BACK_MAX: TimeDelta = TimeDelta::seconds(10);
 
 /// Extra times needed to merge records of one period. Each is stored only if it differs from its default, so most
 /// alerts have none.
@@ -138,19 +142,22 @@ impl Posted<'_> {
         }
     }
 
-    /// The bounds of the alert after this post, which belongs to its period and leaves it with this end.
-    pub(super) fn reach_within(&self, alert: &Alert, end: Time, now: Time) -> Reach {
-        let known = Reach::of(alert);
-        let newest_start = if self.start_given { known.newest_start.max(self.starts_at) } else { known.newest_start };
-        if self.ends_at > now {
-            return Reach { newest_start, ended: None, fires_until: Some(end) };
-        }
-        // The end covers every firing that this node knows. A sender that moves its start with each post may have given a
-        // peer a later one.
-        let has_moved = alert.starts_at < newest_start && !alert.explicit;
-        let through =
-            least_through(end, if has_moved { newest_start.max(now) } else { newest_start }).max(self.starts_at);
-        let through = known.ended.map_or(through, |(known, _)| known.max(through));
+    /// The bounds of the alert after this firing post, which belongs to its period and leaves it with this end.
+    pub(super) fn reach_of_firing(&self, alert: &Alert, end: Time) -> Reach {
+        let newest_start =
+            if self.start_given { alert.newest_start().max(self.starts_at) } else { alert.newest_start() };
+        Reach { newest_start, ended: None, fires_until: Some(end) }
+    }
+
+    /// The same for a resolution. As on one Alertmanager, it ends whatever was posted before it, to any node: a sender may
+    /// give the time of each post as the start, and date its end back. Its repetitions cover nothing more.
+    pub(super) fn reach_of_end(&self, alert: &Alert, end: Time, now: Time) -> Reach {
+        let (known, newest_start) = (Reach::of(alert), self.reach_of_firing(alert, end).newest_start);
+        let is_last_word = alert.starts_at < newest_start
+            || now - end < DATED_BACK_MAX
+            || known.fires_until > now.checked_add_signed(SHORT_LIFE / 2);
+        let covered = known.ended.map_or(if is_last_word { now } else { newest_start }, |(through, _)| through);
+        let through = least_through(end, newest_start).max(covered).max(self.starts_at);
         Reach { newest_start, ended: Some((through, end)), fires_until: known.fires_until }
     }
 }

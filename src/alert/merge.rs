@@ -1,26 +1,17 @@
-//! Pure rules for merging two copies of one alert.
+//! Merges two records of one alert: this node's, and a peer's or a stored one. Pure.
 //!
-//! [`merge`] joins two *records*, ours and a peer's or a stored one. It is commutative, associative and idempotent, so
-//! nodes agree in whatever order records arrive. [`merge_across_periods`] adds what can be concluded from both, and
-//! [`merge_into_own`] what follows from this node's clock.
-//!
-//! [`absorb`] applies a sender's *post*, following Alertmanager's rule for overlapping activity. Only a post can start
-//! a new period (one firing, from its start to its resolution).
+//! Nodes that exchange their records until nothing changes end with the same one, in whatever order they do so.
 
 use std::cmp::Ordering;
 
 use chrono::TimeDelta;
 
-use super::{Alert, Entry, Interner, Labels, Posted, Zones, bounds::Reach};
+use super::{Alert, Labels, Zones, bounds::Reach, post::SENDER_AHEAD};
 use crate::base::clock::{self, Time};
 
 /// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
 /// end is held for longer.
-const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
-/// How long Prometheus repeats a resolution, and the time that its last repetition may take.
-pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
-/// How far ahead a sender's "ends now" may be, if it cuts a longer life short.
-const SENDER_AHEAD: TimeDelta = TimeDelta::seconds(5);
+pub(super) const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
 
 /// How a post or a record changed the stored alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,13 +22,11 @@ pub enum Change {
     Resolved,
     /// It was over, and fires again: in a new period, or in the same one if it had only missed posts.
     Refired,
-    /// [`Change::Refired`], with a later start, of an event that was known only from disk. No flush has seen its end.
-    Recurred,
     /// Something that notifications show is different: annotations, generator URL, start.
     Changed,
-    /// It was unconfirmed and still fires. With `is_news` it has also [`Change::Changed`].
+    /// Only a disk knew it, and a sender or a peer has confirmed it. With `is_news` it has also [`Change::Changed`].
     Confirmed { is_news: bool },
-    /// The end has moved so far that the disk and the peers need it.
+    /// The disk and the peers need this refresh: the end has moved far, or the alert has turned out not to be an event.
     Extended,
     /// Only `ends_at` and `updated_at` moved.
     Refreshed,
@@ -51,14 +40,13 @@ impl Change {
     }
 }
 
-/// The join of two records of one alert.
+/// The part of [`merge`] that is commutative, associative and idempotent.
 ///
 /// The higher period wins whole. Within a period: an explicit end wins over any firing copy, for ever, unless the
 /// alert is known to have started again after it (see [`super::Bounds`]); else the later `ends_at` holds (none being
 /// the latest); start and acceptance are the earlier ones; annotations, URL and the timeout mark come from the later
 /// start, then the later update, on a tie from the greater content.
-#[must_use]
-pub fn merge(a: &Alert, b: &Alert) -> Alert {
+fn join(a: &Alert, b: &Alert) -> Alert {
     match a.period.cmp(&b.period) {
         Ordering::Greater => return a.clone(),
         Ordering::Less => return b.clone(),
@@ -83,11 +71,11 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// [`merge`], but the times may overrule the numbers, which nodes assign differently while they are apart: the lower
+/// Joins the records, but the times may overrule the numbers, which nodes assign differently while they are apart: the lower
 /// period may follow the higher one, or end it.
 #[must_use]
-pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
-    let mut merged = merge(a, b);
+pub fn merge(a: &Alert, b: &Alert) -> Alert {
+    let mut merged = join(a, b);
     let (lower, higher) = if a.period < b.period { (a, b) } else { (b, a) };
     // A node without the alert's history, such as a new one, numbers its firings from 1.
     let began = lower.starts_at.min(lower.accepted_at);
@@ -96,10 +84,10 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
     }
     // The higher period may be only an expiry that one node has seen for lack of posts. The later post decides.
     if lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at {
-        return merge(higher, &Alert { period: higher.period, ..lower.clone() });
+        return join(higher, &Alert { period: higher.period, ..lower.clone() });
     }
-    // An end before the higher period began belongs to another firing, even with the same start. A period only looked
-    // ended, to a clock that was ahead, if it never fired, or if its end came long past and cut nothing short.
+    // Example: this node has period 3 since 160, and a peer that missed two firings has ended its period 1 at 170. That end
+    // counts, unless the peer's clock is so far ahead that it takes each firing post for an end.
     let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, clock::WRONG);
     let is_known_end = lower.period < higher.period && lower.has_fired() && !lower.ends_at.is_some_and(is_doubtful);
     let ended = Reach::of(lower).ended.filter(|(_, end)| is_known_end && *end > higher.accepted_at);
@@ -108,17 +96,6 @@ pub fn merge_across_periods(a: &Alert, b: &Alert) -> Alert {
         reach.joined(Reach { ended, ..reach }).put_into(&mut merged);
     }
     merged
-}
-
-/// [`merge_across_periods`], unless this node's own record has an end from `resolve_timeout` that was made up while its
-/// clock was ahead. That end would outlast every peer's.
-#[must_use]
-pub fn merge_into_own(own: &Alert, other: &Alert, now: Time) -> Alert {
-    let is_ahead = |alert: &Alert| clock::is_after(alert.updated_at, now, clock::WRONG);
-    if own.timeout && !own.explicit && is_ahead(own) && !is_ahead(other) {
-        return Alert { period: own.period.max(other.period), ..other.clone() };
-    }
-    merge_across_periods(own, other)
 }
 
 /// Decides which record supplies annotations and URL. The start comes first, because the end of an earlier firing may
@@ -140,7 +117,7 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
         || old.period != new.period
     {
         Change::Changed
-    } else if is_extension(old.ends_at, new, now) {
+    } else if is_extension(old.ends_at, new, now) || (old.is_event() && !new.is_event() && !new.explicit) {
         Change::Extended
     } else {
         Change::Refreshed
@@ -150,7 +127,7 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
 /// Whether the end that was last written or sent is about to matter: the sender posts so rarely that it came near, or an
 /// alert with a long life has moved its end across a line of a grid. The lines are at most half a life apart, so nothing has
 /// to remember that end.
-fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
+pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
     let Some((old, new)) = old_end.zip(alert.ends_at).filter(|_| !alert.explicit) else { return false };
     let life = new - now;
     if life <= SHORT_LIFE {
@@ -163,157 +140,6 @@ fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
     cell(old) < cell(new)
 }
 
-/// Builds the record of an alert that is new to this node.
-#[must_use]
-pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner) -> Alert {
-    let mut alert = Alert {
-        labels: texts.labels(&posted.labels),
-        annotations: texts.labels(&posted.annotations),
-        generator_url: texts.share(&posted.generator_url),
-        starts_at: posted.starts_at,
-        ends_at: Some(posted.ends_at),
-        updated_at: now,
-        timeout: posted.timeout,
-        period,
-        accepted_at: now,
-        explicit: posted.ends_at <= now,
-        zones: posted.zones,
-        bounds: None,
-    };
-    posted.reach(now).put_into(&mut alert);
-    alert
-}
-
-/// Applies a post to a known alert, in place and without copying unchanged text.
-///
-/// Times follow tests/alertmanager/api.md. If the activity ranges overlap, the earlier start stays, a resolution is
-/// taken as it is (the later one if both are resolved), and a firing post moves the end earlier only if that end came
-/// from `resolve_timeout`. Without overlap the post replaces the times.
-///
-/// A firing post begins a new period if the alert was over, or if it moves the end earlier: within one period the later end
-/// wins when records are merged, and here the later post has to.
-///
-/// Posts that arrive out of order, as behind a load balancer, are ignored: the end of an earlier firing, and a firing
-/// from before the known end. What was stored while the clock was far ahead outranks no post.
-pub fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
-    if clock::is_after(alert.updated_at.max(alert.accepted_at), now, clock::WRONG) {
-        // Or the clock is far behind now, and a repeated resolution looks like a firing.
-        if alert.explicit && alert.ends_at == Some(posted.ends_at) && alert.fires_until() > alert.ends_at {
-            return Change::Refreshed;
-        }
-        *alert = accept(posted, alert.period.saturating_add(1), now, texts);
-        return if alert.explicit { Change::Resolved } else { Change::Refired };
-    }
-    if is_late(alert, posted, now) {
-        return Change::Refreshed;
-    }
-    // An explicit end counts even if this node's clock has not reached it.
-    let (was_over, is_over) = (alert.explicit || alert.resolved_at(now), posted.ends_at <= now);
-    let refired = was_over && !is_over;
-    let (start, end) = merged_times(alert, posted, was_over, is_over);
-    let newly_ended = is_over && (!alert.explicit || alert.ends_at != Some(end));
-    let old_end = alert.ends_at;
-    let is_shortened = !is_over && old_end.is_some_and(|old_end| clock::is_after(old_end, end, clock::TOLERANCE));
-
-    let begins = refired || is_shortened;
-    let reach = if begins { posted.reach(now) } else { posted.reach_within(alert, end, now) };
-    if begins {
-        alert.period = alert.period.saturating_add(1);
-    }
-    if refired {
-        alert.accepted_at = now;
-    }
-    let moved = alert.starts_at != start;
-    let rewritten = take_text(alert, posted, texts);
-    alert.zones =
-        Zones { start: if start == posted.starts_at { posted.zones.start } else { alert.zones.start }, ..posted.zones };
-    alert.starts_at = start;
-    reach.put_into(alert);
-    alert.ends_at = Some(end);
-    alert.updated_at = now;
-    alert.timeout = posted.timeout;
-
-    match (refired, newly_ended, moved || rewritten || is_shortened) {
-        (true, ..) => Change::Refired,
-        (_, true, _) => Change::Resolved,
-        (_, _, true) => Change::Changed,
-        _ if is_extension(old_end, alert, now) => Change::Extended,
-        _ => Change::Refreshed,
-    }
-}
-
-/// The time at which a post of a known alert is evaluated. The sender's clock may be slightly ahead, and its "ends now"
-/// must not be taken for a very short firing.
-#[must_use]
-pub fn effective_time(entry: &Entry, posted: &Posted<'_>, now: Time) -> Time {
-    let ahead = posted.ends_at - now;
-    if posted.timeout || ahead <= TimeDelta::zero() || ahead > SENDER_AHEAD {
-        return now;
-    }
-    let cuts_short = || entry.lock().ends_at.is_none_or(|end| end - posted.ends_at > SENDER_AHEAD);
-    if ahead <= clock::TOLERANCE || cuts_short() { posted.ends_at } else { now }
-}
-
-/// Whether a firing's first and last post are one: it reaches the nodes of a cluster at slightly different times.
-#[must_use]
-pub fn is_one_post(accepted_at: Time, updated_at: Time) -> bool {
-    updated_at - accepted_at < clock::TOLERANCE * 2
-}
-
-/// Whether the post is older than the stored state.
-fn is_late(alert: &Alert, posted: &Posted<'_>, now: Time) -> bool {
-    if posted.ends_at > now {
-        // `now` can be before a known end after a pause, or with a slow clock. An end that cut nothing short was a firing
-        // post, to a clock that was ahead.
-        let ended_later =
-            |end| end > now && alert.fires_until() > Some(end) && (posted.starts_at < end || !posted.start_given);
-        return alert.explicit && alert.ends_at.is_some_and(ended_later);
-    }
-    // Within a period an end is late if the newest start has only just overtaken it, or if it names the first start. But some
-    // senders give the time of each post as the start, and date their end back. A wrong guess would leave a long life firing.
-    let is_recent = |at: Time| at - alert.newest_start() < clock::TOLERANCE * 4;
-    let is_overtaken = is_recent(now) || (posted.starts_at == alert.starts_at && !is_recent(alert.updated_at));
-    let is_of_an_earlier_firing = posted.start_given
-        && posted.starts_at < posted.ends_at
-        && posted.ends_at < alert.newest_start()
-        && now - posted.ends_at < END_REPEATED_FOR
-        && alert.ends_at.is_some_and(|end| end - now < END_REPEATED_FOR)
-        && if alert.starts_at - posted.ends_at < clock::TOLERANCE * 4 {
-            is_overtaken && alert.starts_at < posted.ends_at
-        } else {
-            alert.period > 1
-        };
-    is_of_an_earlier_firing && !alert.explicit && !alert.resolved_at(now)
-}
-
-/// Start and end after the post.
-fn merged_times(alert: &Alert, posted: &Posted<'_>, was_over: bool, is_over: bool) -> (Time, Time) {
-    // An alert without an end is active for ever.
-    let inside = |at: Time| at > alert.starts_at && alert.ends_at.is_none_or(|end| at < end);
-    if !inside(posted.starts_at) && !inside(posted.ends_at) {
-        return (posted.starts_at, posted.ends_at);
-    }
-    let keep_later_end = if is_over { was_over } else { !alert.timeout };
-    let end = match alert.ends_at {
-        Some(end) if keep_later_end => end.max(posted.ends_at),
-        _ => posted.ends_at,
-    };
-    (alert.starts_at.min(posted.starts_at), end)
-}
-
-/// Annotations and generator URL of the post, copied only if they differ.
-fn take_text(alert: &mut Alert, posted: &Posted<'_>, texts: &mut Interner) -> bool {
-    let annotations_differ = !alert.annotations.equals(&posted.annotations);
-    if annotations_differ {
-        alert.annotations = texts.labels(&posted.annotations);
-    }
-    let url_differs = *alert.generator_url != *posted.generator_url;
-    if url_differs {
-        alert.generator_url = texts.share(&posted.generator_url);
-    }
-    annotations_differ || url_differs
-}
-
 #[cfg(test)]
 mod tests {
     use std::borrow::Cow;
@@ -322,6 +148,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::alert::{Interner, Meaning, Posted, accept};
+
+    fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
+        Meaning::of(posted, alert, false, now).apply(posted, alert, now, texts)
+    }
 
     fn at(seconds: i64) -> Time {
         DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds)
@@ -419,9 +250,9 @@ mod tests {
     fn an_explicit_end_wins_over_any_firing_copy_of_its_period() {
         let (over, _) = after(&[(10, 5, 100, false), (20, 5, 15, false)]);
         let (firing, _) = after(&[(10, 5, 100, false), (40, 5, 900, false)]);
-        let merged = merge(&over, &firing);
+        let merged = join(&over, &firing);
         assert_eq!((merged.explicit, merged.ends_at), (true, Some(at(15))));
-        assert_eq!(merged, merge(&firing, &over));
+        assert_eq!(merged, join(&firing, &over));
     }
 
     /// The record of a node that received these posts.
@@ -436,14 +267,14 @@ mod tests {
         let ended = received(&[fires[0], (118, 43, 107, false)]);
         let again = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);
         assert_eq!((again.starts_at, again.period), (at(43), 1), "the other node cannot know better");
-        let merged = merge(&ended, &again);
-        assert_eq!(merged, merge(&again, &ended));
+        let merged = join(&ended, &again);
+        assert_eq!(merged, join(&again, &ended));
         assert!(!merged.explicit && !merged.resolved_at(at(120)));
         assert_eq!(change_between(&ended, &merged, at(120)), Change::Refired);
         // It stays so whatever copy of the end comes by, and its own end ends it.
-        assert_eq!(merge(&merged, &ended), merged);
+        assert_eq!(join(&merged, &ended), merged);
         let over = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false), (160, 112, 158, false)]);
-        for record in [merge(&merged, &over), merge(&merge(&over, &ended), &again)] {
+        for record in [join(&merged, &over), join(&join(&over, &ended), &again)] {
             assert_eq!((record.explicit, record.ends_at), (true, Some(at(158))));
         }
     }
@@ -452,15 +283,15 @@ mod tests {
     fn a_node_that_hears_only_the_new_end_ends_the_firing_too() {
         let again = received(&[(43, 43, 150, false), (118, 112, 154, false)]);
         let over = received(&[(43, 43, 150, false), (160, 112, 158, false)]);
-        assert!(merge(&again, &over).explicit);
+        assert!(join(&again, &over).explicit);
         // A tool that ends by giving the start once more.
-        assert!(merge(&again, &received(&[(43, 43, 150, false), (160, 112, 112, false)])).explicit);
+        assert!(join(&again, &received(&[(43, 43, 150, false), (160, 112, 112, false)])).explicit);
     }
 
     #[test]
     fn the_other_of_two_replicas_is_ended_as_ever() {
         let both = received(&[(43, 43, 150, false), (45, 45, 150, false)]);
-        assert!(merge(&both, &received(&[(43, 43, 150, false), (108, 43, 107, false)])).explicit);
+        assert!(join(&both, &received(&[(43, 43, 150, false), (108, 43, 107, false)])).explicit);
     }
 
     #[test]
@@ -472,7 +303,7 @@ mod tests {
         }
         // The sender's clock is behind by ten seconds.
         let over = received(&[(43, 43, 343, true), (122, 112, 112, false)]);
-        assert!(merge(&alert, &over).explicit);
+        assert!(join(&alert, &over).explicit);
     }
 
     #[test]
@@ -484,19 +315,6 @@ mod tests {
         assert_eq!(summary(&[fires, again, (130, 112, 120, false)]).0, Change::Resolved);
         // No earlier firing is known, so the last post wins.
         assert_eq!(summary(&[again, late]).0, Change::Resolved);
-    }
-
-    #[test]
-    fn a_firing_that_waited_beyond_its_end_is_late_and_one_that_began_after_it_is_a_new_period() {
-        let ended = received(&[(43, 43, 150, false), (118, 43, 107, false)]);
-        // Evaluated at the start of a pause, or by a slow clock.
-        let at_95 = |starts| {
-            let mut alert = ended.clone();
-            let change = absorb(&mut alert, &post(starts, 190, false), at(95), &mut Interner::default());
-            (change, alert.period, alert.explicit)
-        };
-        assert_eq!(at_95(43), (Change::Refreshed, 1, true));
-        assert_eq!(at_95(112), (Change::Refired, 2, false));
     }
 
     #[test]
@@ -516,7 +334,7 @@ mod tests {
     fn a_clock_that_is_far_ahead_does_not_end_the_next_firing_on_a_peer() {
         let ahead = received(&[(10, 5, 30, false), (7_215, 5, 15, false), (7_220, 20, 40, false)]);
         let right = received(&[(10, 5, 30, false), (15, 5, 15, false), (20, 20, 40, false)]);
-        assert_eq!(merge_across_periods(&right, &ahead), right);
+        assert_eq!(merge(&right, &ahead), right);
     }
 
     #[test]
@@ -529,8 +347,8 @@ mod tests {
     fn a_later_period_wins_whole() {
         let (over, _) = after(&[(10, 5, 100, false), (20, 5, 15, false)]);
         let (again, _) = after(&[(10, 5, 100, false), (20, 5, 15, false), (30, 25, 99, false)]);
-        assert_eq!(merge(&over, &again), again);
-        assert_eq!(change_between(&over, &merge(&over, &again), at(31)), Change::Refired);
+        assert_eq!(join(&over, &again), again);
+        assert_eq!(change_between(&over, &join(&over, &again), at(31)), Change::Refired);
     }
 
     #[test]
@@ -540,29 +358,29 @@ mod tests {
         let far = received(&[first, over, (30, 28, 99, false), (40, 28, 35, false), (161, 160, 212, false)]);
         let near = received(&[first, (170, 160, 170, false)]);
         assert_eq!((far.period, near.period, near.explicit), (3, 1, true));
-        let both = merge_across_periods(&far, &near);
+        let both = merge(&far, &near);
         assert_eq!((both.period, both.explicit, both.ends_at), (3, true, Some(at(170))));
-        assert_eq!(merge_across_periods(&near, &far), both);
-        assert_eq!((merge_across_periods(&both, &far), merge_across_periods(&both, &near)), (both.clone(), both));
+        assert_eq!(merge(&near, &far), both);
+        assert_eq!((merge(&both, &far), merge(&both, &near)), (both.clone(), both));
         // A copy of an end from before it began, though a script gives each firing the same start.
         let again = received(&[first, over, (30, 5, 99, false)]);
-        assert_eq!(merge_across_periods(&again, &received(&[first, over])), again);
+        assert_eq!(merge(&again, &received(&[first, over])), again);
         let ahead = received(&[(200, 160, 212, false), (201, 160, 212, false)]);
         let ahead = Alert { ends_at: Some(at(190)), explicit: true, bounds: None, ..ahead };
-        assert_eq!(merge_across_periods(&far, &ahead), far);
+        assert_eq!(merge(&far, &ahead), far);
         // It has begun again since.
         let later = received(&[first, over, (30, 28, 99, false), (161, 160, 212, false), (175, 172, 230, false)]);
-        assert_eq!(merge_across_periods(&later, &near), later);
+        assert_eq!(merge(&later, &near), later);
     }
 
     #[test]
     fn a_later_firing_on_a_new_node_wins_over_a_higher_number() {
         let old = received(&[(10, 5, 100, false), (20, 5, 15, false), (30, 28, 99, false), (40, 28, 35, false)]);
         let new = received(&[(61, 60, 200, false)]);
-        let both = merge_across_periods(&old, &new);
+        let both = merge(&old, &new);
         assert_eq!(both, Alert { period: 3, ..new.clone() });
         for (a, b) in [(&new, &old), (&both, &old), (&both, &new)] {
-            assert_eq!(merge_across_periods(a, b), both);
+            assert_eq!(merge(a, b), both);
         }
     }
 
@@ -617,18 +435,32 @@ mod tests {
     proptest! {
         #[test]
         fn merging_is_a_join(a in any_alert(), b in any_alert(), c in any_alert()) {
-            prop_assert_eq!(merge(&a, &a), a.clone());
-            prop_assert_eq!(merge(&a, &b), merge(&b, &a));
-            prop_assert_eq!(merge(&merge(&a, &b), &c), merge(&a, &merge(&b, &c)));
-            prop_assert_eq!(merge(&merge(&a, &b), &b), merge(&a, &b));
+            prop_assert_eq!(join(&a, &a), a.clone());
+            prop_assert_eq!(join(&a, &b), join(&b, &a));
+            prop_assert_eq!(join(&join(&a, &b), &c), join(&a, &join(&b, &c)));
+            prop_assert_eq!(join(&join(&a, &b), &b), join(&a, &b));
         }
 
         #[test]
         fn merging_what_nodes_heard_is_a_join(a in any_posts(), b in any_posts(), c in any_posts()) {
             let (a, b, c) = (record_of(&a), record_of(&b), record_of(&c));
-            prop_assert_eq!(merge(&a, &a), a.clone());
-            prop_assert_eq!(merge(&a, &b), merge(&b, &a));
-            prop_assert_eq!(merge(&merge(&a, &b), &c), merge(&a, &merge(&b, &c)));
+            prop_assert_eq!(join(&a, &a), a.clone());
+            prop_assert_eq!(join(&a, &b), join(&b, &a));
+            prop_assert_eq!(join(&join(&a, &b), &c), join(&a, &join(&b, &c)));
+        }
+
+        #[test]
+        fn nodes_that_merge_each_others_records_come_to_agree(
+            posts in prop::collection::vec(any_posts(), 4),
+            early in prop::collection::vec((0..4usize, 0..4usize), 0..12),
+        ) {
+            let mut nodes: Vec<Alert> = posts.iter().map(|posts| record_of(posts)).collect();
+            prop_assert_eq!(merge(&nodes[0], &nodes[1]), merge(&nodes[1], &nodes[0]));
+            let rounds = (0..4 * 16).map(|step| (step % 4, step / 4 % 4));
+            for (to, from) in early.into_iter().chain(rounds) {
+                nodes[to] = merge(&nodes[to], &nodes[from]);
+            }
+            prop_assert!(nodes.iter().all(|node| *node == merge(&nodes[0], node) && *node == nodes[0]), "{nodes:#?}");
         }
 
         /// Records of early releases have no bounds, and merge as they did there.
@@ -641,7 +473,7 @@ mod tests {
             let began_after = |x: &Alert, end: Time| !x.explicit && x.starts_at >= end;
             let is_later = |x: &Alert, y: &Alert| y.explicit && y.ends_at.is_some_and(|end| began_after(x, end));
             prop_assume!(!is_later(&b, &a) && !is_later(&a, &b));
-            let merged = merge(&a, &b);
+            let merged = join(&a, &b);
             prop_assert_eq!(merged.explicit, a.explicit || b.explicit);
             let of_kind = [&a, &b].into_iter().filter(|x| x.explicit == merged.explicit);
             let ends: Vec<Time> = of_kind.map(|x| x.ends_at.unwrap_or(Time::MAX_UTC)).collect();

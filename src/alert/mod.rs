@@ -5,6 +5,8 @@ mod intern;
 mod labels;
 pub mod matcher;
 mod merge;
+mod phase;
+mod post;
 mod prefetch;
 pub mod timeinterval;
 
@@ -12,7 +14,7 @@ use std::{
     borrow::Cow,
     sync::{
         Arc,
-        atomic::{AtomicI64, AtomicU32, Ordering},
+        atomic::{AtomicI64, AtomicU8, AtomicU32, Ordering},
     },
 };
 
@@ -21,12 +23,12 @@ use parking_lot::{Mutex, MutexGuard};
 pub use bounds::Bounds;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
-pub use merge::{
-    Change, END_REPEATED_FOR, absorb, accept, change_between, effective_time, is_one_post, merge, merge_into_own,
-};
+pub use merge::{Change, change_between, merge};
+pub use phase::{Absence, Answered, HOLD, Phase, Source};
+pub use post::{END_REPEATED_FOR, Meaning, accept};
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
 
-use crate::base::clock::Time;
+use crate::base::clock::{self, Time};
 
 /// One alert as it stands at one moment. Cheap to clone: all text is shared.
 #[derive(Clone, Debug, PartialEq)]
@@ -76,15 +78,28 @@ pub struct Zones {
 }
 
 impl Alert {
-    /// Over by `now`: `ends_at` is not after it, or a sender has ended it and this clock has not come that far.
+    /// Whether its end is not after `now`.
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {
-        // To a clock that was ahead, every post looked like an end. A true one has cut a firing short.
-        let is_true = |end: Time| match self.fires_until() {
-            Some(until) => until > end,
-            None => self.updated_at - now <= crate::base::clock::WRONG,
-        };
-        self.ends_at.is_some_and(|end| end <= now || (self.explicit && is_true(end)))
+        self.ends_at.is_some_and(|end| end <= now)
+    }
+
+    /// Its phase on a node that has missed no post.
+    #[must_use]
+    pub fn plain_phase(&self, now: Time) -> Phase {
+        Phase::of(self, Source::Sender, None, &Absence::default(), now)
+    }
+
+    /// Whether this firing's first and last post are one: it reaches the nodes of a cluster at slightly different times.
+    #[must_use]
+    pub fn is_one_post(&self) -> bool {
+        !clock::is_after(self.updated_at, self.accepted_at, clock::TOLERANCE * 2)
+    }
+
+    /// Whether it was stored by a clock that was far ahead of `now`.
+    #[must_use]
+    pub fn is_from_the_future(&self, now: Time) -> bool {
+        clock::is_after(self.updated_at.max(self.accepted_at), now, clock::WRONG)
     }
 
     /// Over by `now` only because no post came. Unlike a sender's end, that can be wrong.
@@ -139,8 +154,10 @@ pub struct Entry {
     fingerprint: Fingerprint,
     labels: Labels,
     alert: Mutex<Alert>,
-    /// The end of the grace period in milliseconds since 1970, doubled, plus one if the alert is unconfirmed. 0: none.
+    /// The end of the grace period in milliseconds since 1970; 0: none.
     grace: AtomicI64,
+    source: AtomicU8,
+    was_restored: bool,
     /// See [`Entry::weight`].
     weight: AtomicU32,
 }
@@ -159,34 +176,65 @@ impl Entry {
             labels: alert.labels.clone(),
             alert: Mutex::new(alert),
             grace: AtomicI64::new(0),
+            source: AtomicU8::new(Source::Sender as u8),
+            was_restored: false,
             weight: AtomicU32::new(0),
         }
     }
 
-    /// Gives the sender until `until` to post again, because this node may have missed posts. Meanwhile the alert inhibits
-    /// even if it has expired, and is not notified as resolved. An *unconfirmed* one is known only from disk, and causes no
-    /// notification either.
-    pub fn begin_grace(&self, until: Time, is_unconfirmed: bool) {
-        self.grace.store(until.timestamp_millis().max(1) * 2 + i64::from(is_unconfirmed), Ordering::Relaxed);
+    /// An alert that is a record of a peer or of the disk.
+    #[must_use]
+    pub fn from_record(alert: Alert, source: Source) -> Self {
+        Entry { source: AtomicU8::new(source as u8), was_restored: source == Source::Disk, ..Entry::new(alert) }
+    }
+
+    #[must_use]
+    #[inline]
+    pub fn source(&self) -> Source {
+        [Source::Sender, Source::Both, Source::Peer, Source::Disk][usize::from(self.source.load(Ordering::Relaxed) % 4)]
+    }
+
+    pub fn set_source(&self, source: Source) {
+        self.source.store(source as u8, Ordering::Relaxed);
+    }
+
+    /// Whether it first came from disk, whatever was posted since.
+    #[must_use]
+    pub fn was_restored(&self) -> bool {
+        self.was_restored
+    }
+
+    /// Gives the sender until then to post again, because this node was down or paused. `None` ends the grace period.
+    pub fn set_grace(&self, until: Option<Time>) {
+        self.grace.store(until.map_or(0, |until| until.timestamp_millis().max(1)), Ordering::Relaxed);
     }
 
     /// The end of the grace period, which may have passed; `None` if a post has come since, or there was none.
     #[must_use]
+    #[inline]
     pub fn grace_until(&self) -> Option<Time> {
-        Some(self.grace.load(Ordering::Relaxed))
-            .filter(|grace| *grace != 0)
-            .and_then(|grace| Time::from_timestamp_millis(grace / 2))
+        Some(self.grace.load(Ordering::Relaxed)).filter(|grace| *grace != 0).and_then(Time::from_timestamp_millis)
     }
 
-    /// [`Entry::grace_until`], if the alert is unconfirmed.
+    /// [`Entry::grace_until`], if only a disk knows the alert.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
-        self.grace_until().filter(|_| self.grace.load(Ordering::Relaxed) % 2 == 1)
+        self.grace_until().filter(|_| self.source() == Source::Disk)
     }
 
-    /// Records that the alert still fires. Returns whether it was unconfirmed.
-    pub fn confirm(&self) -> bool {
-        self.grace.load(Ordering::Relaxed) != 0 && self.grace.swap(0, Ordering::Relaxed) % 2 == 1
+    /// Whether only a disk knows it, and no far end speaks for it.
+    #[must_use]
+    pub fn is_memory(&self, now: Time) -> bool {
+        self.source() == Source::Disk && {
+            let alert = self.lock();
+            !alert.is_long_lived() || alert.resolved_at(now)
+        }
+    }
+
+    /// Whether it counts as the source of an inhibition. A memory does so only in its grace period.
+    #[must_use]
+    pub fn inhibits(&self, now: Time) -> bool {
+        self.may_fire(now) && (!self.is_memory(now) || self.grace_until().is_some_and(|until| now < until))
     }
 
     /// The bytes that the store has charged to the memory budget for it.

@@ -74,7 +74,11 @@ pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
             }
             let http = HttpConfig { follow_redirects: false, ..config::default_http_config() };
             match Client::new(&http, "handover", &options) {
-                Ok(client) => Handover { clock: options.clock, api, coordinator, client, place, same_file: HashMap::new() }.run().await,
+                Ok(client) => {
+                    Handover { clock: options.clock, api, coordinator, client, place, same_file: HashMap::new() }
+                        .run()
+                        .await
+                }
                 Err(error) => tracing::warn!(component = "cluster", %error, "cannot read Alertmanagers' alerts"),
             }
         });

@@ -44,6 +44,14 @@ impl Random {
     }
 }
 
+/// How many random cases a test tries: the value of this variable, if it is set.
+#[cfg(test)]
+pub(crate) fn count_from(variable: &str, default: u64) -> u64 {
+    let Some(text) = std::env::var_os(variable) else { return default };
+    let count = text.to_str().and_then(|text| text.parse().ok()).filter(|count| *count > 0);
+    count.unwrap_or_else(|| panic!("{variable} is no positive number: {}", text.display()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -53,12 +61,4 @@ mod tests {
         let id = Random::seeded(1).uuid_v4();
         assert_eq!((id.len(), id.as_bytes()[14]), (36, b'4'));
     }
-}
-
-/// How many random cases a test tries: the value of this variable, if it is set.
-#[cfg(test)]
-pub(crate) fn count_from(variable: &str, default: u64) -> u64 {
-    let Some(text) = std::env::var_os(variable) else { return default };
-    let count = text.to_str().and_then(|text| text.parse().ok()).filter(|count| *count > 0);
-    count.unwrap_or_else(|| panic!("{variable} is no positive number: {}", text.display()))
 }

@@ -53,11 +53,7 @@ pub use self::{
         tls::{ClusterTls, TlsFileError},
     },
 };
-use crate::base::{
-    clock::Clock,
-    host_port::HostPort,
-    random::Random,
-};
+use crate::base::{clock::Clock, host_port::HostPort, random::Random};
 
 /// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;

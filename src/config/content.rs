@@ -22,11 +22,14 @@ fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
     let mut child = |id: NodeId| of_node(tree, id, known).to_be_bytes();
     let hash = match tree.kind(id) {
         Kind::Alias(target) => u64::from_be_bytes(child(*target)),
-        Kind::Scalar { text, plain, tag } if scalar::resolve(text, *plain, *tag) == Ok(Scalar::Null) => digest(b'n', &[]),
+        Kind::Scalar { text, plain, tag } if scalar::resolve(text, *plain, *tag) == Ok(Scalar::Null) => {
+            digest(b'n', &[])
+        }
         Kind::Scalar { text, .. } => digest(b's', text.as_bytes()),
         Kind::List(items) => digest(b'l', &items.iter().copied().flat_map(child).collect::<Vec<u8>>()),
         Kind::Map(entries) => {
-            let mut pairs: Vec<[[u8; 8]; 2]> = entries.iter().map(|(key, value)| [child(*key), child(*value)]).collect();
+            let mut pairs: Vec<[[u8; 8]; 2]> =
+                entries.iter().map(|(key, value)| [child(*key), child(*value)]).collect();
             pairs.sort_unstable();
             digest(b'm', pairs.as_flattened().as_flattened())
         }

@@ -197,7 +197,13 @@ fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), Co
     Err(ConfigError::Invalid { message, faults: decoder.faults.drain(..).chain(others).take(FAULTS_MAX).collect() })
 }
 
-fn decode(text: &str, tree: &Tree, content_hash: u64, context: Context<'_>, expansion: &Arc<Expansion>) -> Result<Loaded, ConfigError> {
+fn decode(
+    text: &str,
+    tree: &Tree,
+    content_hash: u64,
+    context: Context<'_>,
+    expansion: &Arc<Expansion>,
+) -> Result<Loaded, ConfigError> {
     let mut decoder = Decoder::new(tree, context);
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;

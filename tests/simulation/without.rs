@@ -3,11 +3,12 @@
 use std::{fmt, time::Duration};
 
 use carillon::{
+    alert::Answered,
     pipeline::{
         coordination::Coordinator,
         notify::{
             Peer,
-            peer::{Answers, End, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+            peer::{End, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
         },
     },
     state::nflog::LogKey,
@@ -89,14 +90,14 @@ impl Neighbours for Lacking {
         }
     }
 
-    fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answered> {
         if !self.without.asks() {
-            return Box::pin(std::future::ready(Answers { hold: Duration::ZERO }));
+            return Box::pin(std::future::ready(Answered::All));
         }
         let answers = self.whole.ask(question);
         Box::pin(async move {
             let answers = answers.await;
-            if self.without == Without::Doubt { Answers { hold: Duration::ZERO } } else { answers }
+            if self.without == Without::Doubt { Answered::All } else { answers }
         })
     }
 

@@ -296,9 +296,9 @@ mod tests {
         let alone: Vec<Value> = alerts.iter().flat_map(|alert| listed(std::slice::from_ref(alert))).collect();
         assert_eq!(listed(&alerts), alone);
         assert_eq!((&alone[0]["labels"]["a"], &alone[0]["generatorURL"]), (&"\"1\"".into(), &"http://p/?a&b".into()));
-        // Resolved by a sender whose clock is slightly ahead.
+        // As in Alertmanager, no alert is resolved before its end.
         let ended = Alert { explicit: true, ..alerts[4].clone() };
-        assert_eq!(listed(&[ended])[0]["status"], "resolved");
+        assert_eq!(listed(&[ended])[0]["status"], "firing");
         assert_eq!((&alone[3]["status"], &alone[4]["annotations"]), (&"resolved".into(), &serde_json::json!({})));
     }
 }

@@ -62,9 +62,9 @@ impl Handler for Answerer {
             Some(Request::SilenceActivity(Blob(question))) => {
                 return decision_queries::answer(self.decisions.clone(), Subject::SilenceActivity, question);
             }
-            Some(Request::Reachability) => self.membership.view().map(|view| {
-                reachability::answer(&view, &self.records.replica.config_hash)
-            }),
+            Some(Request::Reachability) => {
+                self.membership.view().map(|view| reachability::answer(&view, &self.records.replica.config_hash))
+            }
             Some(Request::Expiring(list)) => {
                 Some(Response::Expiring(expiring::answer(&self.records, &list, self.clock.now())))
             }

@@ -18,13 +18,14 @@ use super::{
     records::Records,
 };
 use crate::{
+    alert::Answered,
     base::clock::Clock,
     cluster::{self, Member, View},
     pipeline::notify::peer::{
-        Answers, Question,
+        Question,
         claims::{KeyId, Name, Roster},
     },
-    state::{alert_store::HOLD, outbox::Kind},
+    state::outbox::Kind,
 };
 
 /// Later answers are ignored.
@@ -53,23 +54,23 @@ pub(super) struct Asker {
 #[derive(Debug)]
 struct Waiting {
     question: Question,
-    answers: oneshot::Sender<Answers>,
+    answers: oneshot::Sender<Answered>,
 }
 
 /// A question that has been sent.
 struct Asked {
     key: KeyId,
     log_count: u64,
-    answers: oneshot::Sender<Answers>,
+    answers: oneshot::Sender<Answered>,
 }
 
 impl Questions {
-    pub fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
+    pub fn ask(&self, question: Question) -> BoxFuture<'_, Answered> {
         let (answers, answered) = oneshot::channel();
         self.waiting.lock().push(Waiting { question, answers });
         self.queued.notify_one();
         // Fails only at shutdown.
-        Box::pin(async move { answered.await.unwrap_or(Answers { hold: HOLD }) })
+        Box::pin(async move { answered.await.unwrap_or(Answered::Few) })
     }
 }
 
@@ -99,10 +100,11 @@ impl Asker {
         let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), ASK_LIMIT);
         let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
         let now = self.clock.monotonic();
-        let hold = if self.membership.is_isolated(now) { HOLD } else { hold(&cluster.view(), &answered) };
+        let answered =
+            if self.membership.is_isolated(now) { Answered::Few } else { share_of(&cluster.view(), &answered) };
         for one in asked {
             // The attempt may have been cancelled.
-            let _ = one.answers.send(Answers { hold });
+            let _ = one.answers.send(answered);
         }
     }
 
@@ -167,9 +169,11 @@ impl Asker {
     }
 }
 
-/// How long to hold back "resolved" for alerts that merely expired. A peer that has not answered may be receiving posts
-/// that this side of a partition is not.
-fn hold(view: &View, answered: &BTreeSet<String>) -> Duration {
-    let is_silent = |member: &Member| !member.is_self && !answered.contains(&member.name);
-    if view.members.iter().any(is_silent) { HOLD } else { Duration::ZERO }
+fn share_of(view: &View, answered: &BTreeSet<String>) -> Answered {
+    let is_silent = |member: &&Member| !member.is_self && !answered.contains(&member.name);
+    match view.members.iter().filter(is_silent).count() {
+        0 => Answered::All,
+        silent if 2 * silent < view.members.len() => Answered::Most,
+        _ => Answered::Few,
+    }
 }

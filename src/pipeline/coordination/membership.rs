@@ -77,12 +77,14 @@ impl Membership {
         let others = roster.live.len().saturating_sub(1) + alertmanagers;
         let dead = |view: Arc<View>| view.all().iter().filter(|(one, _)| !one.is_live()).count() + view.replaced.len();
         let place = if alertmanagers > 0 { others + 1 + self.view().map_or(0, dead) } else { before };
+        let between = roster.ready.iter().filter(|name| **name < roster.me).count().saturating_sub(1);
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Position {
             wait: self.peer_timeout.saturating_mul(count(place)),
             peer_timeout: self.peer_timeout,
             others: count(others),
-            clock_lead: self.view().map(|view| view.clock_lead()).unwrap_or_default(),
+            takeover: roster.step * count(roster.ready.len().saturating_sub(1)) * 5 / 4,
+            head_start: if alertmanagers > 0 { Duration::ZERO } else { roster.step * count(between) * 15 / 16 },
             ..Position::default()
         }
     }

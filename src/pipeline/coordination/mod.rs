@@ -162,7 +162,15 @@ impl Coordinator {
         let Coordinator { clock, membership, claims, alertmanagers, questions, .. } = self.clone();
         let asker = Arc::new(Asker { clock, membership, claims, alertmanagers, questions, records: records.clone() });
         let Coordinator { clock, correction, membership, claims, gate, .. } = self.clone();
-        let monitor = Arc::new(Monitor { clock, correction, membership, claims, gate, records: records.clone(), clock_is_disputed: false.into() });
+        let monitor = Arc::new(Monitor {
+            clock,
+            correction,
+            membership,
+            claims,
+            gate,
+            records: records.clone(),
+            clock_is_disputed: false.into(),
+        });
 
         self.gate.on_join(&config);
         let cluster = Cluster::start(config, parts, records.clone(), Arc::new(answerer)).await?;

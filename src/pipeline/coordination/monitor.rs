@@ -1,6 +1,12 @@
 //! Reacts to changes of membership and to the passing of time: positions, claim renewals, pauses, clock correction.
 
-use std::{sync::{Arc, atomic::{AtomicBool, Ordering}}, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use chrono::TimeDelta;
 
@@ -14,6 +20,8 @@ use crate::{
 };
 
 const RENEWAL: Duration = Duration::from_secs(1);
+/// A clock that is less ahead takes no firing alert for expired.
+const LEAD_MIN: TimeDelta = TimeDelta::seconds(10);
 
 pub(super) struct Monitor {
     pub clock: Clock,
@@ -58,13 +66,15 @@ impl Monitor {
             self.claims.on_new_order().iter().for_each(|key| self.records.wake_group(key));
         }
         self.correct_clock(&view);
-        self.warn_of_disputed_clock(&view);
+        self.note_disputed_clock(&view);
         self.membership.save_peers(&view);
         self.gate.wake_if_open();
     }
 
-    fn warn_of_disputed_clock(&self, view: &View) {
+    fn note_disputed_clock(&self, view: &View) {
         let peer = view.disputed_clock(self.correction.get()).filter(|_| view.settled);
+        let lead = peer.and_then(|peer| peer.clock_offset).map(|offset| self.correction.get() - offset);
+        self.records.alerts().set_clock_lead(lead.filter(|lead| *lead > LEAD_MIN).unwrap_or_default());
         let has_warned = self.clock_is_disputed.swap(peer.is_some(), Ordering::Relaxed);
         if let Some(peer) = peer.filter(|_| !has_warned) {
             tracing::warn!(

@@ -7,8 +7,9 @@ use tokio::time::Instant;
 
 use super::{alertmanagers::Alertmanagers, asking::Questions, claims::ClaimDriver, gate::Gate, membership::Membership};
 use crate::{
+    alert::Answered,
     base::clock::Clock,
-    pipeline::notify::peer::{Answers, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+    pipeline::notify::peer::{Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
     state::nflog::LogKey,
 };
 
@@ -49,7 +50,7 @@ impl Neighbours for ClusterPeer {
         self.claims.others(key, log_count, base, delay)
     }
 
-    fn ask(&self, question: Question) -> BoxFuture<'_, Answers> {
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answered> {
         self.questions.ask(question)
     }
 

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{membership::Membership, message::kind_number};
 use crate::{
-    alert::{Entry, Fingerprint},
+    alert::{Alert, Entry, Fingerprint},
     base::{clock::Clock, metrics::Metrics, shrink::shrink},
     cluster::Urgency,
     state::{
@@ -54,8 +54,7 @@ struct Summary {
 }
 
 impl Summary {
-    fn of(entry: &Entry) -> Self {
-        let alert = entry.lock();
+    fn of(alert: &Alert) -> Self {
         Summary {
             period: alert.period,
             explicit: alert.explicit,
@@ -105,17 +104,17 @@ impl Publisher {
     }
 
     /// Cancels the delayed send of an alert that a peer has sent in the same state.
-    pub fn on_received(&self, entry: &Entry) {
+    pub fn on_received(&self, alert: Fingerprint, record: &Alert) {
         let mut waiting = self.waiting.lock();
-        let is_same = |known: &Summary| *known == Summary::of(entry);
-        if waiting.alerts.get(&entry.fingerprint()).is_some_and(is_same) {
-            waiting.alerts.remove(&entry.fingerprint());
+        let is_same = |known: &Summary| *known == Summary::of(record);
+        if waiting.alerts.get(&alert).is_some_and(is_same) {
+            waiting.alerts.remove(&alert);
         }
     }
 
     fn wait(&self, entry: Arc<Entry>, until: Instant) {
         let mut waiting = self.waiting.lock();
-        let is_new = waiting.alerts.insert(entry.fingerprint(), Summary::of(&entry)).is_none();
+        let is_new = waiting.alerts.insert(entry.fingerprint(), Summary::of(&entry.lock())).is_none();
         if is_new {
             waiting.order.push_back((until, entry));
         }

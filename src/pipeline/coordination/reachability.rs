@@ -123,7 +123,9 @@ fn write(seen_members: &[SeenMember], own: &ConfigHashes) -> Bytes {
         tcp_microseconds: seen.tcp_took.map(microseconds),
     };
     let sees = seen_members.iter().map(message).collect();
-    ReachabilityMessage { sees, config_hash: Some(own.text()), content_hash: Some(own.content()) }.encode_to_vec().into()
+    ReachabilityMessage { sees, config_hash: Some(own.text()), content_hash: Some(own.content()) }
+        .encode_to_vec()
+        .into()
 }
 
 /// `None` if malformed.

@@ -143,8 +143,8 @@ impl Records {
         match &merged {
             Merged::Known | Merged::Silence | Merged::Foreign => {}
             Merged::Log(key) => self.on_log_entry(key),
-            Merged::Alert(entry, change) => {
-                self.publisher.on_received(entry);
+            Merged::Alert(entry, change, record) => {
+                self.publisher.on_received(entry.fingerprint(), record);
                 self.intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());
             }
         }
@@ -208,5 +208,5 @@ impl Records {
 
 pub(super) fn mark_of(entry: &Entry, now: Time) -> Mark {
     let alert = entry.lock();
-    Mark { alert: entry.fingerprint(), period: alert.period, state: Life::of(alert.explicit, alert.ends_at, now) }
+    Mark { alert: entry.fingerprint(), period: alert.period, state: Life::of(&alert, now) }
 }

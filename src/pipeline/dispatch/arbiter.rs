@@ -1,4 +1,4 @@
-//! The way of one notification from due to sent ("Order" in docs/developing/notifying.md): settle, wait for this node's turn, ask the
+//! The wait stage ("Order" in docs/developing/notifying.md): settle, wait for this node's turn, ask the
 //! peers, claim. The floor ends all of that when an Alertmanager would have sent. Without a cluster nothing here waits.
 
 use std::{sync::Arc, time::Duration};
@@ -9,12 +9,12 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     DispatcherParts,
     attempt::{Attempt, NotDue, Target, Wait, WaitReason},
-    content::{Batch, Content, Holds},
-    delivery::Deliveries,
-    flush_times, log_notes, report,
+    content::{Composer, Content},
+    flush_times, report, stages,
     views::HeldEnds,
 };
 use crate::{
+    alert::{Absence, Answered},
     base::clock::{Clock, Time, delta},
     pipeline::notify::{
         Peer, Reason,
@@ -23,9 +23,8 @@ use crate::{
         retry::ATTEMPT_LIMIT,
     },
     state::{
-        alert_store::{Alerts, HOLD},
+        alert_store::Alerts,
         nflog::{LogKey, Nflog},
-        silence::Silences,
     },
 };
 
@@ -41,14 +40,12 @@ pub(super) struct Arbiter {
     peer: Peer,
     alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
-    silences: Arc<Silences>,
-    external_url: Arc<str>,
-    deliveries: Arc<Deliveries>,
+    composer: Composer,
 }
 
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
 pub(super) enum Verdict {
-    /// This node holds the claim until [`Deliveries::finish`]. The content includes what the peers knew.
+    /// This node holds the claim until `Deliveries::finish`. The content includes what the peers knew.
     Go(Content, Permit),
     NotDue(NotDue),
     Wait(Wait),
@@ -61,16 +58,14 @@ pub(super) struct Permit {
 }
 
 impl Arbiter {
-    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
+    pub fn new(parts: &DispatcherParts) -> Self {
         Arbiter {
             clock: parts.clock.clone(),
             started_at: parts.clock.now(),
             peer: parts.peer.clone(),
             alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),
-            silences: parts.silences.clone(),
-            external_url: parts.external_url.clone(),
-            deliveries,
+            composer: Composer::new(parts),
         }
     }
 
@@ -114,9 +109,9 @@ impl Arbiter {
         }
     }
 
-    /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so those are held.
+    /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so one may be held.
     async fn force(&self, attempt: &mut Attempt) -> Verdict {
-        let Some(content) = self.content_now(attempt, HOLD) else { return Verdict::NotDue(NotDue::default()) };
+        let Some(content) = self.content_now(attempt, Answered::Few) else { return Verdict::NotDue(NotDue::default()) };
         if content.reason.is_none() {
             return self.nothing_to_send(attempt, content);
         }
@@ -134,13 +129,12 @@ impl Arbiter {
         let (prepared, settling) = (attempt.prepared.take(), self.peer.settling());
         let has_waited = settling.is_some();
         if let Some(settling) = settling {
-            prepared.iter().for_each(|content| self.deliveries.postpone(&attempt.target.key, content));
             // A starved node never settles for long, and can still ask.
             attempt.is_forced |= timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), settling).await.is_err();
         }
         let Attempt { since, retry_at, .. } = *attempt;
         let prepared = prepared.filter(|_| !has_waited);
-        let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Duration::ZERO)) else {
+        let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Answered::All)) else {
             return Verdict::NotDue(NotDue::default());
         };
         let (mut asked, mut rounds) = (false, 0);
@@ -182,14 +176,13 @@ impl Arbiter {
                         continue;
                     }
                     let answers = report::asking_span().enter(self.peer.ask(self.question(attempt, &content))).await;
-                    match self.content_now(attempt, answers.hold) {
+                    match self.content_now(attempt, answers) {
                         Some(merged) => content = merged,
                         None => return Verdict::NotDue(NotDue::default()),
                     }
                 }
             }
         };
-        self.deliveries.postpone(&attempt.target.key, &content);
         Verdict::Wait(wait)
     }
 
@@ -205,8 +198,6 @@ impl Arbiter {
         let Err(until) = integration.notifier.admit(&content.notification, nodes, attempt.failures > 0).await else {
             return Ok(());
         };
-        // The wait may take minutes. Alerts that resolve meanwhile have to stay due, also after a restart.
-        log_notes::missed(&self.nflog, key, content.firing(), self.clock.now());
         attempt.floor.not_before(until);
         Err(Wait { until, reason: WaitReason::BackOff })
     }
@@ -218,7 +209,16 @@ impl Arbiter {
             // The Alertmanagers got these alerts first, so their turns have begun already.
             let is_late = content.reason == Some(Reason::FirstNotification)
                 && content.notification.alerts.iter().any(|alert| alert.starts_at < self.started_at);
-            return if is_late { since + self.peer.position().delay_to_go_last } else { since };
+            // The nodes that got the post go first. Their receiver of this name may be somebody else.
+            let position = self.peer.position();
+            let base = if content.is_takeover {
+                since + position.takeover
+            } else if content.is_page() && outlook.failures == 0 {
+                since.checked_sub(position.head_start).unwrap_or(since)
+            } else {
+                since
+            };
+            return base + if is_late { position.delay_to_go_last } else { Duration::ZERO };
         };
         let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
         let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);
@@ -262,45 +262,22 @@ impl Arbiter {
     /// had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a duplicate.
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
         let (integration, limit) = (&attempt.target.integration, self.permit(attempt).limit);
-        let is_page = matches!(content.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded));
-        let plausible = integration.pace.lock().plausible().filter(|_| is_page && !integration.notifier.is_paced());
+        let plausible =
+            integration.pace.lock().plausible().filter(|_| content.is_page() && !integration.notifier.is_paced());
         let least = self.peer.position().peer_timeout.max(integration.timeout);
         plausible.map_or(limit, |time| time.max(least).saturating_sub(OVERDUE).min(limit))
     }
 
-    /// `None` if the group was removed. An expired alert is held for `hold` after its end.
-    fn content_now(&self, attempt: &Attempt, hold: Duration) -> Option<Content> {
-        let target = &attempt.target;
-        let (key, own) = (&target.key, self.alerts.doubts());
-        let (now, instant) = (self.clock.now(), self.clock.monotonic());
-        // A time interval that begins while this node waits for a peer's request does not take the page away.
-        let waited =
-            Some(instant - attempt.since).filter(|waited| attempt.failures == 0 && *waited <= ATTEMPT_LIMIT + OVERDUE);
-        let due_at = now - delta(waited.unwrap_or_default());
-        let mut batch = Batch::fresh(
-            &target.group,
-            &self.silences,
-            (due_at, now),
-            Holds { own, for_peers: hold, clock_lead: self.peer.position().clock_lead },
-        )?;
-        if self.alerts.pauses().woke_at().is_some() {
-            for fact in batch.facts_mut().iter_mut().filter(|fact| !fact.resolved) {
-                let handled = instant.checked_sub((now - fact.updated_at).to_std().unwrap_or_default());
-                fact.updated_at -=
-                    handled.map(|at| delta(at - self.alerts.pauses().earliest_sent(at))).unwrap_or_default();
-            }
-        }
-        let seen = self.nflog.peek(key);
-        self.deliveries.apply_backlog(key, batch.facts_mut(), seen.as_deref().map_or(0, |entry| entry.log_count));
-        let wait = self.outlook(key).ends_wait_until;
-        let left_out = if wait.is_some() { batch.leave_out_ends(seen.as_deref()) } else { Vec::new() };
-        let wait = wait.filter(|_| !left_out.is_empty());
-        self.deliveries.set_holds_ends(key, wait.is_some());
-        // Whatever fires after these ends is another firing, also after a restart.
-        log_notes::ends(&self.nflog, key, seen.as_deref(), &[left_out, batch.ends_held_for_peers(own)].concat());
-        let mut content = batch.content(&target.integration, seen, &self.silences, &self.external_url);
-        content.ends_wait_until = wait;
-        Some(content)
+    /// The content of this moment; `None` if the group was removed.
+    fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
+        let (target, absence) = (&attempt.target, Absence { answered, ..self.alerts.absence() });
+        let ends_wait_until = self.outlook(&target.key).ends_wait_until;
+        let state = &mut *target.group.lock();
+        attempt.flushed_at = state.flushed_at;
+        // A group that has started over sends nothing before its first flush.
+        state.flushed_at.filter(|_| !state.removed)?;
+        let found = stages::evaluate(state, &self.composer.silences, &absence, self.clock.now());
+        Some(self.composer.content(target, state, &found, self.nflog.peek(&target.key), ends_wait_until))
     }
 }
 

@@ -1,4 +1,4 @@
-//! One attempt to notify one integration of one group, as plain data: `Deliveries` creates it, `Sender` runs it, and
+//! One attempt to notify one integration of one group, as plain data: `Deliveries` creates it, `Stages` runs it, and
 //! `Reporter` describes it.
 
 use std::{sync::Arc, time::Duration};
@@ -49,6 +49,8 @@ pub(super) struct Attempt {
     pub trace: Option<trace::Context>,
     /// Keeps the span of that flush open, if the flush started this attempt itself.
     pub flush_span: Span,
+    /// The last flush before its content was built.
+    pub flushed_at: Option<Time>,
     /// The content that this flush built. An attempt that had to wait builds its own.
     pub prepared: Option<Content>,
     /// Set when sending begins.
@@ -136,8 +138,8 @@ pub(super) struct Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CutOff {
     AtLimit,
-    /// It lacks alerts that have arrived since it began.
-    ForNewAlerts,
+    /// It lacks alerts that have arrived since it began, or a reload has changed its integration.
+    Outdated,
 }
 
 /// The state of the delivery when the attempt ended.

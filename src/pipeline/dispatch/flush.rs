@@ -1,43 +1,47 @@
 //! The flush of a group: finds what is due, submits it for delivery, removes resolved alerts, and schedules the next flush.
 
-use std::{cell::LazyCell, collections::HashSet, iter, sync::Arc};
+use std::{cell::LazyCell, collections::HashSet, sync::Arc};
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::{
     DispatcherParts,
-    attempt::{Attempt, Target},
-    content::{self, Batch, Evaluation},
+    attempt::{Attempt, Outcome, Target},
+    content::{self, Composer},
     delivery::Deliveries,
     flush_times,
-    group::{AnchorSource, Group, GroupState},
+    group::{Group, GroupState},
     groups::Groups,
-    log_notes,
+    members::{Member, Role},
     plan::IntegrationInfo,
     report::Reporter,
+    stages::{self, Evaluation},
 };
 use crate::{
-    alert::is_one_post,
-    base::clock::{Clock, Time},
+    alert::Absence,
+    base::clock::{Clock, Time, delta},
     net::trace::Span,
-    pipeline::notify::due::{self, Fact, Flush},
+    pipeline::notify::{
+        Peer,
+        due::{Dedup, Fact, Muting, Standing, Told},
+        retry::EPISODE_MIN,
+    },
     state::{
         alert_store::{Alerts, END_DUE_MAX},
-        nflog::{AlertHash, History, LogEntry, LogKey, Nflog, PAST_KEPT},
-        silence::Silences,
+        nflog::{LogEntry, LogKey, Nflog, PAST_KEPT},
     },
 };
 
-/// A timer that fires earlier than this means that the wall clock was set back.
-const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
+/// Flush times that are closer than this are the same one.
+const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
 
 pub(super) struct Flusher {
     clock: Clock,
     alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
-    silences: Arc<Silences>,
-    external_url: Arc<str>,
+    peer: Peer,
+    composer: Composer,
     groups: Arc<Groups>,
     deliveries: Arc<Deliveries>,
     reporter: Arc<Reporter>,
@@ -48,6 +52,12 @@ struct Candidate {
     integration: Arc<IntegrationInfo>,
     key: LogKey,
     entry: Option<Arc<LogEntry>>,
+}
+
+impl Candidate {
+    fn dedup(&self, now: Time) -> Dedup<'_> {
+        Dedup::new(self.entry.as_deref(), None, now)
+    }
 }
 
 impl Flusher {
@@ -61,8 +71,8 @@ impl Flusher {
             clock: parts.clock.clone(),
             alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),
-            silences: parts.silences.clone(),
-            external_url: parts.external_url.clone(),
+            peer: parts.peer.clone(),
+            composer: Composer::new(parts),
             groups,
             deliveries,
             reporter,
@@ -71,238 +81,246 @@ impl Flusher {
 
     /// Handles the group's timer that was set for `at`. Returns the attempts that the caller has to run.
     pub fn flush(&self, group: &Arc<Group>, at: Instant) -> Vec<Attempt> {
-        let doubts = self.alerts.doubts();
+        let absence = self.alerts.absence();
         let state = &mut *group.lock();
         if state.removed || state.wake != at {
             return Vec::new();
         }
         let now = self.clock.now();
-        state.members.sort();
+        // A timer may fire an instant early. One that is much earlier means that the wall clock was set back.
+        let moment = if state.tick - now > SAME_FLUSH { now } else { now.max(state.tick) };
+        let is_first = state.flushed_at.replace(moment).is_none();
         state.flushes += 1;
-        let found = content::evaluate(state, &self.silences, doubts, now);
+        let found = stages::evaluate(state, &self.composer.silences, &absence, now);
+        state.members.iter_mut().zip(&found.facts).for_each(|(member, fact)| member.note_muting(fact));
         self.reporter.evaluated(state, &found);
-
         let candidates = self.candidates(group, state, &found);
-        let Some(tick) = align_with_log(state, &candidates, now) else {
-            self.schedule_next(group, state, now);
-            return Vec::new();
-        };
-        let flush = state.flush(tick);
-        // Another node has made this flush already. Alerts that resolved since then belong to the next one.
-        let is_logged = |candidate: &Candidate| candidate.entry.as_ref().is_some_and(|entry| entry.due_at == tick);
-        let keep_after = (tick < state.tick && candidates.iter().any(is_logged)).then_some(tick);
-        let (due, not_due) = self.partition_due(state, &found, candidates, flush);
-        if found.facts.iter().any(|fact| !fact.resolved) {
-            self.deliveries.wake_if_holding_ends(due.iter().chain(&not_due).map(|candidate| &candidate.key));
-        }
-        for candidate in not_due.iter().filter(|candidate| !candidate.integration.send_resolved) {
-            log_notes::ends(&self.nflog, &candidate.key, candidate.entry.as_deref(), &found.facts);
-        }
-        self.note_events(group, state, found.facts.iter().copied().filter(|fact| fact.held));
-        let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
-        let span = self.reporter.flush(group, state, &found, tick, not_due);
-        let attempts = self.submit(group, state, due, &found, flush, &span);
-
-        if found.facts.iter().any(|fact| fact.resolved) {
-            self.remove_resolved(group, state, keep_after, now);
-        }
-        self.schedule_next(group, state, now);
-        if let Some(until) = found.grace_until.filter(|until| *until < state.tick && !state.removed) {
-            self.groups.schedule(group, state, until);
+        let is_on_time = follow_log(state, &candidates, &found, moment, is_first);
+        let attempts = if is_on_time { self.dispatch(group, state, &found, &candidates, &absence) } else { Vec::new() };
+        if !state.removed {
+            let next = flush_times::next_after(state.anchor, moment, state.route.route.group_interval);
+            self.groups.schedule(group, state, found.grace_until.map_or(next, |until| until.min(next)));
         }
         attempts
     }
 
-    /// Removes the resolved alerts that were only waiting for the notification that has just been sent.
-    pub fn notified(&self, group: &Arc<Group>) {
-        let mut state = group.lock();
-        if state.removed {
-            return;
-        }
-        let (now, doubts) = (self.clock.now(), self.alerts.doubts());
-        if self.remove_resolved(group, &mut state, None, now) {
-            // The notification has listed them as firing once more.
-            self.note_events(
-                group,
-                &state,
-                state.members.iter().map(|member| content::fact_of(member, &member.entry.lock(), doubts, now)),
-            );
-        }
-    }
-
-    /// What was posted once, or delivered only after its end, is an event. Its expiry is noted even while it is held, so that
-    /// the next firing is another one.
-    fn note_events(&self, group: &Group, state: &GroupState, facts: impl Iterator<Item = Fact>) {
-        let expired: Vec<Fact> = facts.filter(|fact| fact.resolved && !fact.explicit).collect();
-        for integration in state.route.integrations.iter().filter(|_| !expired.is_empty()) {
-            let key = integration.log_key(&group.key);
-            let Some(entry) = self.nflog.peek(&key) else { continue };
-            let is_event = |fact: &&Fact| {
-                let was_missed =
-                    |past: &History| past.missed.is_some() && past.fired.map(|fired| fired.sent) > fact.ends_at;
-                (!fact.unconfirmed && is_one_post(fact.accepted_at, fact.updated_at))
-                    || entry.history(fact.hash).is_some_and(was_missed)
-            };
-            let events: Vec<Fact> = expired.iter().filter(is_event).map(|fact| Fact { held: false, ..*fact }).collect();
-            log_notes::ends(&self.nflog, &key, Some(&entry), &events);
-        }
-    }
-
-    /// Empty if all alerts are hidden.
     fn candidates(&self, group: &Group, state: &GroupState, found: &Evaluation) -> Vec<Candidate> {
         let facts = &found.facts;
-        if facts.iter().all(Fact::is_hidden) {
-            return Vec::new();
-        }
         let members = LazyCell::new(|| facts.iter().map(|fact| fact.hash).collect::<HashSet<_>>());
+        let is_hidden = facts.iter().all(|fact| matches!(fact.muting, Muting::Interval | Muting::Suppressed));
         let candidate = |integration: &Arc<IntegrationInfo>| {
             let key = integration.log_key(&group.key);
-            let mut entry = self.nflog.entry(&key);
+            let mut entry = if is_hidden { self.nflog.peek(&key) } else { self.nflog.entry(&key) };
             // Routes with one name share the entry, so that this group has only some of its alerts.
             if entry.as_ref().is_some_and(|entry| entry.histories().len() > facts.len() + PAST_KEPT)
                 && !state.route.shares_name
             {
                 entry = self.nflog.forget_past(&key, found.now, |alert| members.contains(&alert));
             }
+            // No repeat renews the entry of muted alerts. A new node does not get an expired entry, and could not resolve them.
+            let expires =
+                |entry: &Arc<LogEntry>| entry.expires_at - found.now < delta(state.route.route.group_interval);
+            if facts.iter().all(Fact::is_muted) && entry.as_ref().is_some_and(|entry| expires(entry) && entry.is_open())
+            {
+                self.nflog.renew(&key);
+            }
             Candidate { integration: integration.clone(), entry, key }
         };
         state.route.integrations.iter().map(candidate).collect()
     }
 
-    /// The candidates for which a notification is due, and the others.
-    fn partition_due(
-        &self,
-        state: &GroupState,
-        found: &Evaluation,
-        candidates: Vec<Candidate>,
-        flush: Flush,
-    ) -> (Vec<Candidate>, Vec<Candidate>) {
-        let (interval, now) = (state.route.route.group_interval, found.now);
-        let lifted = |index: usize, since: Time| {
-            let member = state.members.iter().nth(index);
-            member.is_some_and(|member| self.silences.lifted(member.entry.labels(), since, interval, now).is_some())
-        };
-        let lifted: Option<&dyn Fn(usize, Time) -> bool> = self.silences.may_be_lifted(now).then_some(&lifted);
-        candidates.into_iter().partition(|candidate| {
-            let terms = content::terms(&state.route, &candidate.integration);
-            due::due(candidate.entry.as_deref(), &found.facts, terms, flush, lifted).is_some()
-        })
-    }
-
-    /// Returns the attempts that can start now, with their content.
-    fn submit(
+    /// Runs the dedup stage for each integration, and submits what is due.
+    fn dispatch(
         &self,
         group: &Arc<Group>,
-        state: &GroupState,
-        due: Vec<Candidate>,
+        state: &mut GroupState,
         found: &Evaluation,
-        flush: Flush,
-        span: &Span,
+        candidates: &[Candidate],
+        absence: &Absence,
     ) -> Vec<Attempt> {
-        let (mut attempts, mut entries) = (Vec::with_capacity(due.len()), Vec::new());
-        for Candidate { integration, key, entry } in due {
-            let target = Target { group: group.clone(), route: state.route.clone(), integration, key };
-            let count = entry.as_deref().map_or(0, |entry| entry.log_count);
-            if let Some(attempt) = self.deliveries.submit(target, found, count, span) {
-                attempts.push(attempt);
-                entries.push(entry);
+        let (route, now) = (state.route.clone(), found.now);
+        let terms = |candidate: &Candidate| content::terms(&route, &candidate.integration);
+        let (due, not_due): (Vec<_>, Vec<_>) = candidates.iter().partition(|one| {
+            let dedup = Dedup::new(one.entry.as_deref(), state.pending(&one.key).map(|pending| &pending.owed), now);
+            self.composer.reason(state, found, &dedup, terms(one)).0.is_some()
+        });
+        for Candidate { key, integration, entry } in &not_due {
+            if self.settle(group, state, integration, key, entry.as_deref()) {
+                self.deliveries.wake(key);
             }
         }
-        if !attempts.is_empty() {
-            let batches =
-                iter::repeat_n(Batch::as_evaluated(group, state, found, flush, self.alerts.doubts()), attempts.len());
-            for ((attempt, entry), batch) in attempts.iter_mut().zip(entries).zip(batches) {
-                let integration = &attempt.target.integration;
-                attempt.prepared = Some(batch.content(integration, entry, &self.silences, &self.external_url));
+        let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
+        let tick = state.flush().tick;
+        let span = self.reporter.flush(group, state, found, tick, not_due);
+        let attempts =
+            due.into_iter().filter_map(|candidate| self.submit(group, state, found, candidate, &span)).collect();
+
+        let has_ends = found.facts.iter().any(|fact| fact.phase.is_over());
+        // If another node has made this flush already, what ended since then belongs to the next one.
+        let made = candidates.iter().filter(|_| has_ends);
+        let made_at = made.filter_map(|one| one.dedup(now).made_at(&found.facts, terms(one), state.flush())).max();
+        for (member, fact) in state.members.iter_mut().zip(&found.facts) {
+            if !fact.phase.is_over() || made_at.is_none_or(|at| fact.ends_at <= at) {
+                member.note_phase(fact, now);
             }
+        }
+        if has_ends {
+            self.sweep(group, state, absence, now);
         }
         attempts
     }
 
-    /// Removes resolved alerts that are due for no integration, and the group if that empties it. All stay while a
-    /// delivery is in progress, because its next attempt sends the whole group. So do those that ended after `keep_after`.
-    /// Returns whether any stays.
-    fn remove_resolved(&self, group: &Arc<Group>, state: &mut GroupState, keep_after: Option<Time>, now: Time) -> bool {
-        let resolved = state.members.iter().filter(|member| member.entry.resolved_at(now)).count();
-        let firing = state.members.len() - resolved;
-        if resolved > 0 {
-            let any_firing = firing > 0;
-            let (route, doubts) = (&state.route, self.alerts.doubts());
-            let key = |integration: &Arc<IntegrationInfo>| integration.log_key(&group.key);
-            let is_busy = self.deliveries.contains_any(route.integrations.iter().map(key));
-            let log_of = |integration: &Arc<IntegrationInfo>| {
-                (content::terms(route, integration), self.nflog.peek(&key(integration)))
+    /// Notes the firings that are owed now, and starts or urges their delivery. Returns the attempt if it can start.
+    fn submit(
+        &self,
+        group: &Arc<Group>,
+        state: &mut GroupState,
+        found: &Evaluation,
+        candidate: &Candidate,
+        span: &Span,
+    ) -> Option<Attempt> {
+        let (Candidate { integration, key, entry }, dedup) = (candidate, candidate.dedup(found.now));
+        let new = found.facts.iter().filter(|fact| dedup.standing(fact).0 == Standing::NewFiring).map(|fact| fact.hash);
+        // The last Alertmanager of a cluster would try for so long.
+        let (position, interval) = (self.peer.position(), state.route.route.group_interval);
+        let spent = (found.now - state.flush().tick).to_std().unwrap_or_default();
+        let until = self.clock.monotonic()
+            + interval.max(EPISODE_MIN).saturating_sub(spent)
+            + position.peer_timeout * position.others;
+        let pending = state.pending_mut(key);
+        let has_news = pending.owed.add(new, entry.as_deref(), until);
+        let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
+        let given_up = pending.owed.take_given_up(entry.as_deref());
+        self.reporter.never_delivered(group, state, integration, &given_up);
+        let target = Target {
+            group: group.clone(),
+            route: state.route.clone(),
+            integration: integration.clone(),
+            key: key.clone(),
+        };
+        let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
+        let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
+        attempt.flushed_at = state.flushed_at;
+        attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
+        Some(attempt)
+    }
+
+    /// Nothing is due for this integration. Returns whether something was until now.
+    fn settle(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        integration: &Arc<IntegrationInfo>,
+        key: &LogKey,
+        entry: Option<&LogEntry>,
+    ) -> bool {
+        let Some(place) = state.pending.iter().position(|pending| pending.key == *key) else { return false };
+        let given_up = state.pending.swap_remove(place).owed.take_given_up(entry);
+        state.pending.shrink_to_fit();
+        self.reporter.never_delivered(group, state, integration, &given_up);
+        true
+    }
+
+    /// Books the end of an attempt in its group, and runs `finish` under the group's lock, so that no flush comes between.
+    /// `finish` learns whether a firing is owed that the attempt did not have.
+    pub fn conclude<T>(&self, attempt: &Attempt, outcome: &Outcome, finish: impl FnOnce(bool) -> T) -> T {
+        let (Target { group, integration, key, .. }, state) = (&attempt.target, &mut *attempt.target.group.lock());
+        let (entry, has_flushed_since) = (
+            self.nflog.peek(key),
+            attempt.flushed_at.is_some() && !state.removed && state.flushed_at != attempt.flushed_at,
+        );
+        let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
+        let mut has_given_up = false;
+        if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
+            has_given_up = pending.owed.failed(&request.alerts, request.began, !failure.error.retry);
+            pending.omits_ends &= failure.error.retry;
+        }
+        let goes_on = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();
+        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !has_flushed_since {
+            self.settle(group, state, integration, key, entry.as_deref());
+        }
+        let finished = finish(goes_on);
+        if has_given_up {
+            // Nothing may be due any more, and the group must not outlive its last alert by a back-off.
+            self.deliveries.wake(key);
+        }
+        finished
+    }
+
+    /// Removes the resolved alerts that were only waiting for the delivery that has just ended.
+    pub fn delivered(&self, group: &Arc<Group>) {
+        let (absence, state) = (self.alerts.absence(), &mut *group.lock());
+        if !state.removed && state.pending.is_empty() && state.members.iter().any(Member::may_leave) {
+            self.sweep(group, state, &absence, self.clock.now());
+        }
+    }
+
+    /// As in Alertmanager, the alerts that a flush has found resolved leave once all integrations have succeeded, and the group
+    /// goes with the last. One whose "resolved" is muted or held stays, without keeping the group's timer alive.
+    fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, absence: &Absence, now: Time) {
+        let (route, is_settled) = (state.route.clone(), state.pending.is_empty());
+        let candidate = |integration: &Arc<IntegrationInfo>| {
+            let key = integration.log_key(&group.key);
+            Candidate { integration: integration.clone(), entry: self.nflog.peek(&key), key }
+        };
+        let candidates: Vec<Candidate> = route.integrations.iter().map(candidate).collect();
+        let logs: Vec<_> = candidates.iter().map(|one| (one.integration.send_resolved, one.dedup(now))).collect();
+        // Ended alerts must not cost a live one its place in memory.
+        let kept_for =
+            if self.alerts.is_nearly_full() { delta(route.route.group_interval.max(EPISODE_MIN)) } else { END_DUE_MAX };
+        let mut ends = Vec::new();
+        state.members.retain(|member| {
+            let Some(fact) = member.may_leave().then(|| member.fact(absence, now)).filter(|fact| fact.phase.is_over())
+            else {
+                return true;
             };
-            let logs: Vec<_> = if is_busy { Vec::new() } else { route.integrations.iter().map(log_of).collect() };
-            let is_due =
-                |fact: &Fact| logs.iter().any(|(terms, entry)| due::keeps(entry.as_deref(), fact, *terms, any_firing));
-            state.members.retain(|member| {
-                let muted = member.muted || member.was_acknowledged;
-                let fact = Fact { muted, ..content::fact_of(member, &member.entry.lock(), doubts, now) };
-                if !fact.resolved || keep_after.is_some_and(|after| fact.ends_at > Some(after)) {
+            let is_awaited = |(takes_ends, log): &(bool, Dedup<'_>)| {
+                (*takes_ends || !fact.phase.is_resolved()) && matches!(log.told(&fact), Told::Firing | Told::Open)
+            };
+            if !is_settled || logs.iter().any(is_awaited) {
+                // The end itself may be any old date, or stale from the disk.
+                let since = fact.ends_at.max(fact.updated_at).max(absence.started_at.unwrap_or(Time::MIN_UTC));
+                if now - since <= if fact.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX } {
+                    member.role = if is_settled { Role::Idle } else { member.role };
                     return true;
                 }
-                if is_busy || is_due(&fact) {
-                    // The end itself may be any old date, or stale from the disk.
-                    let known_since = fact.ends_at.max(Some(fact.updated_at)).max(doubts.since().filter(|_| fact.held));
-                    if known_since.is_none_or(|since| now - since <= END_DUE_MAX) {
-                        return true;
-                    }
-                    self.reporter.end_given_up();
-                }
-                self.reporter.alert_resolved(group, route, &member.entry);
-                self.groups.finished.insert(member.hash, member.entry.fingerprint());
-                false
-            });
-        }
+                self.reporter.end_given_up();
+            }
+            self.reporter.alert_resolved(group, &route, &member.entry);
+            self.groups.finished.insert(member.hash, member.entry.fingerprint());
+            ends.push(fact.end());
+            false
+        });
+        // Where the receiver was not told, the log remembers the end, so that the next firing is a new one.
+        candidates.iter().for_each(|candidate| self.nflog.note_ends(&candidate.key, &ends));
         if state.members.is_empty() {
             self.groups.remove(group, state);
         }
-        state.members.len() > firing
-    }
-
-    fn schedule_next(&self, group: &Arc<Group>, state: &mut GroupState, now: Time) {
-        if state.removed {
-            return;
-        }
-        let after = if state.tick - now > CLOCK_STEP { now } else { now.max(state.tick) };
-        let tick = flush_times::next_after(state.anchor, after, state.route.route.group_interval);
-        self.groups.schedule(group, state, tick);
     }
 }
 
-/// Moves an open group to the schedule of its last notification, whichever node sent it. Returns the flush time on that
-/// schedule that this flush stands for; `None` if the group is new here and has to wait for the next one.
-fn align_with_log(state: &mut GroupState, candidates: &[Candidate], now: Time) -> Option<Time> {
-    let is_new = state.anchor_source == AnchorSource::Unknown;
-    state.has_flushed = true;
-    let reset_at = state.flush(state.tick).reset_at;
-    let entries = candidates.iter().filter_map(|candidate| candidate.entry.as_deref());
-    let newest = entries.filter(|entry| reset_at.is_none_or(|at| entry.due_at >= at)).max_by_key(|entry| entry.due_at);
-    if is_new && newest.is_some_and(|entry| is_about_other_alerts(entry, state)) {
-        (state.anchor_source, state.reset_at) = (AnchorSource::FirstAlert, Some(state.tick));
-        return Some(state.tick);
+/// Moves an open group to the flush times of its last notification, whichever node sent it. Returns `false` if this flush
+/// then has to wait for the next of those times.
+fn follow_log(
+    state: &mut GroupState,
+    candidates: &[Candidate],
+    found: &Evaluation,
+    moment: Time,
+    is_first: bool,
+) -> bool {
+    let interval = state.route.route.group_interval;
+    let last = |anchor| flush_times::last_until(anchor, moment, interval);
+    state.last_tick = last(state.anchor);
+    let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
+    let newest = entries.filter(|(at, _)| Some(*at) >= state.flush().since).max_by_key(|(at, _)| *at);
+    let Some((anchor, candidate)) = newest.filter(|(at, _)| last(*at) != state.last_tick) else { return true };
+    if !candidate.dedup(found.now).continues(&found.facts) {
+        // That notification was of an earlier group with this name.
+        state.since = if is_first { Some(anchor + TimeDelta::nanoseconds(1)).min(Some(moment)) } else { state.since };
+        return true;
     }
-    let last = |anchor| flush_times::last_until(anchor, state.tick, state.route.route.group_interval);
-    let moves = |entry: &&LogEntry| {
-        last(entry.due_at) != state.tick
-            && due::says_firing(entry)
-            && due::is_about(entry, state.members.iter().map(|member| member.hash))
-    };
-    let Some(anchor) = newest.filter(moves).map(|entry| entry.due_at) else {
-        if is_new {
-            state.anchor_source = AnchorSource::FirstAlert;
-        }
-        return Some(state.tick);
-    };
-    // Timers are a little late. A flush time between this one and now would otherwise be skipped.
-    let tick = flush_times::last_until(anchor, now.max(state.tick), state.route.route.group_interval);
-    (state.anchor_source, state.anchor) = (AnchorSource::LastNotification, anchor);
-    (!is_new).then_some(tick)
-}
-
-/// Whether all firing alerts of the last notification have left the group, because a reload routed them elsewhere.
-fn is_about_other_alerts(entry: &LogEntry, state: &GroupState) -> bool {
-    let notified: HashSet<AlertHash> = due::notified_firing(entry).collect();
-    !notified.is_empty() && state.members.iter().all(|member| !notified.contains(&member.hash))
+    (state.anchor, state.last_tick) = (anchor, last(anchor));
+    let is_about_to_come =
+        flush_times::next_after(anchor, moment, interval) - moment < SAME_FLUSH.min(delta(interval / 2));
+    !is_about_to_come && (!is_first || state.last_tick == anchor)
 }

@@ -10,14 +10,15 @@ use super::{
     plan::RouteInfo,
 };
 use crate::{
-    alert::{Entry, Fingerprint, Labels},
+    alert::{Fingerprint, Labels, Source},
     base::clock::Time,
     history::decision_log::{Group as Named, Run},
     pipeline::notify::{
-        due::{self, Fact, Flush},
+        due::{Fact, Flush},
+        owed::Owed,
         peer::{Life, Mark},
     },
-    state::nflog::LogEntry,
+    state::nflog::{LogEntry, LogKey},
 };
 
 pub(super) struct Group {
@@ -44,12 +45,16 @@ pub(super) struct GroupState {
     pub wake: Instant,
     /// Any point on the grid of flush times.
     pub anchor: Time,
-    pub anchor_source: AnchorSource,
-    /// When the schedule was last reset. Earlier notifications neither anchor the schedule nor delay the next one.
-    pub reset_at: Option<Time>,
-    /// An alert has reset the schedule. Restored alerts may do so only once after a start or a reload.
-    pub was_reset: bool,
-    pub has_flushed: bool,
+    /// The point of that grid that the last flush stood for. A reload or a grace period adds flushes between the points.
+    pub last_tick: Time,
+    /// See [`Flush::since`].
+    pub since: Option<Time>,
+    /// When the first alert came.
+    pub began_at: Time,
+    /// `None` while the group waits for its first flush.
+    pub flushed_at: Option<Time>,
+    /// The integrations for which a flush has found something due that is not delivered yet.
+    pub pending: Vec<Pending>,
     pub flushes: u64,
     /// The current runs of equal decisions: one for the whole group, then one for each integration.
     pub runs: Vec<Run>,
@@ -59,15 +64,11 @@ pub(super) struct GroupState {
     pub removed: bool,
 }
 
-/// Where [`GroupState::anchor`] comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AnchorSource {
-    /// From its first alert, until the first flush has checked the log for an earlier notification.
-    Unknown,
-    /// From its first alert.
-    FirstAlert,
-    /// From the last notification that is in the log.
-    LastNotification,
+pub(super) struct Pending {
+    pub key: LogKey,
+    pub owed: Owed,
+    /// The receiver has refused a message with firing and resolved alerts, and the next attempt has only the firing ones.
+    pub omits_ends: bool,
 }
 
 impl Group {
@@ -91,10 +92,11 @@ impl GroupState {
             tick: now,
             wake: instant,
             anchor: now,
-            anchor_source: AnchorSource::Unknown,
-            reset_at: None,
-            was_reset: false,
-            has_flushed: false,
+            last_tick: now,
+            since: None,
+            began_at: now,
+            flushed_at: None,
+            pending: Vec::new(),
             flushes: 0,
             runs: Vec::new(),
             route_labels: Labels::default(),
@@ -111,6 +113,25 @@ impl GroupState {
         &mut self.runs[place]
     }
 
+    /// The last flush.
+    pub fn flush(&self) -> Flush {
+        // Routes with the same key share a log entry, but each keeps its own schedule.
+        Flush { tick: self.last_tick, since: if self.route.shares_name { Some(Time::MAX_UTC) } else { self.since } }
+    }
+
+    pub fn pending(&self, key: &LogKey) -> Option<&Pending> {
+        self.pending.iter().find(|pending| pending.key == *key)
+    }
+
+    pub fn pending_mut(&mut self, key: &LogKey) -> &mut Pending {
+        let place = self.pending.iter().position(|pending| pending.key == *key).unwrap_or_else(|| {
+            self.pending.reserve_exact(1);
+            self.pending.push(Pending { key: key.clone(), owed: Owed::default(), omits_ends: false });
+            self.pending.len() - 1
+        });
+        &mut self.pending[place]
+    }
+
     /// The state of each alert, for peers to compare with their own.
     pub fn marks(&self, logged: Option<&LogEntry>, now: Time) -> Vec<Mark> {
         let mark = |member: &Member| {
@@ -118,52 +139,16 @@ impl GroupState {
             // Notified as firing after its end: a peer may have a later firing under the same number. Peers send their
             // copy of an alert that has only expired.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
-            // The same holds for a copy that fires, and that the log has ended.
-            let is_ended = || due::with_known_end(logged, &Fact::of(&alert, member.hash, now)).explicit;
-            let is_doubtful = if alert.explicit { fired() > alert.ends_at } else { is_ended() };
-            let state = if is_doubtful { Life::Expired } else { Life::of(alert.explicit, alert.ends_at, now) };
+            // The same holds for a copy that fires, and that is from disk or that the log has ended.
+            let missed_end = || Fact::of(&alert, member.hash, now).missed_end(logged?.history(member.hash)?, now);
+            let is_doubtful = if alert.explicit {
+                fired() > alert.ends_at
+            } else {
+                member.entry.source() == Source::Disk || missed_end().is_some()
+            };
+            let state = if is_doubtful { Life::Expired } else { Life::of(&alert, now) };
             Mark { alert: member.entry.fingerprint(), period: alert.period, state }
         };
         self.members.iter().map(mark).collect()
-    }
-
-    /// The flush at this point of the grid.
-    pub fn flush(&self, tick: Time) -> Flush {
-        // Routes with the same key share a log entry, but each keeps its own schedule.
-        let reset_at = if self.route.shares_name { Some(tick) } else { self.reset_at };
-        Flush { tick, reset_at }
-    }
-
-    /// Whether flushes have seen all alerts resolved, so that the newly firing `alert` starts the group over. An
-    /// alert in doubt counts as resolved if `is_unnotified` holds for it.
-    pub fn is_over_for(&self, alert: Fingerprint, now: Time, is_unnotified: impl Fn(&Entry) -> bool) -> bool {
-        let is_over = |member: &Member| {
-            let entry = &member.entry;
-            // A hold postpones a "resolved", and no other alert's page.
-            let is_in_doubt = member.was_held || entry.unconfirmed_until().is_some();
-            let is_known = member.seen_resolved || ((is_in_doubt || !self.has_flushed) && entry.resolved_at(now));
-            let is_same = entry.fingerprint() == alert;
-            let is_new = !self.has_flushed && is_same;
-            // It may have ended since, and fire again.
-            let was_in_doubt = is_same && (member.was_held || (member.was_unconfirmed && !self.was_reset));
-            is_known || is_new || ((was_in_doubt || entry.unconfirmed_until().is_some()) && is_unnotified(entry))
-        };
-        // A group that an alert has just created or reset is still in its group_wait.
-        let is_old = self.has_flushed || (self.anchor_source != AnchorSource::Unknown && !self.was_reset);
-        // In reverse, because firing alerts tend to be at the end.
-        is_old && self.members.iter().rev().all(is_over)
-    }
-
-    /// Adds the alert, or confirms that it belongs here under the configuration number `routed`.
-    pub fn add(&mut self, entry: &Arc<Entry>, routed: u64, now: Time) {
-        match self.members.get_mut(entry.fingerprint()) {
-            Some(member) => {
-                member.routed = routed;
-                if !Arc::ptr_eq(&member.entry, entry) {
-                    member.entry = entry.clone();
-                }
-            }
-            None => self.members.push(Member::new(entry.clone(), routed, now)),
-        }
     }
 }

@@ -4,9 +4,9 @@
 use std::{mem, sync::Arc};
 
 use crate::{
-    alert::{Column, Entry, Fingerprint, FingerprintMap, Lookahead, prefetch, prefetch_labels},
+    alert::{Absence, Column, Entry, Fingerprint, FingerprintMap, Lookahead, Phase, Source, prefetch, prefetch_labels},
     base::clock::Time,
-    pipeline::notify::{due::Fact, mute::Suppression},
+    pipeline::notify::due::{Fact, Muting},
     state::nflog::AlertHash,
 };
 
@@ -23,51 +23,88 @@ pub enum AlertState {
     Suppressed,
 }
 
+/// What an alert means for the life of its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// It fired when it came, or at the last flush.
+    Active,
+    /// A flush has found it resolved. It leaves when all integrations have succeeded.
+    Over,
+    /// Alertmanager's group would not have it: its "resolved" is muted or held, or only a disk knows it. A group with only
+    /// such alerts starts over with its next one.
+    Idle,
+    /// Only a disk knows it, and it was accepted but never delivered. It counts as firing from this time on.
+    Undelivered(Time),
+}
+
 /// One alert in one group, with what the group remembers of it.
 #[derive(Debug)]
 pub(super) struct Member {
     pub entry: Arc<Entry>,
     pub hash: AlertHash,
+    pub role: Role,
     pub state: AlertState,
     /// Muted at the last flush, by any stage.
     pub muted: bool,
-    pub was_acknowledged: bool,
-    /// Resolved at the last flush, or when it joined.
-    pub seen_resolved: bool,
-    /// At the last flush it was restored from disk and not yet posted again.
-    pub was_unconfirmed: bool,
-    /// The last flush held its expiry.
-    pub was_held: bool,
+    /// See [`Fact::seen_over`].
+    seen_over: Option<Time>,
     /// The configuration under which the alert was last routed here.
     pub routed: u64,
 }
 
 impl Member {
-    pub fn new(entry: Arc<Entry>, routed: u64, now: Time) -> Self {
-        let (hash, seen_resolved) = (AlertHash::of(entry.labels()), entry.resolved_at(now));
-        Member {
-            entry,
-            hash,
-            state: AlertState::Unprocessed,
-            muted: false,
-            was_acknowledged: false,
-            seen_resolved,
-            was_unconfirmed: false,
-            was_held: false,
-            routed,
+    pub fn new(entry: Arc<Entry>, routed: u64) -> Self {
+        let hash = AlertHash::of(entry.labels());
+        Member { entry, hash, role: Role::Idle, state: AlertState::Unprocessed, muted: false, seen_over: None, routed }
+    }
+
+    /// Its state at `now`, before the mute stages.
+    #[inline]
+    pub fn fact(&self, absence: &Absence, now: Time) -> Fact {
+        let alert = self.entry.lock();
+        let phase = match (Phase::of(&alert, self.entry.source(), self.entry.grace_until(), absence, now), self.role) {
+            (Phase::Remembered, Role::Undelivered(from)) if from <= now => Phase::Firing,
+            (phase, _) => phase,
+        };
+        Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
+    }
+
+    /// When its phase changes without a post, so that its group needs an extra flush.
+    #[inline]
+    pub fn waits_until(&self, phase: Phase) -> Option<Time> {
+        match (phase, self.role) {
+            (Phase::Remembered, Role::Undelivered(from)) => Some(from),
+            (Phase::Awaited, _) => self.entry.grace_until(),
+            _ => None,
         }
     }
 
-    /// Stores what a flush found.
-    pub fn note(&mut self, fact: &Fact, suppression: Option<Suppression>) {
-        (self.muted, self.was_acknowledged) = (fact.muted, fact.acknowledged_at.is_some());
-        self.state = match suppression {
-            Some(Suppression::Inhibition | Suppression::Silence) => AlertState::Suppressed,
-            // Time intervals mute the group, not the alert.
-            Some(Suppression::ActiveTimeInterval | Suppression::MuteTimeInterval) | None => AlertState::Active,
+    pub fn may_leave(&self) -> bool {
+        matches!(self.role, Role::Over | Role::Idle)
+    }
+
+    pub fn note_muting(&mut self, fact: &Fact) {
+        self.muted = fact.is_muted();
+        // Time intervals mute the group, not the alert.
+        self.state =
+            if self.muted && fact.muting != Muting::Interval { AlertState::Suppressed } else { AlertState::Active };
+    }
+
+    /// Stores what the flush at `at` found.
+    pub fn note_phase(&mut self, fact: &Fact, at: Time) {
+        self.role = match (fact.phase, self.role) {
+            (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
+            (Phase::Expired | Phase::Ended, _) => Role::Over,
+            (_, Role::Undelivered(_)) if fact.is_muted() => Role::Idle,
+            (Phase::Remembered, role) | (_, role @ Role::Undelivered(_)) => role,
+            (Phase::Firing, _) => Role::Active,
         };
-        (self.seen_resolved, self.was_unconfirmed) = (fact.resolved && !fact.held, fact.unconfirmed);
-        self.was_held = fact.held;
+        // A hold hides no new firing, with one exception. A Prometheus that restarts with this node gives a new start to
+        // what has fired all along, and that must not page again.
+        let may_be_restarted = || self.entry.source() == Source::Disk && !self.entry.lock().is_event();
+        if fact.phase.is_resolved() || (fact.phase.is_over() && !may_be_restarted()) {
+            self.seen_over = Some(at);
+        }
     }
 }
 
@@ -77,6 +114,8 @@ pub(super) struct Members {
     index: Option<Box<Index>>,
     /// Members were added since the last sort.
     unsorted: bool,
+    /// Where [`Members::has_active`] last found one.
+    active_at: usize,
 }
 
 /// Indices into the list.
@@ -103,6 +142,13 @@ impl Members {
     pub fn get_mut(&mut self, fingerprint: Fingerprint) -> Option<&mut Member> {
         let place = self.place(fingerprint)?;
         self.list.get_mut(place)
+    }
+
+    /// Whether Alertmanager's group would have any of them. Asked for each alert of a storm.
+    pub fn has_active(&mut self) -> bool {
+        let is_active = |member: &Member| matches!(member.role, Role::Active | Role::Over);
+        self.list.get(self.active_at).is_some_and(is_active)
+            || self.list.iter().position(is_active).inspect(|place| self.active_at = *place).is_some()
     }
 
     pub fn contains(&self, fingerprint: Fingerprint) -> bool {
@@ -166,9 +212,9 @@ impl Members {
     }
 
     /// Keeps the members that `keep` accepts; returns whether any was removed.
-    pub fn retain(&mut self, keep: impl FnMut(&Member) -> bool) -> bool {
+    pub fn retain(&mut self, keep: impl FnMut(&mut Member) -> bool) -> bool {
         let before = self.list.len();
-        self.list.retain(keep);
+        self.list.retain_mut(keep);
         let changed = self.list.len() < before;
         if changed {
             self.index = None;
@@ -216,7 +262,7 @@ mod tests {
         let entries: Vec<_> = (0..3 * INDEX_FROM).map(entry).collect();
         let mut members = Members::default();
         for (place, entry) in entries.iter().enumerate() {
-            members.push(Member::new(entry.clone(), 1, Clock::system().now()));
+            members.push(Member::new(entry.clone(), 1));
             assert!(entries.iter().take(place + 1).all(|entry| members.contains(entry.fingerprint())), "{place}");
             assert!(entries.iter().skip(place + 1).all(|entry| !members.contains(entry.fingerprint())), "{place}");
         }
@@ -240,7 +286,7 @@ mod tests {
         ];
         let mut members = Members::default();
         for place in [3, 6, 0, 2, 5, 1, 4] {
-            members.push(Member::new(Arc::new(Entry::new(sorted[place].clone())), 1, Clock::system().now()));
+            members.push(Member::new(Arc::new(Entry::new(sorted[place].clone())), 1));
             members.sort();
             assert!(members.iter().all(|member| members.contains(member.entry.fingerprint())));
         }

@@ -12,8 +12,9 @@
 //! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
 //! | `flush::Flusher` | compares a group with the notification log | |
 //! | `delivery::Deliveries` | decides when what is due gets an `attempt::Attempt` | deliveries, lanes, back-offs |
+//! | `stages` | **the stages in their order**: inhibit, mute, silence, wait, dedup, send, gossip | |
 //! | `arbiter::Arbiter` | asks the peers whether this node may send | |
-//! | `send::Sender` | calls the integration, and writes the notification log | |
+//! | `send::Sender` | calls the integration | |
 //! | `report::Reporter` | log lines, metrics, spans, events and the decision log | what it logged last |
 //!
 //! `runner::Runner` has the tasks that drive them. A refresh of an alert passes none of them: groups share the alert's
@@ -31,13 +32,13 @@ mod flush;
 mod flush_times;
 mod group;
 mod groups;
-mod log_notes;
 mod members;
 mod placement;
 mod plan;
 mod report;
 mod runner;
 mod send;
+mod stages;
 mod timers;
 mod tree;
 mod views;
@@ -167,13 +168,11 @@ impl Dispatcher {
         }
         let mut placed = 0u64;
         let mut span = trace::Span::default();
-        for (entry, change) in
-            changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended))
-        {
+        for (entry, _) in changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended)) {
             if placed == 0 {
                 span = trace::child("dispatch.Dispatcher.routeAlert");
             }
-            self.0.placer.place(&epoch, entry, *change);
+            self.0.placer.place(&epoch, entry);
             placed += 1;
         }
         if placed > 0 {
@@ -188,12 +187,12 @@ impl Dispatcher {
     /// alert is missed. Groups whose route did not change keep their schedule and their deliveries.
     pub fn reload(&self, plan: &Plan, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
         let mut epoch = self.0.epoch.write();
-        *epoch = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
+        let new = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
+        new.inherit_paces(&epoch);
+        *epoch = new;
         self.0.placer.load(&epoch, &alerts(), false);
         self.0.deliveries.move_to_successors(&self.0.groups);
-        drop(epoch);
-        // The new configuration may have fixed what failed.
-        self.0.deliveries.retry_all();
+        self.0.deliveries.reloaded(&epoch);
     }
 
     /// These alerts were dropped from the store. `current` looks one up there: an alert that was posted again meanwhile

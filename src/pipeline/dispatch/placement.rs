@@ -6,49 +6,47 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
-use chrono::TimeDelta;
-
 use super::{
-    DispatcherParts, content,
+    DispatcherParts,
     flush_times::{self, FirstFlush},
-    group::{AnchorSource, Group, GroupState},
-    groups::{GroupId, Groups},
-    log_notes,
-    members::Member,
-    plan::{Epoch, RouteInfo},
+    group::{Group, GroupState},
+    groups::Groups,
+    members::{Member, Role},
+    plan::{Epoch, IntegrationInfo, RouteInfo},
     report::Reporter,
     tree::{self, RouteIndex},
 };
 use crate::{
-    alert::{Alert, Change, Entry, label_set},
+    alert::{Absence, Alert, Entry, Fingerprint, Source, label_set},
     base::clock::{Clock, Time},
     pipeline::notify::{
-        due::{self, Fact, Standing},
-        lanes::Lane,
+        due::{self, Dedup, Fact, Told},
+        mute::Stages,
     },
-    state::nflog::{AlertHash, History, LastStatus, LogEntry, Nflog, Note},
+    state::{
+        nflog::{LogEntry, Nflog},
+        silence::Silences,
+    },
 };
 
-/// Resolved alerts that are still due for an integration, and that a reload has taken out of their group, each with
-/// the note that makes it due in another.
-type PendingEnds = HashMap<(Lane, AlertHash), Note>;
-
 /// Why an alert is being placed.
-#[derive(Clone, Copy)]
-enum Trigger<'a> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trigger {
     /// It is new or changed.
-    Event(Change),
+    Event,
     /// The process is starting, or a resolved alert may have become due again.
     Start,
-    /// The configuration is new.
-    Reload(&'a PendingEnds),
+    /// The configuration is new. With `was_grouped`, the alert was in a group that the reload has removed.
+    Reload { was_grouped: bool },
 }
 
 pub(super) struct Placer {
     clock: Clock,
     nflog: Arc<Nflog>,
+    silences: Arc<Silences>,
     groups: Arc<Groups>,
     reporter: Arc<Reporter>,
     /// The next [`Group::number`]. Starts at the time in nanoseconds, so that a restart repeats none.
@@ -58,15 +56,19 @@ pub(super) struct Placer {
 impl Placer {
     pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, reporter: Arc<Reporter>) -> Self {
         let next_number = AtomicU64::new(parts.clock.now().timestamp_nanos_opt().unwrap_or_default().cast_unsigned());
-        Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, reporter, next_number }
+        Placer {
+            clock: parts.clock.clone(),
+            nflog: parts.nflog.clone(),
+            silences: parts.silences.clone(),
+            groups,
+            reporter,
+            next_number,
+        }
     }
 
     /// Adds the alert to one group for each of its routes.
-    pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>, change: Change) {
-        if change == Change::Recurred {
-            self.note_end_before(epoch, entry);
-        }
-        self.join_all(epoch, entry, Trigger::Event(change));
+    pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>) {
+        self.join_all(epoch, entry, Trigger::Event);
     }
 
     /// Adds a resolved alert to those of its groups in which its end is due.
@@ -105,312 +107,183 @@ impl Placer {
         }
     }
 
-    fn join_all(&self, epoch: &Epoch, entry: &Arc<Entry>, trigger: Trigger<'_>) {
-        for index in &epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes {
-            self.join(epoch, *index, entry, trigger);
-        }
-    }
-
-    fn join(&self, epoch: &Epoch, index: RouteIndex, entry: &Arc<Entry>, trigger: Trigger) {
-        let Some(route) = epoch.route(index) else { return };
-        let id = (index, tree::group_fingerprint(&route.route, entry.labels()));
-        loop {
-            let Some(group) = self.groups.get(id) else {
-                if self.create_group(epoch, route, id, entry, trigger) {
-                    return;
+    fn join_all(&self, epoch: &Epoch, entry: &Arc<Entry>, trigger: Trigger) {
+        let paths = epoch.router.paths_of(entry.fingerprint(), entry.labels());
+        for route in paths.routes.iter().filter_map(|index| epoch.route(*index)) {
+            let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
+            loop {
+                let known = self.groups.get(id);
+                let group = known.clone().unwrap_or_else(|| self.new_group(route, entry));
+                let state = &mut *group.lock();
+                // Another thread may have removed or created the group since the look-up.
+                if state.removed || (known.is_none() && !self.groups.insert(id, &group)) {
+                    continue;
                 }
-                continue;
-            };
-            let mut state = group.lock();
-            if state.removed {
-                // Removed between the look-up and the lock.
-                continue;
-            }
-            let (alert, now) = (entry.alert(), self.clock.now());
-            let is_member = state.members.contains(entry.fingerprint());
-            let is_unconfirmed = entry.unconfirmed_until().is_some();
-            if !is_member && !self.belongs(&group, route, entry, &alert, now, trigger) {
-                return;
-            }
-            let resets = match trigger {
-                Trigger::Event(_) if alert.resolved_at(now) => false,
-                Trigger::Event(Change::Confirmed { .. }) => {
-                    !state.was_reset && self.is_unnotified(&group, route, entry)
+                self.join(&group, state, Member::new(entry.clone(), epoch.number), trigger);
+                if state.members.is_empty() {
+                    self.groups.remove(&group, state);
                 }
-                Trigger::Start if is_unconfirmed || alert.resolved_at(now) => false,
-                Trigger::Event(_) | Trigger::Start => {
-                    state.is_over_for(entry.fingerprint(), now, |other| self.is_unnotified(&group, route, other))
-                }
-                Trigger::Reload(_) => false,
-            };
-            state.add(entry, epoch.number, now);
-            if resets {
-                self.reset(&group, &mut state, &alert, now);
-            } else if matches!(trigger, Trigger::Reload(_))
-                || !is_member && !is_unconfirmed && !self.is_finished(&group, route, entry, &alert, now)
-            {
-                self.advance_first_flush(&group, &mut state, &alert, now);
-            }
-            if !is_member && matches!(trigger, Trigger::Event(_)) {
-                self.reporter.alert_grouped(&group, route, entry);
-            }
-            return;
-        }
-    }
-
-    /// Whether the alert is resolved and due for no integration. Peers send many such alerts after a start.
-    fn is_finished(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
-        alert.resolved_at(now) && !self.is_end_due(group, route, entry, alert, now)
-    }
-
-    /// The first flush of a new group is the earliest that any of its alerts asks for.
-    fn advance_first_flush(&self, group: &Arc<Group>, state: &mut GroupState, alert: &Alert, now: Time) {
-        let tick = first_flush(&state.route, alert, now, None);
-        let is_new = state.anchor_source != AnchorSource::LastNotification && !state.has_flushed;
-        if is_new && tick < state.tick {
-            self.schedule_first_flush(group, state, tick);
-        }
-    }
-
-    /// Schedules the group as if this alert had created it.
-    fn reset(&self, group: &Arc<Group>, state: &mut GroupState, alert: &Alert, now: Time) {
-        (state.anchor_source, state.reset_at, state.was_reset) = (AnchorSource::FirstAlert, Some(now), true);
-        let tick = first_flush(&state.route, alert, now, None);
-        self.schedule_first_flush(group, state, tick);
-    }
-
-    /// Whether some integration was not notified of the alert's present firing.
-    fn is_unnotified(&self, group: &Group, route: &RouteInfo, entry: &Entry) -> bool {
-        let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), self.clock.now());
-        let knows = |log: Arc<LogEntry>| {
-            let is_another = || !fact.resolved && due::standing_in(Some(&log), &fact) == Standing::Due;
-            matches!(log.status(fact.hash), LastStatus::Fired(_)) && !is_another()
-        };
-        !route
-            .integrations
-            .iter()
-            .all(|integration| self.nflog.peek(&integration.log_key(&group.key)).is_some_and(knows))
-    }
-
-    /// If the start delay postpones the flush, the grid moves with it, unless it comes from the log.
-    fn schedule_first_flush(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time) {
-        self.groups.schedule(group, state, tick);
-        state.anchor = if state.anchor_source == AnchorSource::LastNotification { tick } else { state.tick };
-    }
-
-    /// Whether the alert should join the group. At a start or a reload, a resolved alert joins only if it is still due.
-    fn belongs(
-        &self,
-        group: &Group,
-        route: &RouteInfo,
-        entry: &Entry,
-        alert: &Alert,
-        now: Time,
-        trigger: Trigger,
-    ) -> bool {
-        let belongs = !alert.resolved_at(now)
-            || match trigger {
-                Trigger::Event(_) => true,
-                Trigger::Start => self.is_end_due(group, route, entry, alert, now),
-                Trigger::Reload(pending) => {
-                    self.take_over(group, route, entry, pending);
-                    self.is_end_due(group, route, entry, alert, now)
-                }
-            };
-        if !belongs {
-            self.groups.finished.insert(AlertHash::of(entry.labels()), entry.fingerprint());
-        }
-        belongs
-    }
-
-    /// Makes an end that was due in the alert's old group due in this one, unless the log has a record of the alert.
-    fn take_over(&self, group: &Group, route: &RouteInfo, entry: &Entry, pending: &PendingEnds) {
-        if pending.is_empty() {
-            return;
-        }
-        let hash = AlertHash::of(entry.labels());
-        for integration in route.integrations.iter() {
-            let Some(note) = pending.get(&(integration.lane.clone(), hash)) else { continue };
-            let key = integration.log_key(&group.key);
-            if self.nflog.peek(&key).is_none_or(|log| log.history(hash).is_none()) {
-                self.nflog.note(&key, &[(hash, *note)]);
+                break;
             }
         }
     }
 
-    /// Creates the group with this alert in it, if the alert belongs there. Returns `false` if another thread was
-    /// first.
-    fn create_group(
-        &self,
-        epoch: &Epoch,
-        route: &Arc<RouteInfo>,
-        id: GroupId,
-        entry: &Arc<Entry>,
-        trigger: Trigger,
-    ) -> bool {
+    fn new_group(&self, route: &Arc<RouteInfo>, entry: &Entry) -> Arc<Group> {
         let labels = tree::group_labels(&route.route, entry.labels());
         let key: Arc<str> = format!("{}:{}", route.route.key, label_set(&labels)).into();
-        let (alert, now) = (entry.alert(), self.clock.now());
-        let mut state = GroupState::new(route.clone(), now, self.clock.monotonic());
-        state.reset_at = matches!(trigger, Trigger::Reload(_)).then_some(now);
+        let state = GroupState::new(route.clone(), self.clock.now(), self.clock.monotonic());
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
-        let group = Arc::new(Group::new(id.1, labels, key, number, state));
-        if !self.belongs(&group, route, entry, &alert, now, trigger) {
+        Arc::new(Group::new(tree::group_fingerprint(&route.route, entry.labels()), labels, key, number, state))
+    }
+
+    /// Adds the alert to the group or updates it there, and sets the timer if the group begins with it.
+    fn join(&self, group: &Arc<Group>, state: &mut GroupState, mut new: Member, trigger: Trigger) {
+        let (entry, now) = (new.entry.clone(), self.clock.now());
+        let (alert, route, is_empty) = (entry.alert(), state.route.clone(), state.members.is_empty());
+        let is_live = !alert.explicit && !alert.resolved_at(now) && entry.source() != Source::Disk;
+        let is_dormant = is_live && !state.members.has_active();
+        let mut fact = Fact::of(&alert, new.hash, now);
+        if let Some(member) = state.members.get_mut(entry.fingerprint()) {
+            (member.entry, member.routed) = (new.entry, new.routed);
+            member.role = if is_live { Role::Active } else { member.role };
+            fact = member.fact(&Absence::default(), now);
+        } else {
+            if is_live {
+                new.role = Role::Active;
+            } else if !alert.explicit && !alert.resolved_at(now) {
+                new.role = self.role_of_memory(group, &route, &entry, &fact, now);
+            } else if !self.admits_end(group, &route, &mut new, trigger, now) {
+                return self.groups.finished.insert(new.hash, entry.fingerprint());
+            }
+            state.members.push(new);
+            if trigger == Trigger::Event {
+                self.reporter.alert_grouped(group, &route, &entry);
+            }
+        }
+        let is_reload = matches!(trigger, Trigger::Reload { .. });
+        if is_empty {
+            // For a posted alert the first flush reads the log. After a reload, a new group does not wait for the old times.
+            let open = self.logs(group, &route).flatten().filter(|log| due::says_firing(log));
+            let notified_at = if trigger == Trigger::Start { open.map(|log| log.due_at).max() } else { None };
+            self.begin(group, state, first_flush(&route, &alert, now, notified_at), is_reload.then_some(now));
+            if let Some(at) = notified_at {
+                (state.anchor, state.flushed_at) = (at, Some(at));
+            }
+        } else if is_dormant && !self.is_told(group, &route, &fact, now) {
+            state.began_at = now;
+            self.begin(group, state, first_flush(&route, &alert, now, None), Some(now));
+        } else if is_live && state.flushed_at.is_none() && (alert.accepted_at <= state.began_at || is_reload) {
+            // Alerts reach the nodes in any order, so the earliest flush that one of the first asks for counts.
+            let tick = first_flush(&route, &alert, now, None);
+            if tick < state.tick {
+                let since = state.since;
+                self.begin(group, state, tick, since);
+            }
+        }
+    }
+
+    /// Sets the group's first flush. If the start delay postpones it, the later flushes move with it.
+    fn begin(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time, since: Option<Time>) {
+        self.groups.schedule(group, state, tick);
+        (state.anchor, state.since, state.flushed_at) = (state.tick, since, None);
+    }
+
+    /// The log entry of each integration.
+    fn logs(&self, group: &Group, route: &RouteInfo) -> impl Iterator<Item = Option<Arc<LogEntry>>> {
+        route.integrations.iter().map(|integration| self.nflog.peek(&integration.log_key(&group.key)))
+    }
+
+    /// Whether the last message of each integration had this firing.
+    fn is_told(&self, group: &Group, route: &RouteInfo, fact: &Fact, now: Time) -> bool {
+        self.logs(group, route).all(|log| Dedup::new(log.as_deref(), None, now).told(fact) == Told::Firing)
+    }
+
+    /// An alert from disk that no receiver has was either muted, or accepted just before the node went down. In the second case
+    /// its sender may never post it again. It gets time to be resolved, and is then sent while its end is still ahead.
+    fn role_of_memory(&self, group: &Group, route: &RouteInfo, entry: &Entry, fact: &Fact, now: Time) -> Role {
+        let is_open = |log: Option<Arc<LogEntry>>| log.is_some_and(|log| log.has_as_firing(fact.hash));
+        if self.logs(group, route).all(is_open) {
+            return Role::Active;
+        }
+        let interval = route.intervals.muting(fact.updated_at).map(|(stage, _)| stage);
+        let stages = Stages { inhibitor: &route.inhibitor, silences: &self.silences, interval, now };
+        let was_muted = stages.mute(entry.fingerprint(), entry.labels()).is_some()
+            || self.silences.lifted(entry.labels(), fact.updated_at, Duration::ZERO, now).is_some();
+        // A peer's memory has no grace period here. That peer sends it.
+        let until = entry.grace_until().filter(|_| !was_muted);
+        until.map_or(Role::Idle, |until| Role::Undelivered(until.min(now + (fact.ends_at - now) / 2)))
+    }
+
+    /// Whether an alert that is over joins the group: if a receiver has it as firing, or if its end is news since the last
+    /// message. Senders repeat an end for 15 minutes, and peers send many old ones after a start.
+    fn admits_end(&self, group: &Group, route: &RouteInfo, member: &mut Member, trigger: Trigger, now: Time) -> bool {
+        let logs: Vec<Arc<LogEntry>> = self.logs(group, route).flatten().collect();
+        let fact = member.fact(&Absence { started_at: Some(now), ..Absence::default() }, now);
+        if let Some(log) = logs.iter().find(|log| log.has_as_firing(fact.hash)) {
+            // A flush that this node has missed would have seen the end.
+            let tick = flush_times::last_until(log.due_at, now, route.route.group_interval);
+            if tick > fact.ends_at.max(fact.updated_at) {
+                member.note_phase(&fact, tick);
+            }
             return true;
         }
-        let mut state = group.lock();
-        state.add(entry, epoch.number, now);
-        if !self.groups.insert(id, &group) {
-            return false;
+        let is_recent =
+            |log: &Arc<LogEntry>| flush_times::last_until(log.due_at, now, route.route.group_interval) < fact.ends_at;
+        match trigger {
+            Trigger::Event => logs.iter().all(is_recent),
+            Trigger::Start => false,
+            Trigger::Reload { was_grouped } => was_grouped && logs.is_empty(),
         }
-        // For a posted alert the first flush reads the log. After a reload, new groups do not wait for the old
-        // schedule.
-        let notified_at = if matches!(trigger, Trigger::Start) { self.notified_at(&group, route) } else { None };
-        state.anchor_source = match (trigger, notified_at) {
-            (Trigger::Event(_), _) if !self.is_finished(&group, route, entry, &alert, now) => AnchorSource::Unknown,
-            (_, None) => AnchorSource::FirstAlert,
-            (_, Some(_)) => AnchorSource::LastNotification,
-        };
-        self.schedule_first_flush(&group, &mut state, first_flush(route, &alert, now, notified_at));
-        if matches!(trigger, Trigger::Event(_)) {
-            self.reporter.alert_grouped(&group, route, entry);
-        }
-        true
     }
 
-    /// The tick of the group's last notification, if that left an alert firing.
-    fn notified_at(&self, group: &Group, route: &RouteInfo) -> Option<Time> {
-        let entries =
-            route.integrations.iter().filter_map(|integration| self.nflog.peek(&integration.log_key(&group.key)));
-        entries.filter(|entry| due::says_firing(entry)).map(|entry| entry.due_at).max()
-    }
-
-    /// Whether this resolved alert is still due for some integration.
-    fn is_end_due(&self, group: &Group, route: &RouteInfo, entry: &Entry, alert: &Alert, now: Time) -> bool {
-        let fact = Fact::of(alert, AlertHash::of(entry.labels()), now);
-        route.integrations.iter().any(|integration| {
-            let logged = self.nflog.peek(&integration.log_key(&group.key));
-            due::keeps(logged.as_deref(), &fact, content::terms(route, integration), false)
-        })
-    }
-
-    /// Routes all alerts under a new configuration. Groups whose route is unchanged keep their schedule. The others are
-    /// removed, and what was due in them becomes due in the groups that replace them.
+    /// Routes all alerts under a new configuration. Groups whose route is unchanged keep their schedule, and the others
+    /// are made anew.
     pub fn load(&self, epoch: &Epoch, alerts: &[Arc<Entry>], is_start: bool) {
-        let (now, mut pending) = (self.clock.now(), PendingEnds::new());
-        let kept = self.carry_over(epoch, &mut pending);
-        let trigger = if is_start { Trigger::Start } else { Trigger::Reload(&pending) };
+        let mut homeless = HashSet::new();
+        let kept = self.carry_over(epoch, &mut homeless);
         // The inhibitor must know all sources before any group can be flushed.
+        alerts.iter().for_each(|entry| epoch.inhibitor.observe(entry));
         for entry in alerts {
-            epoch.inhibitor.observe(entry);
+            let reload = Trigger::Reload { was_grouped: homeless.contains(&entry.fingerprint()) };
+            self.join_all(epoch, entry, if is_start { Trigger::Start } else { reload });
         }
-        for entry in alerts {
-            self.join_all(epoch, entry, trigger);
-            if is_start {
-                self.note_unseen_end(epoch, entry, now);
-            }
-        }
-        let (mut pending, mut left) = (PendingEnds::new(), Vec::new());
         for group in kept {
             let mut state = group.lock();
-            let leaves = |member: &Member| member.routed != epoch.number;
-            self.collect_pending_ends(&group, &state, now, leaves, &mut pending);
-            left.extend(state.members.iter().filter(|member| leaves(member)).map(|member| member.entry.clone()));
-            state.members.retain(|member| !leaves(member));
+            state.members.retain(|member| member.routed == epoch.number);
             if state.members.is_empty() {
                 self.groups.remove(&group, &mut state);
-            }
-        }
-        if !pending.is_empty() {
-            for entry in &left {
-                self.join_all(epoch, entry, Trigger::Reload(&pending));
-            }
-        }
-    }
-
-    /// Notes a sender's end that a flush would have seen while this node was down. A peer may have notified it and died with the
-    /// log entry, and the next firing would be taken for the one that the receiver has.
-    fn note_unseen_end(&self, epoch: &Epoch, entry: &Entry, now: Time) {
-        if !entry.lock().explicit {
-            return;
-        }
-        let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), now);
-        self.note_end(epoch, entry, fact, |route, log| {
-            flush_times::last_until(log.due_at, now, route.route.group_interval) > fact.updated_at
-        });
-    }
-
-    /// Notes that the notified firing had ended before this one. The disk may be a backup from before its "resolved".
-    fn note_end_before(&self, epoch: &Epoch, entry: &Entry) {
-        let fact = Fact::of(&entry.lock(), AlertHash::of(entry.labels()), self.clock.now());
-        let ended = fact.newest_start.min(fact.accepted_at) - TimeDelta::nanoseconds(1);
-        let period = fact.period.saturating_sub(1);
-        let end = Fact { period, newest_start: ended, ends_at: Some(ended), resolved: true, ..fact };
-        let was_before = |log: &LogEntry| matches!(log.status(fact.hash), LastStatus::Fired(last) if last.sent < ended);
-        self.note_end(epoch, entry, end, |_, log| was_before(log));
-    }
-
-    /// Notes the end in those log entries of the alert's groups for which it `counts`.
-    fn note_end(&self, epoch: &Epoch, entry: &Entry, end: Fact, counts: impl Fn(&RouteInfo, &LogEntry) -> bool) {
-        for (group, route) in self.groups_of(epoch, entry) {
-            for integration in route.integrations.iter() {
-                let key = integration.log_key(&group.key);
-                let log = self.nflog.peek(&key).filter(|log| counts(route, log));
-                log_notes::ends(&self.nflog, &key, log.as_deref(), &[end]);
             }
         }
     }
 
     /// Moves groups with an unchanged route to the new configuration and returns them; removes the others. Those that
-    /// are past their `group_wait` are flushed at once.
-    fn carry_over(&self, epoch: &Epoch, pending: &mut PendingEnds) -> Vec<Arc<Group>> {
+    /// are past their `group_wait` get an extra flush, as in Alertmanager.
+    fn carry_over(&self, epoch: &Epoch, homeless: &mut HashSet<Fingerprint>) -> Vec<Arc<Group>> {
         let mut successors: HashMap<RouteIndex, Option<Arc<RouteInfo>>> = HashMap::new();
         let now = self.clock.now();
         self.groups.reroute(|group, state| {
             let successor =
-                successors.entry(state.route.index).or_insert_with(|| epoch.successor(&state.route).cloned()).clone();
-            let Some(route) = successor else {
-                self.collect_pending_ends(group, state, now, |_| true, pending);
+                successors.entry(state.route.index).or_insert_with(|| epoch.successor(&state.route).cloned());
+            let Some(route) = successor.clone() else {
+                homeless.extend(state.members.iter().map(|member| member.entry.fingerprint()));
                 return false;
             };
-            state.route = route;
-            // The indices of its integrations may have changed.
+            // The integrations may have changed.
+            let key = |integration: &Arc<IntegrationInfo>| integration.log_key(&group.key);
+            state
+                .pending
+                .retain(|pending| route.integrations.iter().any(|integration| key(integration) == pending.key));
             state.runs.clear();
-            state.was_reset = false;
-            if state.has_flushed || state.anchor_source == AnchorSource::LastNotification {
-                state.reset_at = Some(now);
+            if state.flushed_at.is_some() {
+                if route.route.group_interval != state.route.route.group_interval {
+                    state.anchor = now;
+                }
+                state.since = Some(now);
                 self.groups.schedule(group, state, now);
             }
+            state.route = route;
             true
         })
-    }
-
-    /// Adds to `pending` the resolved alerts that leave the group while they are still due.
-    fn collect_pending_ends(
-        &self,
-        group: &Group,
-        state: &GroupState,
-        now: Time,
-        leaves: impl Fn(&Member) -> bool,
-        pending: &mut PendingEnds,
-    ) {
-        if !state.members.iter().any(&leaves) {
-            return;
-        }
-        for integration in state.route.integrations.iter() {
-            let Some(log) = self.nflog.peek(&integration.log_key(&group.key)) else { continue };
-            let terms = content::terms(&state.route, integration);
-            let leaving = state.members.iter().filter(|member| leaves(member));
-            let facts = leaving.map(|member| Fact::of(&member.entry.lock(), member.hash, now));
-            let ends = facts.filter(|fact| fact.resolved && due::keeps(Some(&log), fact, terms, false));
-            let note = |history: &History| match history.last_status() {
-                LastStatus::Fired(_) | LastStatus::Unsure => history.fired.map(Note::Moved),
-                LastStatus::None | LastStatus::Resolved(_) => Some(Note::Missed(now)),
-            };
-            pending.extend(
-                ends.filter_map(|fact| Some(((integration.lane.clone(), fact.hash), note(log.history(fact.hash)?)?))),
-            );
-        }
     }
 }
 

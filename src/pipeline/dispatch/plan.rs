@@ -81,6 +81,7 @@ pub(super) struct IntegrationInfo {
     pub send_resolved: bool,
     /// Zero if it has none.
     pub timeout: Duration,
+    pub settings_hash: u64,
     pub pace: Mutex<Pace>,
     pub counters: Counters,
     pub lane: Lane,
@@ -88,11 +89,25 @@ pub(super) struct IntegrationInfo {
 }
 
 impl Epoch {
+    /// The integrations in use, each once for each of its routes.
+    pub fn integrations(&self) -> impl Iterator<Item = &Arc<IntegrationInfo>> {
+        self.routes.iter().flat_map(|route| route.integrations.iter())
+    }
+
+    /// Unchanged integrations are as fast as they were before the reload.
+    pub fn inherit_paces(&self, old: &Epoch) {
+        let mut old: HashMap<_, _> = old.integrations().map(|one| ((&one.lane, one.settings_hash), one)).collect();
+        for new in self.integrations() {
+            if let Some(old) = old.remove(&(&new.lane, new.settings_hash)) {
+                *new.pace.lock() = std::mem::take(&mut *old.pace.lock());
+            }
+        }
+    }
+
     /// Whether the integration of this key takes resolutions. One that is not known may.
     pub fn sends_resolved(&self, key: &LogKey) -> bool {
-        let mut integrations = self.routes.iter().flat_map(|route| route.integrations.iter());
         let found =
-            integrations.find(|each| each.lane.receiver == key.receiver && each.log_key(&key.group_key) == *key);
+            self.integrations().find(|each| each.lane.receiver == key.receiver && each.log_key(&key.group_key) == *key);
         found.is_none_or(|integration| integration.send_resolved)
     }
 
@@ -176,6 +191,7 @@ impl IntegrationInfo {
             notifier: integration.notifier.clone(),
             send_resolved: integration.send_resolved,
             timeout: integration.timeout.unwrap_or_default(),
+            settings_hash: integration.settings_hash,
             pace: Mutex::default(),
         }
     }

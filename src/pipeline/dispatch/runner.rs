@@ -13,14 +13,10 @@ use super::{
     groups::Groups,
     plan::Epoch,
     report::Reporter,
-    send::Sender,
+    stages::Stages,
     timers::{Next, Timer, Timers},
 };
-use crate::{
-    base::{clock::Clock, pauses::Pauses},
-    pipeline::notify::due,
-    state::nflog::LogEntry,
-};
+use crate::base::{clock::Clock, pauses::Pauses};
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
@@ -34,7 +30,7 @@ pub(super) struct Runner {
     timers: Arc<Timers>,
     flusher: Flusher,
     deliveries: Arc<Deliveries>,
-    sender: Sender,
+    stages: Stages,
     reporter: Arc<Reporter>,
 }
 
@@ -51,7 +47,7 @@ impl Runner {
             pauses: parts.alerts.pauses().clone(),
             timers,
             flusher: Flusher::new(parts, groups, deliveries.clone(), reporter.clone()),
-            sender: Sender::new(parts, deliveries.clone(), reporter.clone()),
+            stages: Stages::new(parts, deliveries.clone(), reporter.clone()),
             deliveries,
             reporter,
         }
@@ -87,7 +83,7 @@ impl Runner {
         self.deliveries.stop();
         self.timers.stop();
         if timeout(grace, self.deliveries.until_idle()).await.is_err() {
-            self.sender.abandon_all();
+            self.stages.sender.abandon_all();
             // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
             let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
         }
@@ -134,18 +130,15 @@ impl Runner {
     /// An attempt from start to end.
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
-        let outcome = span.enter(self.sender.run(attempt)).await;
-        let follow_up = self.deliveries.finish(attempt, &outcome);
+        let outcome = span.enter(self.stages.run(attempt)).await;
+        let follow_up =
+            self.flusher.conclude(attempt, &outcome, |goes_on| self.deliveries.finish(attempt, &outcome, goes_on));
         let record = Record { attempt, outcome, follow_up };
         self.reporter.attempt(&record, &span);
         // After the report, because the shutdown only waits for slots.
         self.deliveries.release_slot(&attempt.target.integration.lane);
-        // A group whose alert ended before its first notification is over too, and starts anew with the next.
-        let is_closed = |entry: &Option<Arc<LogEntry>>| entry.as_deref().is_none_or(|entry| !due::says_firing(entry));
-        if matches!(&record.outcome, Outcome::Notified { .. })
-            || matches!(&record.outcome, Outcome::NotDue(not_due) if is_closed(&not_due.entry))
-        {
-            self.flusher.notified(&attempt.target.group);
+        if matches!(record.outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) {
+            self.flusher.delivered(&attempt.target.group);
         }
     }
 }

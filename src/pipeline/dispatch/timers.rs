@@ -48,17 +48,6 @@ impl Timers {
         }
     }
 
-    pub fn set_all(&self, at: Instant, timers: Vec<Timer>) {
-        if timers.is_empty() {
-            return;
-        }
-        let mut state = self.state.lock();
-        for timer in timers {
-            state.queue.push(at, timer);
-        }
-        self.changed.notify_one();
-    }
-
     /// No timer expires from now on.
     pub fn stop(&self) {
         self.state.lock().stopped = true;

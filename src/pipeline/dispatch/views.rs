@@ -184,7 +184,7 @@ impl GroupSnapshot {
             labels: group.labels.clone(),
             entries: state.members.iter().map(|member| member.entry.clone()).collect(),
             next_flush: state.tick,
-            has_flushed: state.has_flushed,
+            has_flushed: state.flushed_at.is_some(),
             muted_by: state.route.intervals.muting(now),
             group: group.clone(),
         };

@@ -12,6 +12,8 @@ mod index;
 mod sources;
 
 use std::{
+    cell::LazyCell,
+    collections::HashSet,
     hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState},
     sync::Arc,
 };
@@ -40,6 +42,8 @@ pub struct Inhibitor {
     equals: Vec<Vec<String>>,
     hasher: RandomState,
     sources: RwLock<Sources>,
+    /// The possible targets that this node knew before its start.
+    restored: RwLock<HashSet<Fingerprint>>,
 }
 
 #[derive(Debug)]
@@ -82,6 +86,7 @@ impl Inhibitor {
             equals,
             hasher: RandomState::new(),
             sources: RwLock::default(),
+            restored: RwLock::default(),
         }
     }
 
@@ -96,6 +101,9 @@ impl Inhibitor {
             }
             true
         });
+        if entry.was_restored() && self.by_target.count(labels) > 0 {
+            self.restored.write().insert(entry.fingerprint());
+        }
         if !found.is_empty() {
             self.write().add(entry, found);
         }
@@ -104,6 +112,7 @@ impl Inhibitor {
     /// Removes an alert that has left the alert store.
     pub fn forget(&self, fingerprint: Fingerprint) {
         self.write().remove(fingerprint);
+        self.restored.write().remove(&fingerprint);
     }
 
     /// The source that inhibits these labels at `now`, and its rule's index. The first rule wins, and within it the
@@ -196,14 +205,17 @@ impl Inhibitor {
         // The slot's key is a hash, so the values are compared as well.
         let is_equal =
             |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
+        let was_restored = LazyCell::new(|| self.restored.read().contains(&labels.fingerprint()));
         let mut passed = 0;
         let mut first = |is_target: bool| {
             let mut firing = slot.of(index, is_target).filter(|source| {
-                let fires = source.may_fire(lookup.now);
+                let fires = source.inhibits(lookup.now);
                 passed += usize::from(!fires);
                 fires
             });
-            firing.find(|source| is_equal(source.labels())).map(|source| source.fingerprint())
+            // A source from disk may be gone, so it keeps back only what it kept back before.
+            let reaches = |source: &Entry| !source.is_memory(lookup.now) || *was_restored;
+            firing.find(|source| reaches(source) && is_equal(source.labels())).map(|source| source.fingerprint())
         };
         let may_be_of_both = slot.of(index, true).next().is_some() && !rule.source.matches(labels);
         let found = first(false).into_iter().chain(may_be_of_both.then(|| first(true)).flatten()).min();

@@ -146,7 +146,7 @@ fn many_sources_that_ran_out_are_passed_over_once_and_come_back() {
     inhibitor.observe(&sources[7]);
     assert_eq!(inhibited(&inhibitor, "t=1", 200), Some((sources[7].fingerprint(), 0)));
     // A grace period is not.
-    sources[8].begin_grace(at(300), false);
+    sources[8].set_grace(Some(at(300)));
     assert_eq!(inhibited(&inhibitor, "t=1", 220), Some((sources[8].fingerprint(), 0)));
 }
 

@@ -17,6 +17,8 @@ pub struct Integration {
     pub send_resolved: bool,
     /// Its own limit of a request.
     pub timeout: Option<Duration>,
+    /// Changes when its settings do.
+    pub settings_hash: u64,
     pub notifier: Arc<dyn Notifier>,
 }
 

@@ -4,23 +4,25 @@
 //! notification log, and the difference is due until some node has sent it. The rules are pure, one file each:
 //!
 //! * [`mute`]: inhibition, active time, mute time and silences;
+//! * `fact`: what a receiver was told of one alert;
 //! * [`due`]: the difference, and the notification's reason;
+//! * [`owed`]: the firings that stay due through the retries of their flush;
 //! * [`decide`](mod@decide): skip, wait, ask the peers, or send;
 //! * [`floor`]: when it is sent whatever else says wait;
 //! * [`retry`]: back-off, time limits and the counting of failures;
-//! * [`lanes`]: how many attempts may run at once;
-//! * `mixed`: how to read the entries of Alertmanagers.
+//! * [`lanes`]: how many attempts may run at once.
 //!
 //! [`peer`] is the interface to the cluster. `dispatch` owns the groups and their timers, and applies these rules.
 //! Nothing here knows gossip, HTTP routes or disks.
 
 pub mod decide;
 pub mod due;
+mod fact;
 pub mod floor;
 pub mod integration;
 pub mod lanes;
-mod mixed;
 pub mod mute;
+pub mod owed;
 pub mod peer;
 pub mod retry;
 

@@ -59,12 +59,6 @@ impl Mute {
         }
     }
 
-    /// See [`super::due::Fact::acknowledged_at`].
-    #[must_use]
-    pub fn acknowledged_at(&self) -> Option<Time> {
-        if let Mute::Silenced(_, since) = self { *since } else { None }
-    }
-
     /// A hash of the cause.
     fn mark(&self) -> u64 {
         match self {

@@ -26,7 +26,7 @@ pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
 /// The longest limit of an attempt. It applies at once when the receiver has the whole message.
 pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
 /// An episode is at least this long, however short the group interval is.
-const EPISODE_MIN: Duration = Duration::from_secs(10);
+pub const EPISODE_MIN: Duration = Duration::from_secs(10);
 
 /// So many answers show how long a receiver usually takes.
 const ANSWERS_MIN: usize = 3;

@@ -76,7 +76,7 @@ impl Sweeper {
                 settling.await;
             }
             // Begins the grace periods after a pause.
-            let _ = intake.alerts.doubts();
+            let _ = intake.alerts.absence();
             let now = clock.now();
             self.watch_expected(now);
             intake.silences.renew(now, || self.firing(now));

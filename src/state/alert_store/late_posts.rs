@@ -25,7 +25,10 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
     let latest = posted.ends_at.min(now).max(stopped_at);
     let Some(alert) = known.filter(|alert| !alert.explicit) else {
         let anew = known.and_then(|ended| sent_after_end(posted, ended, now));
-        return anew.map_or(Late::Fires { updated_at: latest }, Late::Anew);
+        // Example: the pause began at 95, and the alert ended at 107. A post that gives an earlier start was sent before that.
+        let ended_later = |end: Time| end > stopped_at && (posted.starts_at < end || !posted.start_given);
+        let is_old = posted.ends_at > stopped_at && known.and_then(|ended| ended.ends_at).is_some_and(ended_later);
+        return anew.map_or(if is_old { Late::Old } else { Late::Fires { updated_at: latest } }, Late::Anew);
     };
     // It was over when it was sent, and nothing that is known can have overtaken it.
     if posted.ends_at <= stopped_at && alert.updated_at < stopped_at {

@@ -16,15 +16,15 @@ mod table;
 use std::{hint::black_box, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-pub use self::absence::{Doubts, GRACE_MAX, HOLD};
+pub use self::absence::GRACE_MAX;
 use self::{
     absence::{Hearing, grace_until},
     table::Table,
 };
 use crate::{
-    alert::{Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted},
+    alert::{Absence, Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted, Source},
     base::{
         clock::{Clock, Time, delta},
         pauses::Pauses,
@@ -67,6 +67,8 @@ pub struct PutOutcome {
     pub limited: Vec<Box<str>>,
     /// New firing alerts for which the memory budget has no room.
     pub refused: usize,
+    /// The last post of one of these alerts that only a peer got.
+    missed_post: Option<Time>,
 }
 
 /// How much of the memory budget is in use.
@@ -86,14 +88,14 @@ pub struct Alerts {
     inner: RwLock<Table>,
     clock: Clock,
     pauses: Pauses,
-    hearing: Hearing,
+    hearing: Mutex<Hearing>,
     config: AlertsConfig,
 }
 
 impl Alerts {
     #[must_use]
     pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
-        let (pauses, hearing) = (Pauses::new(clock), Hearing::new(clock));
+        let (pauses, hearing) = (Pauses::new(clock), Mutex::new(Hearing::new(clock)));
         Alerts { inner: RwLock::new(Table::new(config)), clock: clock.clone(), pauses, hearing, config }
     }
 
@@ -105,27 +107,27 @@ impl Alerts {
 
     /// A sender has posted.
     pub fn note_post(&self) {
-        self.hearing.note_post(&self.clock);
+        self.hearing.lock().note_post(&self.clock);
     }
 
     /// Applies the alerts of one request.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         let mut outcome = PutOutcome::default();
-        let (moment, own_now) = (now - delta(self.pauses.longest_wait()), now - self.clock.correction());
-        self.hearing.note_time(now);
+        let moment = now - delta(self.pauses.longest_wait());
         let mut inner = self.write();
         for chunk in batch.chunks(PREFETCH_BATCH) {
             inner.prefetch(chunk);
             for posted in chunk {
-                if now < posted.ends_at && posted.ends_at <= own_now {
-                    inner.allow_earlier_end(posted);
-                }
                 if moment < now {
                     inner.put_late(posted, moment, now, &mut outcome);
                 } else {
                     inner.put(posted, now, &mut outcome);
                 }
             }
+        }
+        drop(inner);
+        if let Some(at) = outcome.missed_post {
+            self.hearing.lock().note_missed(at, &self.clock);
         }
         outcome
     }
@@ -134,18 +136,23 @@ impl Alerts {
     ///
     /// The limit per alert name does not apply, because another node has accepted the alert. The memory budget does.
     pub fn insert(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
-        self.write().insert(alert, now)
+        self.write().insert(alert, Source::Peer, now)
+    }
+
+    /// The same for a record that the peer has only from a disk.
+    pub fn insert_memory(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
+        self.write().insert(alert, Source::Disk, now)
     }
 
     /// Loads an alert from disk at the start, and returns whether there was room. One that fires may have ended while this
-    /// node was down, and one that has expired may have been posted: both are unconfirmed for a grace period.
+    /// node was down, and one that has expired may have been posted: both get a grace period.
     /// `expired_from` says from when that of an expired one counts, if it gets one.
     pub fn restore(&self, alert: &Alert, start: Time, expired_from: impl FnOnce() -> Option<Time>) -> bool {
-        let Some((entry, _)) = self.write().restore(alert, start) else { return false };
+        let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
         if !alert.explicit
             && let Some(from) = if alert.has_expired(start) { expired_from() } else { Some(start) }
         {
-            entry.begin_grace(grace_until(alert, from), true);
+            entry.set_grace(Some(grace_until(alert, from)));
         }
         true
     }
@@ -187,17 +194,30 @@ impl Alerts {
         self.read().is_crowded(now)
     }
 
-    /// Which expiries are in doubt now. After a long pause it first gives a grace period to the alerts that ran out
+    /// Whether room is short now.
+    #[must_use]
+    pub fn is_nearly_full(&self) -> bool {
+        self.read().budget.is_nearly_full()
+    }
+
+    /// Sets [`Absence::clock_lead`].
+    pub fn set_clock_lead(&self, lead: chrono::TimeDelta) {
+        self.hearing.lock().clock_lead = lead;
+    }
+
+    /// Which posts this node may have missed. After a long pause it first gives a grace period to the alerts that ran out
     /// meanwhile, or soon will.
     #[must_use]
-    pub fn doubts(&self) -> Doubts {
+    pub fn absence(&self) -> Absence {
+        // Under the lock, no other caller can miss both the pause and the grace periods.
+        let hearing = self.hearing.lock();
         if let Some(since) = self.pauses.take_missed_posts() {
             let (now, mut count) = (self.clock.now(), 0);
             for entry in self.snapshot() {
                 let alert = entry.lock();
                 let until = grace_until(&alert, now);
                 if alert.has_expired(until) && !alert.resolved_at(since) {
-                    entry.begin_grace(until, entry.unconfirmed_until().is_some());
+                    entry.set_grace(Some(until));
                     count += 1;
                 }
             }
@@ -208,7 +228,7 @@ impl Alerts {
                  resolved until their senders have had time to repeat them"
             );
         }
-        self.hearing.doubts(&self.clock)
+        hearing.absence(&self.clock)
     }
 
     #[must_use]

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     alert::{
-        Alert, Change, END_REPEATED_FOR, Entry, Fingerprint, FingerprintMap, Interner, Posted, absorb, accept,
-        change_between, effective_time, is_one_post, merge_into_own, prefetch, prefetch_annotations,
+        Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Meaning, Posted, Source, accept, change_between,
+        merge, prefetch, prefetch_annotations,
     },
     base::{
         clock::{self, Time, delta},
@@ -25,12 +25,12 @@ use crate::{
 
 /// For so long after an alert found no room, resolved ones are collected early.
 const CROWDED_FOR: TimeDelta = TimeDelta::hours(1);
+/// One post reaches all nodes within this time.
+const SAME_POST: TimeDelta = TimeDelta::milliseconds(750);
 
 #[derive(Debug)]
 pub(super) struct Table {
     pub entries: FingerprintMap<Arc<Entry>>,
-    /// The last explicit resolution of each alert, to recognize repetitions.
-    ended: FingerprintMap<Ended>,
     limiter: Limiter,
     tombstones: Tombstones,
     texts: Interner,
@@ -43,21 +43,10 @@ pub(super) struct Table {
     crowded_at: Option<Time>,
 }
 
-/// Prometheus repeats a resolution for 15 minutes. If the other of two replicas meanwhile says that the
-/// alert fires (again), these repetitions must not end it each time.
-#[derive(Debug)]
-struct Ended {
-    starts_at: Time,
-    ends_at: Time,
-    /// Start of the firing post that opened a new period since.
-    refired_by: Option<Time>,
-}
-
 impl Table {
     pub fn new(config: AlertsConfig) -> Self {
         Table {
             entries: FingerprintMap::default(),
-            ended: FingerprintMap::default(),
             limiter: Limiter::new(config.per_alertname_limit),
             tombstones: Tombstones::within(config.memory_max),
             texts: Interner::default(),
@@ -74,15 +63,6 @@ impl Table {
         let entries: Vec<&Entry> = known.map(|entry| &**entry).collect();
         prefetch(entries.iter().copied());
         prefetch_annotations(entries.into_iter());
-    }
-
-    /// The post ends the alert by this machine's clock, but not by the slower one of a peer that this node follows. Either
-    /// may be right, so the alert runs until the posted end and no longer.
-    pub fn allow_earlier_end(&self, posted: &Posted<'_>) {
-        if let Some(entry) = self.entries.get(&posted.fingerprint) {
-            let mut alert = entry.lock();
-            alert.timeout |= alert.ends_at.is_some_and(|end| end - posted.ends_at > clock::TOLERANCE);
-        }
     }
 
     /// Applies a post that may have waited since `stopped_at`.
@@ -110,7 +90,7 @@ impl Table {
                 if alert.has_expired(now)
                     || (alert.has_expired(until) && now - stopped_at > delta(crate::base::pauses::LOSES_POSTS))
                 {
-                    entry.begin_grace(until, false);
+                    entry.set_grace(Some(until));
                 }
             }
         }
@@ -133,13 +113,10 @@ impl Table {
             let alert = accept(posted, period, now, &mut self.texts);
             let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
             self.add(&entry);
-            if let Some(ended) = Ended::of(posted, now) {
-                self.ended.insert(posted.fingerprint, ended);
-            }
             outcome.changes.push((entry, Change::New));
             return;
         };
-        match refresh(entry, &mut self.ended, &mut self.texts, posted, now) {
+        match refresh(entry, &mut self.texts, posted, now, &mut outcome.missed_post) {
             Change::Refreshed => outcome.refreshed += 1,
             change => {
                 reweigh(entry, &mut self.budget);
@@ -149,15 +126,15 @@ impl Table {
     }
 
     /// Merges a peer's record.
-    pub fn insert(&mut self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
+    pub fn insert(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         // While room is short, what is over is collected early, and peers must not bring it back.
         let is_collected =
             alert.resolved_at(now) && self.is_crowded(now) && !self.entries.contains_key(&alert.fingerprint());
-        if is_collected { None } else { self.restore(alert, now) }
+        if is_collected { None } else { self.restore(alert, source, now) }
     }
 
     /// Merges a record. `None` if nothing changed, or there is no room.
-    pub fn restore(&mut self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
+    pub fn restore(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         let Some(entry) = self.entries.get(&alert.fingerprint()) else {
             if !self.make_room(Newcomer::record(alert, !alert.explicit), now) {
                 return None;
@@ -166,21 +143,39 @@ impl Table {
             if let Some(end) = self.tombstones.end_of(&alert) {
                 alert.end_at(end);
             }
-            let entry = Arc::new(Entry::new(alert));
+            let entry = Arc::new(Entry::from_record(alert, source));
             self.limiter.count(&entry);
             self.add(&entry);
             return Some((entry, Change::New));
         };
         let mut held = entry.lock();
-        let merged = merge_into_own(&held, alert, now);
-        if merged == *held {
+        let merged = if source == Source::Peer && held.is_from_the_future(now) && !alert.is_from_the_future(now) {
+            Alert { period: alert.period.max(held.period.saturating_add(1)), ..alert.clone() }
+        } else {
+            merge(&held, alert)
+        };
+        // A peer vouches for a memory unless its own copy is older.
+        let is_vouched = entry.source() == Source::Disk
+            && source == Source::Peer
+            && !held.explicit
+            && (!alert.has_expired(now) || merged.resolved_at(now));
+        if merged == *held && !is_vouched {
             return None;
+        }
+        let has_later_post = source == Source::Peer && clock::is_after(merged.updated_at, held.updated_at, SAME_POST);
+        if is_vouched || (has_later_post && held.resolved_at(now) && merged.period > held.period) {
+            entry.set_source(Source::Peer);
+        } else if has_later_post && entry.source() == Source::Sender {
+            entry.set_source(Source::Both);
+        }
+        if source == Source::Peer && !alert.resolved_at(now) {
+            entry.set_grace(None);
         }
         let change = change_between(&held, &merged, now);
         *held = merged;
         drop(held);
         reweigh(entry, &mut self.budget);
-        Some((Arc::clone(entry), confirmed(entry, change, alert.resolved_at(now))))
+        Some((Arc::clone(entry), if is_vouched { confirmed(change) } else { change }))
     }
 
     /// A copy with interned texts.
@@ -224,7 +219,6 @@ impl Table {
     /// Removes the newest alert of its name. Its sender will post it again.
     pub fn evict(&mut self, fingerprint: Fingerprint, now: Time) {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
-        self.ended.remove(&fingerprint);
         self.limiter.forget(entry.name(), fingerprint);
         self.budget.pop(NameId::of(entry.name()), entry.weight());
         self.evicted.push(entry);
@@ -243,7 +237,6 @@ impl Table {
                 continue;
             }
             self.entries.remove(&fingerprint);
-            self.ended.remove(&fingerprint);
             self.limiter.forget(entry.name(), fingerprint);
             self.tombstones.insert(fingerprint, alert.period, alert.ends_at.filter(|_| alert.explicit), remember_until);
             *freed.entry(NameId::of(entry.name())).or_default() += entry.weight();
@@ -255,7 +248,6 @@ impl Table {
         self.tombstones.expire(now);
         self.texts.sweep();
         shrink!(self.entries);
-        shrink!(self.ended);
         gone
     }
 }
@@ -269,83 +261,37 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
     }
 }
 
-/// Applies a post to a known alert.
-fn refresh(
-    entry: &Entry,
-    ends: &mut FingerprintMap<Ended>,
-    texts: &mut Interner,
-    posted: &Posted<'_>,
-    now: Time,
-) -> Change {
-    let now = effective_time(entry, posted, now);
-    if ends.get(&posted.fingerprint).is_some_and(|ended| ended.is_repeated_by(posted, now)) {
-        let mut alert = entry.lock();
-        let Some(ran_out) = alert.ends_at.filter(|end| !alert.explicit && *end <= now) else {
-            return Change::Refreshed;
-        };
-        // The other sender has stopped posting, so the repeated resolution counts.
-        alert.end_at(ran_out);
-        return Change::Resolved;
+/// Applies a post to a known alert. Sets `missed` if the alert's post before went only to a peer.
+fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
+    let (mut alert, source) = (entry.lock(), entry.source());
+    let was_away = source == Source::Disk || entry.grace_until().is_some_and(|until| now < until);
+    let meaning = Meaning::of(posted, &alert, was_away, now);
+    if meaning != Meaning::Refresh {
+        tracing::trace!(component = "provider", alert = %posted.fingerprint, ?meaning, "post");
     }
-    let (change, period_began, is_ended) = {
-        let mut alert = entry.lock();
-        let period = alert.period;
-        // The sender says that it has fired all along, and posts were missed. What is posted only once is another event,
-        // unless a grace period says that posts may be missing.
-        let goes_on = now < posted.ends_at
-            && alert.has_expired(now)
-            && (!is_one_post(alert.accepted_at, alert.updated_at)
-                || entry.grace_until().is_some_and(|until| now < until))
-            && alert.ends_at.is_some_and(|end| posted.starts_at < end);
-        if goes_on {
-            alert.ends_at = Some(posted.ends_at);
+    match (meaning, source) {
+        (Meaning::Outdated, _) => return Change::Refreshed,
+        (Meaning::Refresh | Meaning::Continues, Source::Peer | Source::Both)
+            if clock::is_after(now, alert.updated_at, SAME_POST) =>
+        {
+            *missed = (*missed).max(Some(alert.updated_at));
         }
-        let mut recurs = false;
-        if entry.unconfirmed_until().is_some() {
-            recurs = posted.start_given && alert.has_expired(now) && is_one_post(alert.accepted_at, alert.updated_at);
-            // After a restart Alertmanager has no far end that could outlast this post's.
-            alert.timeout |= alert.ends_at.is_some_and(|end| clock::is_after(end, posted.ends_at, END_REPEATED_FOR));
-        }
-        let change = match absorb(&mut alert, posted, now, texts) {
-            _ if goes_on => Change::Refired,
-            Change::Refired if recurs => Change::Recurred,
-            change => change,
-        };
-        (change, alert.period != period, alert.explicit)
+        _ => {}
+    }
+    entry.set_source(Source::Sender);
+    entry.set_grace(None);
+    let was_event = alert.is_event();
+    let change = match meaning.apply(posted, &mut alert, now, texts) {
+        // After a crash, the disk has to tell an event from an alert that is posted again and again.
+        Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,
+        change => change,
     };
-    // A resolution that was ignored as outdated is not remembered.
-    if let Some(ended) = Ended::of(posted, now).filter(|_| is_ended) {
-        ends.insert(posted.fingerprint, ended);
-    } else if period_began && let Some(ended) = ends.get_mut(&posted.fingerprint) {
-        ended.refired_by = Some(posted.starts_at);
-    }
-    confirmed(entry, change, posted.ends_at <= now)
+    if source == Source::Disk && !alert.explicit { confirmed(change) } else { change }
 }
 
-/// Turns the change into [`Change::Confirmed`] if it is the first firing report of an unconfirmed alert.
-fn confirmed(entry: &Entry, change: Change, is_over: bool) -> Change {
-    let is_first = !is_over && entry.confirm();
+fn confirmed(change: Change) -> Change {
     match change {
-        Change::Refreshed | Change::Extended | Change::Changed if is_first => {
-            Change::Confirmed { is_news: change.is_news() }
-        }
+        Change::Refreshed | Change::Extended | Change::Changed => Change::Confirmed { is_news: change.is_news() },
         _ => change,
-    }
-}
-
-impl Ended {
-    /// The resolution that `posted` is, if it is one.
-    fn of(posted: &Posted<'_>, now: Time) -> Option<Self> {
-        let over = posted.ends_at <= now;
-        over.then_some(Ended { starts_at: posted.starts_at, ends_at: posted.ends_at, refired_by: None })
-    }
-
-    /// The same resolution again, although a sender with another start has opened a new period since.
-    fn is_repeated_by(&self, posted: &Posted<'_>, now: Time) -> bool {
-        posted.ends_at <= now
-            && now - posted.ends_at < END_REPEATED_FOR
-            && posted.ends_at == self.ends_at
-            && posted.starts_at == self.starts_at
-            && self.refired_by.is_some_and(|start| start != posted.starts_at)
     }
 }

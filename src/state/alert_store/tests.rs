@@ -3,7 +3,7 @@ use std::borrow::Cow;
 use chrono::{DateTime, TimeDelta};
 
 use super::*;
-use crate::alert::Labels;
+use crate::alert::{Labels, Phase};
 
 fn at(seconds: i64) -> Time {
     DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds)
@@ -292,6 +292,18 @@ async fn a_firing_from_before_the_end_that_is_taken_up_last_changes_nothing() {
     assert_eq!((alert.starts_at, alert.period, alert.explicit), (at(25), 2, false));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_firing_that_waited_beyond_its_end_is_late_and_one_that_began_after_it_is_a_new_period() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 43, 150)], at(43));
+    tokio::time::advance(Duration::from_secs(95)).await;
+    alerts.pauses().beat();
+    tokio::time::advance(Duration::from_secs(23)).await;
+    let changes =
+        [(43, 107), (43, 190), (112, 190)].map(|(start, end)| change(&alerts, &post("a", 0, start, end), 118));
+    assert_eq!(changes, [Some(Change::Resolved), None, Some(Change::Refired)]);
+}
+
 /// The alert's lifetime is still unknown at the second pause.
 #[tokio::test(start_paused = true)]
 async fn an_alert_that_was_first_heard_of_late_is_not_ended_by_the_next_stop() {
@@ -354,14 +366,15 @@ async fn posts_that_waited_do_not_end_what_a_pause_has_put_off() {
     alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(29)).await;
     alerts.pauses().beat();
-    let doubts = alerts.doubts();
+    let absence = alerts.absence();
     // Sent at 5 and 10, taken up in any order.
     alerts.put(&[post("a", 0, 0, 30)], at(30));
     alerts.put(&[post("a", 0, 0, 25)], at(30));
     let entry = alerts.get(post("a", 0, 0, 20).fingerprint).unwrap();
     let alert = entry.alert();
     assert_eq!((alert.ends_at, alert.explicit), (Some(at(30)), false));
-    assert!(doubts.hold(&entry, &alert, at(39)) && !doubts.hold(&entry, &alert, at(41)));
+    let phase = |now| Phase::of(&alert, entry.source(), entry.grace_until(), &absence, at(now));
+    assert_eq!([39, 41].map(phase), [Phase::Awaited, Phase::Expired]);
     alerts.put(&[post("a", 0, 0, 51)], at(31));
     assert_eq!(alerts.get(alert.fingerprint()).unwrap().alert().ends_at, Some(at(51)));
 }
@@ -398,7 +411,9 @@ fn the_senders_last_word_ends_an_alert_whatever_its_date() {
         for start in [0, 100, 200] {
             alerts.put(&[post("a", 0, start, 9_000)], at(start));
             let end = Posted { start_given: end(start).ends_at > long_ago.ends_at, ..end(start) };
-            assert_eq!(change(&alerts, &end, start + 10), Some(Change::Resolved), "{end:?}");
+            assert!(change(&alerts, &end, start + 10).is_some_and(Change::is_news), "{end:?}");
+            let is_over = |now| alerts.get(end.fingerprint).unwrap().resolved_at(at(start + now));
+            assert_eq!([11, 12].map(is_over), [!end.start_given, true], "{end:?}");
         }
     }
 }

@@ -131,7 +131,7 @@ pub struct History {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
     pub known: Option<Known>,
-    /// When a firing notification last failed to be delivered. It stays due even after the alert has ended.
+    /// When a node of an earlier release last failed to deliver the firing. It is only passed on, so that all copies are equal.
     pub missed: Option<Time>,
 }
 
@@ -181,19 +181,14 @@ impl History {
         self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
     }
 
-    /// [`Self::missed`], unless a notification has followed.
-    #[must_use]
-    pub fn undelivered_since(&self) -> Option<Time> {
-        self.missed.filter(|missed| self.last_notified() < Some(*missed))
-    }
-
     /// When the alert was last notified or missed.
     pub(super) fn last_noted(&self) -> Option<Time> {
         self.last_notified().max(self.missed)
     }
 
     /// When the last request with this alert began.
-    fn last_begun(&self) -> Option<Time> {
+    #[must_use]
+    pub fn last_begun(&self) -> Option<Time> {
         self.fired.map(|f| f.sent).max(self.resolved.as_ref().map(|r| r.sent))
     }
 
@@ -299,10 +294,16 @@ impl LogEntry {
         self.history(hash).map_or(LastStatus::None, History::last_status)
     }
 
+    /// Whether the receiver may believe that this alert fires.
+    #[must_use]
+    pub fn has_as_firing(&self, hash: AlertHash) -> bool {
+        matches!(self.status(hash), LastStatus::Fired(_) | LastStatus::Unsure)
+    }
+
     /// The note that this end was seen, for an alert that fires as far as the receiver knows; `None`: a later end
     /// or a later firing is known.
     #[must_use]
-    pub fn note_of(&self, end: End) -> Option<(AlertHash, Note)> {
+    pub fn note_of(&self, end: End) -> Option<(AlertHash, Known)> {
         let history = self.history(end.alert)?;
         let LastStatus::Fired(status) = history.last_status() else { return None };
         if history.known.is_some_and(|known| known.ends_at > status.sent) {
@@ -314,7 +315,9 @@ impl LogEntry {
         }
         // With a slow receiver the firing may have been sent after its end.
         let ends_at = end.ends_at.max(status.sent + chrono::TimeDelta::nanoseconds(1));
-        Some((end.alert, Note::Ended(Known { period: end.period, explicit: end.explicit, ends_at })))
+        // The higher period wins the merge, and this node may have forgotten the numbers.
+        let period = end.period.max(history.known.map_or(0, |known| known.period));
+        Some((end.alert, Known { period, explicit: end.explicit, ends_at: clamp(ends_at) }))
     }
 
     /// The histories of all alerts, in order of hashes.
@@ -361,13 +364,14 @@ impl LogEntry {
     /// `current` with one more delivered notification.
     #[must_use]
     pub fn after(current: Option<&LogEntry>, delivered: &Delivered, writer: Writer, retention: Duration) -> LogEntry {
-        let history: Histories = delivered.statuses(writer).collect();
-        let done = history
-            .iter()
-            .filter_map(|(_, history)| history.last_notified())
-            .max()
-            .unwrap_or(delivered.done)
-            .max(delivered.done);
+        // All its alerts get the same times, after those of the message before. So a slow clock loses nothing in the merge.
+        let earliest = delivered
+            .seen
+            .as_ref()
+            .and_then(|seen| seen.last_noted().checked_add_signed(chrono::TimeDelta::nanoseconds(1)));
+        let sent = clamp(earliest.map_or(delivered.sent, |earliest| earliest.max(delivered.sent)));
+        let done = clamp(delivered.done.max(sent));
+        let history: Histories = delivered.statuses(writer, sent, done).collect();
         let memory = delivered.memory.clone().map(|memory| (memory, done));
         let mut entry = LogEntry::of(1, done, done, memory.unwrap_or((Memory::new(), Time::MIN_UTC)), history);
         entry.due_at = clamp(delivered.due);
@@ -381,8 +385,9 @@ impl LogEntry {
 
     /// `current` with these notes. Notes do not count as notifications and do not move flush times.
     #[must_use]
-    pub fn noted(current: Option<&LogEntry>, notes: &[(AlertHash, Note)], now: Time, retention: Duration) -> LogEntry {
-        let history = notes.iter().map(|(alert, note)| (*alert, note.history())).collect();
+    pub fn noted(current: Option<&LogEntry>, notes: &[(AlertHash, Known)], now: Time, retention: Duration) -> LogEntry {
+        let history =
+            notes.iter().map(|(alert, end)| (*alert, History { known: Some(*end), ..History::default() })).collect();
         let never = Time::UNIX_EPOCH;
         let mut entry = LogEntry::of(0, never, never, (Memory::new(), Time::MIN_UTC), history);
         entry.expires_at = now.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC);
@@ -452,7 +457,7 @@ impl LogEntry {
                     ..old
                 }),
                 known: history.known.filter(|known| known.ends_at <= past),
-                missed: history.undelivered_since().map(|_| now),
+                missed: None,
             }
         };
         let history = self.history.iter().map(|(hash, history)| (hash, back(history))).collect();
@@ -600,29 +605,6 @@ pub struct ListedBatch {
     pub memory: Memory,
 }
 
-/// A fact about an alert that is logged without a notification.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Note {
-    /// A notification that it fires was due, and could not be delivered.
-    Missed(Time),
-    /// A flush has seen this end without notifying it.
-    Ended(Known),
-    /// The receiver was notified that it fires under the name of another group, before a reload.
-    Moved(Fired),
-}
-
-impl Note {
-    fn history(self) -> History {
-        match self {
-            Note::Missed(at) => History { missed: Some(clamp(at)), ..History::default() },
-            Note::Moved(fired) => History { fired: Some(fired), ..History::default() },
-            Note::Ended(end) => {
-                History { known: Some(Known { ends_at: clamp(end.ends_at), ..end }), ..History::default() }
-            }
-        }
-    }
-}
-
 /// The end of one alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
@@ -647,40 +629,26 @@ pub struct Delivered {
     pub firing: Vec<(AlertHash, u64)>,
     /// Every resolved alert. With `send_resolved: false` they are logged but not in the message.
     pub resolved: Vec<End>,
-    /// Known ends that were not part of the notification.
-    pub known: Vec<End>,
     /// Replaces the memory when given.
     pub memory: Option<Memory>,
     pub repeat_interval: Duration,
 }
 
 impl Delivered {
-    fn statuses(&self, writer: Writer) -> impl Iterator<Item = (AlertHash, History)> {
+    fn statuses(&self, writer: Writer, sent: Time, done: Time) -> impl Iterator<Item = (AlertHash, History)> {
+        let seen = |alert| self.seen.as_ref()?.history(alert);
         let firing = self.firing.iter().map(move |(alert, period)| {
-            let (done, sent, saw) = self.times(*alert, |seen| seen.resolved.map(|r| r.done));
+            let saw = seen(*alert).and_then(|seen| seen.resolved).map(|end| end.done);
             let fired = Fired { done, period: *period, writer, sent, saw };
             (*alert, History { fired: Some(fired), ..History::default() })
         });
         let resolved = self.resolved.iter().map(move |end| {
-            let (done, sent, saw) = self.times(end.alert, |seen| seen.fired.map(|f| f.done));
+            let saw = seen(end.alert).and_then(|seen| seen.fired).map(|fired| fired.done);
             let (explicit, ends_at) = (end.explicit, end.ends_at);
             let resolved = Resolved { done, period: end.period, writer, explicit, ends_at, sent, saw };
             (end.alert, History { resolved: Some(resolved), known: Some(known(end)), ..History::default() })
         });
-        let known = self.known.iter().map(|end| (end.alert, History { known: Some(known(end)), ..History::default() }));
-        firing.chain(resolved).chain(known)
-    }
-
-    /// `done`, `sent` and `saw` for this alert. They are moved past the times in `seen`, so that a node with a slow
-    /// clock does not lose its own write in the merge.
-    fn times(&self, alert: AlertHash, other: impl Fn(&History) -> Option<Time>) -> (Time, Time, Option<Time>) {
-        let seen = self.seen.as_ref().and_then(|entry| entry.history(alert));
-        let after = |seen: Option<Time>, at: Time| {
-            let after_seen = seen.map(|seen| seen + chrono::TimeDelta::nanoseconds(1));
-            clamp(after_seen.map_or(at, |after| after.max(at)))
-        };
-        let done = after(seen.and_then(History::last_notified), self.done);
-        (done, after(seen.and_then(History::last_begun), self.sent).min(done), seen.and_then(other))
+        firing.chain(resolved)
     }
 }
 

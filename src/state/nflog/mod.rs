@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 pub use entry::{
     AlertHash, Delivered, End, Fired, History, Known, LOWEST_PERIOD, LastStatus, ListedBatch, LogEntry, LogKey, Memory,
-    MemoryValue, Note, Resolved, Writer,
+    MemoryValue, Resolved, Writer,
 };
 pub use past::PAST_KEPT;
 use prost::Message;
@@ -67,8 +67,6 @@ pub enum LoadError {
 pub struct Logged {
     /// Some receiver may have it as firing.
     pub is_open: bool,
-    /// Some receiver is still to get its firing.
-    pub is_missed: bool,
     /// The newest resolution, of the receivers that last got one.
     pub end: Option<Box<Resolved>>,
 }
@@ -193,8 +191,21 @@ impl Nflog {
         self.put(&mut entries, key, entry)
     }
 
-    /// Logs notes without waiting for the disk.
-    pub fn note(&self, key: &LogKey, notes: &[(AlertHash, Note)]) {
+    /// Notes the ends of those alerts that the receiver has as firing, so that their next firing is a new one.
+    pub fn note_ends(&self, key: &LogKey, ends: &[End]) {
+        let Some(entry) = self.peek(key) else { return };
+        let notes: Vec<_> = ends.iter().filter_map(|end| entry.note_of(*end)).collect();
+        if !notes.is_empty() {
+            self.note(key, &notes);
+        }
+    }
+
+    /// Keeps the entry for `--data.retention` from now on.
+    pub fn renew(&self, key: &LogKey) {
+        self.note(key, &[]);
+    }
+
+    fn note(&self, key: &LogKey, notes: &[(AlertHash, Known)]) {
         let mut entries = self.entries.near(key);
         let before = entries.get(key).map(Arc::as_ref);
         let entry = LogEntry::noted(before, notes, self.clock.now(), self.config.retention);
@@ -323,14 +334,13 @@ impl Nflog {
         self.len() == 0
     }
 
-    /// What the receivers know of each alert, and what they are still to get.
+    /// What the receivers know of each alert.
     #[must_use]
     pub fn by_alert(&self) -> HashMap<AlertHash, Logged> {
         let mut alerts: HashMap<AlertHash, Logged> = HashMap::new();
         for (_, entry) in self.all() {
             for (hash, history) in entry.histories() {
                 let logged = alerts.entry(hash).or_default();
-                logged.is_missed |= history.undelivered_since().is_some();
                 match history.last_status() {
                     LastStatus::Fired(_) | LastStatus::Unsure => logged.is_open = true,
                     LastStatus::Resolved(end) => {

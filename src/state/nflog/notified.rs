@@ -135,7 +135,7 @@ mod tests {
         let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| {
             let (memory, repeat_interval) = (None, Duration::from_secs(3600));
             let (due, sent, done) = (at(now), at(now), at(now));
-            Delivered { seen: None, due, sent, done, firing, resolved, known: Vec::new(), memory, repeat_interval }
+            Delivered { seen: None, due, sent, done, firing, resolved, memory, repeat_interval }
         };
         let after = |before: Option<&LogEntry>, delivered| {
             LogEntry::after(before, &delivered, Writer(1), Duration::from_secs(1))

@@ -154,7 +154,6 @@ fn delivered(done: Time, hash: u64, fires: bool) -> Delivered {
         done,
         firing: if fires { vec![(AlertHash(hash), 1)] } else { Vec::new() },
         resolved: if fires { Vec::new() } else { vec![end(hash, 1, done)] },
-        known: Vec::new(),
         memory: None,
         repeat_interval: HOUR,
     }
@@ -463,7 +462,7 @@ fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
     let entry = |known| LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(alert, history(known))]);
     let end = |ends_at| End { alert, period: 1, explicit: true, ends_at: at(ends_at) };
     let noted = |known, ends_at| match entry(known).note_of(end(ends_at)) {
-        Some((_, Note::Ended(known))) => Some(known.ends_at),
+        Some((_, known)) => Some(known.ends_at),
         _ => None,
     };
     assert_eq!(noted(None, 30), Some(at(30)));
@@ -479,7 +478,7 @@ fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_e
     let note = |ends_at| entry.note_of(End { alert: AlertHash(1), period: 1, explicit: true, ends_at: at(ends_at) });
     assert_eq!(note(5), None);
     let later = Known { period: 1, explicit: true, ends_at: at(30) };
-    assert_eq!(note(30), Some((AlertHash(1), Note::Ended(later))), "nodes may number firings differently");
+    assert_eq!(note(30), Some((AlertHash(1), later)), "nodes may number firings differently");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::{Kind, shared_until};
 use crate::{
-    alert::{Entry, Fingerprint},
+    alert::{Entry, Fingerprint, Source},
     base::clock::Time,
     cluster::{Digest, Tally},
     state::alert_store::Alerts,
@@ -120,6 +120,8 @@ fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
         Some(_) if shared_until < now => return tally.remove(key),
         Some(_) => (if explicit { 2 } else { 0 }, millis(shared_until).saturating_add(1)),
     };
+    // A memory differs from every other state, so that a peer that knows better sends its record.
+    let state = if entry.source() == Source::Disk && !explicit { 3 } else { state };
     tally.put(key, Some(period.saturating_mul(4).saturating_add(state)), recheck_at);
 }
 

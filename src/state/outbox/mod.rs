@@ -9,12 +9,12 @@ use tokio::sync::Notify;
 
 use self::digests::Digests;
 use crate::{
-    alert::{Alert, Entry, Fingerprint},
+    alert::{Alert, Entry, Fingerprint, HOLD},
     base::{
         clock::{Time, delta},
         shrink::shrink,
     },
-    state::alert_store::{HOLD, copies_fire_until},
+    state::alert_store::copies_fire_until,
 };
 
 /// Until when an alert is replicated: for as long as a peer may hold back its expiry, or have a copy that fires.

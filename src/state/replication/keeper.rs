@@ -1,7 +1,7 @@
 //! Writes alerts to disk and to the outbox, and loads them at the start.
 //!
 //! An alert is written when it changes, and when its stored end is about to matter. That of an alert which is posted often
-//! is stale on disk, so a start does not take an expiry for an end (see `alert_store::Doubts`).
+//! is stale on disk, so a start does not take an expiry for an end (see `alert::Phase`).
 //!
 //! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
 //! pages. With fingerprints as keys it would touch one page for each alert.
@@ -101,10 +101,8 @@ impl AlertKeeper {
     /// Queues the alerts that posts changed, for the disk and for the peers.
     pub fn persist_changes(&self, changes: &[(Arc<Entry>, Change)]) {
         let changed = || changes.iter().filter(|(_, change)| change.is_news()).map(|(entry, _)| entry);
-        for entry in changed() {
-            self.outbox.note(entry.fingerprint());
-            self.outbox.push_alert(entry);
-        }
+        changes.iter().for_each(|(entry, _)| self.outbox.note(entry.fingerprint()));
+        changed().for_each(|entry| self.outbox.push_alert(entry));
         self.write(changed());
     }
 
@@ -205,10 +203,8 @@ impl AlertKeeper {
 
 /// Whether a stored alert has ended long ago, and neither a receiver nor a peer's copy waits for that.
 fn is_long_over(alert: &Alert, logged: Option<&Logged>, now: Time) -> bool {
-    let kept_for = if logged.is_some_and(|logged| logged.is_missed) { END_DUE_MAX } else { delta(LONG_AGO) };
-    has_ended_before(alert, now - kept_for)
-        && !logged.is_some_and(|logged| logged.is_open)
-        && copies_fire_until(alert) <= Some(now)
+    let kept_for = if logged.is_some_and(|logged| logged.is_open) { END_DUE_MAX } else { delta(LONG_AGO) };
+    has_ended_before(alert, now - kept_for) && copies_fire_until(alert) <= Some(now)
 }
 
 fn has_ended_before(alert: &Alert, at: Time) -> bool {
@@ -339,7 +335,6 @@ mod tests {
             done: at(60),
             firing: Vec::new(),
             resolved: vec![end],
-            known: Vec::new(),
             memory: None,
             repeat_interval: RETENTION,
         };

@@ -16,11 +16,11 @@ use std::sync::{
 use bytes::Bytes;
 
 pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
+use wire::{Origin, decode_shared, encode_shared};
 pub use wire::{decode_alert, encode_alert};
-use wire::{decode_shared, encode_shared};
 
 use crate::{
-    alert::{Change, Entry, Fingerprint},
+    alert::{Alert, Change, Entry, Fingerprint, Source},
     base::{
         clock::{self, Time},
         storage::snapshot::SnapshotError,
@@ -47,8 +47,8 @@ pub enum Merged {
     Silence,
     /// The log entry with this key changed.
     Log(LogKey),
-    /// An alert changed: it has to pass the intake.
-    Alert(Arc<Entry>, Change),
+    /// An alert changed: it has to pass the intake. The last is the peer's record.
+    Alert(Arc<Entry>, Change, Alert),
     /// An unknown alert of a node with another configuration, where the same receiver may be somebody else. It is not taken.
     Foreign,
 }
@@ -59,8 +59,31 @@ pub struct Replica {
     pub nflog: Arc<Nflog>,
     pub alerts: Arc<Alerts>,
     pub keeper: AlertKeeper,
-    /// The hash of the configuration in force; 0 before there is one.
-    pub config_hash: Arc<AtomicU64>,
+    pub config_hash: Arc<ConfigHashes>,
+}
+
+/// The hashes of the configuration in force; 0 before there is one.
+#[derive(Debug, Default)]
+pub struct ConfigHashes {
+    text: AtomicU64,
+    content: AtomicU64,
+}
+
+impl ConfigHashes {
+    pub fn set(&self, text: u64, content: u64) {
+        self.text.store(text, Ordering::Relaxed);
+        self.content.store(content, Ordering::Relaxed);
+    }
+
+    /// Of the file's bytes. Release 0.2.0 knows only this one.
+    pub fn text(&self) -> u64 {
+        self.text.load(Ordering::Relaxed)
+    }
+
+    /// Of what the file says, without comments, spacing and values from the environment.
+    pub fn content(&self) -> u64 {
+        self.content.load(Ordering::Relaxed)
+    }
 }
 
 impl Replica {
@@ -75,7 +98,7 @@ impl Replica {
             Kind::Silence => self.silences.merge(bytes).map(silence),
             Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
             Kind::Alert => {
-                let (alert, config_hash) = decode_shared(bytes)?;
+                let (alert, origin) = decode_shared(bytes)?;
                 let is_known = self.alerts.get(alert.fingerprint()).is_some();
                 // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
                 // A node whose clock is far ahead takes every post for an end.
@@ -83,13 +106,17 @@ impl Replica {
                     return Ok(Merged::Known);
                 }
                 // Older releases do not say which configuration they have.
-                if !is_known && ![0, self.config_hash.load(Ordering::Relaxed)].contains(&config_hash) {
+                let is_same = [0, self.config_hash.text()].contains(&origin.text_hash)
+                    || origin.content_hash == self.config_hash.content();
+                if !is_known && !is_same {
                     return Ok(Merged::Foreign);
                 }
-                Ok(self
-                    .alerts
-                    .insert(&alert, now)
-                    .map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change)))
+                let merged = if origin.is_memory {
+                    self.alerts.insert_memory(&alert, now)
+                } else {
+                    self.alerts.insert(&alert, now)
+                };
+                Ok(merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert)))
             }
         }
     }
@@ -102,7 +129,8 @@ impl Replica {
             alert.annotations =
                 alert.annotations.iter().filter(|(_, value)| value.len() <= SHARED_VALUE_BYTES_MAX).collect();
         }
-        encode_shared(&alert, self.config_hash.load(Ordering::Relaxed))
+        let (text_hash, content_hash) = (self.config_hash.text(), self.config_hash.content());
+        encode_shared(&alert, Origin { text_hash, content_hash, is_memory: entry.source() == Source::Disk })
     }
 
     /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.

@@ -52,9 +52,23 @@ struct AlertMessage {
     start_zone: i32,
     #[prost(sint32, tag = "15")]
     end_zone: i32,
-    /// Only between nodes: the hash of the sending node's configuration.
+    // Only between nodes: see `Origin`.
     #[prost(fixed64, tag = "16")]
     config_hash: u64,
+    #[prost(fixed64, tag = "17")]
+    content_hash: u64,
+    #[prost(bool, tag = "18")]
+    is_memory: bool,
+}
+
+/// What a record says of the node that sends it. Older releases leave out some or all of it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Origin {
+    /// See [`super::ConfigHashes`].
+    pub text_hash: u64,
+    pub content_hash: u64,
+    /// It has the alert only from a disk, and cannot vouch for it.
+    pub is_memory: bool,
 }
 
 impl AlertMessage {
@@ -79,6 +93,8 @@ impl AlertMessage {
             start_zone: alert.zones.start.0.into(),
             end_zone: alert.zones.end.0.into(),
             config_hash: 0,
+            content_hash: 0,
+            is_memory: false,
         }
     }
 }
@@ -92,12 +108,14 @@ fn refill(mut texts: Vec<String>, labels: &Labels) -> Vec<String> {
     texts
 }
 
-fn append(alert: &Alert, config_hash: u64, out: &mut Vec<u8>) {
+fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
     thread_local! {
         /// Allocating a string for every name and value would double the cost of encoding.
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
-    let (message, start) = (AlertMessage { config_hash, ..REUSED.take().refilled(alert) }, out.len());
+    let Origin { text_hash: config_hash, content_hash, is_memory } = origin;
+    let (message, start) =
+        (AlertMessage { config_hash, content_hash, is_memory, ..REUSED.take().refilled(alert) }, out.len());
     message.encode_raw(out);
     if out.len() - start <= REUSED_BYTES_MAX {
         REUSED.set(message);
@@ -107,13 +125,13 @@ fn append(alert: &Alert, config_hash: u64, out: &mut Vec<u8>) {
 /// The record of an alert, as it is stored.
 #[must_use]
 pub fn encode_alert(alert: &Alert) -> Vec<u8> {
-    encode_shared(alert, 0)
+    encode_shared(alert, Origin::default())
 }
 
 /// The same for peers.
-pub(super) fn encode_shared(alert: &Alert, config_hash: u64) -> Vec<u8> {
+pub(super) fn encode_shared(alert: &Alert, origin: Origin) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
-    append(alert, config_hash, &mut out);
+    append(alert, origin, &mut out);
     out
 }
 
@@ -125,8 +143,8 @@ pub fn decode_alert(bytes: &[u8]) -> Result<Alert, SnapshotError> {
     decode_shared(bytes).map(|(alert, _)| alert)
 }
 
-/// The same, with the hash of the sending node's configuration.
-pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, u64), SnapshotError> {
+/// The same, with its origin.
+pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotError> {
     let message = AlertMessage::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
     let labels = pairs(&message.labels);
     if labels.is_empty() {
@@ -153,7 +171,10 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, u64), SnapshotError>
         bounds: Bounds::boxed(bounds),
     };
     alert.normalize_bounds();
-    Ok((alert, message.config_hash))
+    Ok((
+        alert,
+        Origin { text_hash: message.config_hash, content_hash: message.content_hash, is_memory: message.is_memory },
+    ))
 }
 
 fn zone(minutes: i32) -> Zone {
@@ -169,7 +190,7 @@ fn pairs(texts: &[String]) -> Labels {
 /// An entry is encoded in the state it has when the writer reaches it.
 impl Record for Entry {
     fn encode(&self, out: &mut Vec<u8>) {
-        append(&self.lock(), 0, out);
+        append(&self.lock(), Origin::default(), out);
     }
 }
 

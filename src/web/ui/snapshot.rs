@@ -19,7 +19,7 @@ use crate::{
     base::clock::{Clock, Time},
     pipeline::{
         dispatch::{DeliveryStatus, Dispatcher, GroupSnapshot},
-        notify::due::{Fact, Standing, standing_in},
+        notify::due::{Dedup, Fact, Standing},
     },
     state::{
         alert_store::Alerts,
@@ -142,7 +142,7 @@ impl ShownAlert {
         let hash = AlertHash::of(self.labels());
         let LastStatus::Fired(fired) = entry?.status(hash) else { return None };
         let fact = Fact::of(&self.entry.lock(), hash, now);
-        (standing_in(entry, &fact) != Standing::Due).then_some(fired.sent)
+        (Dedup::new(entry, None, now).standing(&fact).0 != Standing::NewFiring).then_some(fired.sent)
     }
 
     /// The state in a group that is `muted` or not. A silence takes precedence, then an inhibition.

@@ -100,7 +100,9 @@ async fn when_the_sender_is_killed_another_node_notifies_again() {
     world.fire(&ALL, "a");
     world.pass(12.0).await;
     world.kill(0).await;
-    world.pass(60.0).await;
+    world.pass(30.0).await;
+    world.fire(&[1, 2], "a");
+    world.pass(30.0).await;
     assert_eq!(world.messages(), ["a/"]);
     assert_eq!(*world.pager.attempts.lock().unwrap(), 2);
 }
@@ -154,9 +156,18 @@ async fn an_alert_that_is_posted_to_one_node_at_a_time_goes_on_firing_until_nobo
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_expired_alert_is_not_resolved_while_a_peer_is_down() {
+async fn a_dead_peer_holds_no_expiry_on_nodes_that_got_the_post() {
+    let mut world = World::new([0; 3]).await;
+    world.kill(2).await;
+    world.fire(&[0, 1], "a");
+    world.pass(120.0).await;
+    assert_eq!(world.messages(), ["a/", "/a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_alert_is_not_resolved_while_the_peer_that_got_its_posts_is_unreachable() {
     let world = World::new([0; 3]).await;
-    world.fire(&ALL, "a");
+    world.fire(&[0], "a");
     world.pass(15.0).await;
     world.net.partition(&[&[ip(0)], &[ip(1), ip(2)]]);
     for _ in 0..10 {

@@ -7,7 +7,6 @@
 //! An [`Attempt`] that is returned from here occupies a slot in its lane. The caller has to run it, and then call
 //! [`Deliveries::finish`] and [`Deliveries::release_slot`].
 
-mod backlog;
 mod refusals;
 mod state;
 
@@ -21,16 +20,14 @@ use tokio::{sync::Notify, time::Instant};
 
 use self::{
     refusals::Refusals,
-    state::{Delivery, Stage},
+    state::{Action, Delivery, Event, Stage},
 };
 use super::{
     DispatcherParts,
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome, Target},
-    content::{Content, Evaluation},
     group::Group,
     groups::Groups,
-    log_notes,
-    plan::IntegrationInfo,
+    plan::{Epoch, IntegrationInfo},
     timers::{Timer, Timers},
     views::DeliveryStatus,
 };
@@ -40,10 +37,9 @@ use crate::{
         metrics::Metrics,
         random::Random,
     },
-    net::trace::Span,
+    net::trace::{self, Span},
     pipeline::notify::{
         Peer, Progress,
-        due::Fact,
         floor::{ALERTMANAGER_SETTLES, Floor},
         lanes::{self, Lane, Lanes},
         peer::{End, Failing},
@@ -70,9 +66,45 @@ pub(super) struct Deliveries {
 
 struct Table {
     lanes: Lanes<LogKey>,
-    by_key: HashMap<LogKey, Delivery>,
+    by_key: HashMap<LogKey, Job>,
     refusals: Refusals,
     stopped: bool,
+}
+
+/// A delivery, with what its attempts need.
+struct Job {
+    delivery: Delivery,
+    group: Arc<Group>,
+    /// As it was configured at the last attempt.
+    integration: Arc<IntegrationInfo>,
+    /// Nothing in the group fired at its last flush.
+    is_over: bool,
+    /// Ends the request of the running attempt.
+    cancel: Arc<Notify>,
+    trace: Option<trace::Context>,
+}
+
+impl Job {
+    fn begin_attempt(&mut self, target: Target, now: Instant) -> Attempt {
+        self.delivery.begin_attempt(now);
+        (self.integration, self.cancel) = (target.integration.clone(), Arc::default());
+        let Delivery { since, ref failures, floor, delay, .. } = self.delivery;
+        Attempt {
+            target,
+            since,
+            failures: failures.count(),
+            retry_at: failures.retry_at,
+            limit: failures.attempt_limit,
+            floor,
+            delay,
+            is_forced: false,
+            trace: self.trace.clone(),
+            flush_span: Span::default(),
+            flushed_at: None,
+            prepared: None,
+            request: None,
+        }
+    }
 }
 
 impl Deliveries {
@@ -95,62 +127,76 @@ impl Deliveries {
         }
     }
 
-    /// Starts a delivery for what a flush found due, or updates the one in progress. `count` is the log entry's count of
-    /// notifications.
-    pub fn submit(&self, target: Target, found: &Evaluation, count: u64, flush_span: &Span) -> Option<Attempt> {
-        let mut table = self.table.lock();
-        let now = self.clock.monotonic();
-        if let Some(delivery) = table.by_key.get_mut(&target.key) {
-            delivery.group = target.group;
-            delivery.backlog.add_facts(found.now, count, &found.facts);
-            delivery.cut_off_for_new_alerts(&found.facts, target.route.route.group_interval, now);
-            delivery.is_over = found.facts.iter().all(|fact| fact.resolved || fact.is_hidden());
-            if !delivery.is_over && table.lanes.stop_sharing(&target.integration.lane, &target.key) {
-                table.by_key.get_mut(&target.key)?.floor = self.floor_from(now, &target.integration);
-                self.retry_now(&mut table, vec![target.key.clone()]);
-            }
-            drop(table);
-            // The delivery may end with a request that is in flight already, and lacks these.
-            let firing = found.facts.iter().filter(|fact| !(fact.muted || fact.resolved || fact.unconfirmed));
-            log_notes::missed(&self.nflog, &target.key, firing.map(|fact| fact.hash), found.now);
+    /// Starts a delivery for what a flush found due, or updates the one in progress. A new firing does not wait for a
+    /// back-off, and one that has ended gets a last attempt at `last_call`.
+    pub fn submit(
+        &self,
+        target: Target,
+        has_news: bool,
+        last_call: Option<Instant>,
+        is_over: bool,
+        flush_span: &Span,
+    ) -> Option<Attempt> {
+        let (mut table, now) = (self.table.lock(), self.clock.monotonic());
+        if let Some(job) = table.by_key.get_mut(&target.key) {
+            (job.group, job.is_over) = (target.group, is_over);
+            let fires_again = !is_over && table.lanes.stop_sharing(&target.integration.lane, &target.key);
+            let urged = last_call.or((has_news || fires_again).then(|| now + self.peer.position().wait));
+            self.handle(
+                &mut table,
+                &target.key,
+                Event::Flushed { has_news, urged, group_interval: target.route.route.group_interval },
+            );
             return None;
         }
         let floor = self.floor_from(now, &target.integration);
         let has_slot = self.take_slot(&mut table, &target, floor);
-        let delivery = Delivery::new(target.group.clone(), now, floor, flush_span.context().cloned());
-        let delivery = table.by_key.entry(target.key.clone()).or_insert(delivery);
-        if !has_slot {
-            delivery.backlog.add_facts(found.now, count, &found.facts);
-            return None;
+        let job = table.by_key.entry(target.key.clone()).or_insert(Job {
+            delivery: Delivery::new(now, floor),
+            group: target.group.clone(),
+            integration: target.integration.clone(),
+            is_over: false,
+            cancel: Arc::default(),
+            trace: flush_span.context().cloned(),
+        });
+        has_slot.then(|| Attempt { flush_span: flush_span.clone(), ..job.begin_attempt(target, now) })
+    }
+
+    /// Passes the event to the key's delivery, and does what that says.
+    fn handle(&self, table: &mut Table, key: &LogKey, event: Event<'_>) {
+        let Some(job) = table.by_key.get_mut(key) else { return };
+        match job.delivery.on(event, self.clock.monotonic()) {
+            Action::None => {}
+            Action::SleepUntil(until) => self.timers.set(until, Timer::Resume(Box::new(key.clone()))),
+            Action::CancelRequest => job.cancel.notify_one(),
         }
-        Some(Attempt { flush_span: flush_span.clone(), ..delivery.begin_attempt(target) })
     }
 
     /// Handles the [`Timer::Resume`] that was set for `at`.
     pub fn resume(&self, key: &LogKey, at: Instant) -> Option<Attempt> {
-        let is_current = |delivery: &&Delivery| delivery.stage == Stage::Asleep(at);
+        let is_current = |job: &&Job| job.delivery.stage == Stage::Asleep(at);
         let group = self.table.lock().by_key.get(key).filter(is_current)?.group.clone();
         let Some(target) = Target::find(group, key) else {
-            self.table.lock().by_key.remove(key);
+            self.table.lock().remove(key);
             self.peer.end(key, End::NotDue);
             return None;
         };
         let mut table = self.table.lock();
-        let floor = table.by_key.get(key)?.floor;
+        let floor = table.by_key.get(key)?.delivery.floor;
         let has_slot = self.take_slot(&mut table, &target, floor);
-        let delivery = table.by_key.get_mut(key)?;
-        delivery.stage = Stage::Queued;
-        has_slot.then(|| delivery.begin_attempt(target))
+        let job = table.by_key.get_mut(key)?;
+        job.delivery.stage = Stage::Queued;
+        has_slot.then(|| job.begin_attempt(target, self.clock.monotonic()))
     }
 
     /// Handles a [`Timer::Floor`]: starts the delivery if it still waits in its lane.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
-        let is_overdue = |delivery: &&Delivery| delivery.stage == Stage::Queued && delivery.floor.at() <= now;
+        let is_overdue = |job: &&Job| job.delivery.stage == Stage::Queued && job.delivery.floor.at() <= now;
         let group = self.table.lock().by_key.get(key).filter(is_overdue)?.group.clone();
         let target = Target::find(group, key)?;
         let mut table = self.table.lock();
-        if table.stopped || table.by_key.get(key)?.stage != Stage::Queued {
+        if table.stopped || table.by_key.get(key)?.delivery.stage != Stage::Queued {
             return None;
         }
         if !table.lanes.force(&target.integration.lane, key) {
@@ -158,7 +204,7 @@ impl Deliveries {
             return None;
         }
         self.count_running(&table);
-        Some(Attempt { is_forced: true, ..table.by_key.get_mut(key)?.begin_attempt(target) })
+        Some(Attempt { is_forced: true, ..table.by_key.get_mut(key)?.begin_attempt(target, now) })
     }
 
     /// The next queued delivery that the limits allow to start.
@@ -170,95 +216,87 @@ impl Deliveries {
             }
             let (lane, key) = table.lanes.start_next(self.clock.monotonic())?;
             self.count_running(&table);
-            let group = table.by_key.get(&key).map(|delivery| delivery.group.clone());
+            let group = table.by_key.get(&key).map(|job| job.group.clone());
             // A group must not be locked under the table's lock.
             drop(table);
             let target = group.and_then(|group| Target::find(group, &key));
             let mut table = self.table.lock();
-            if let (Some(target), Some(delivery)) = (target, table.by_key.get_mut(&key)) {
-                return Some(delivery.begin_attempt(target));
+            if let (Some(target), Some(job)) = (target, table.by_key.get_mut(&key)) {
+                return Some(job.begin_attempt(target, self.clock.monotonic()));
             }
-            table.remove(&lane, &key);
+            table.remove(&key);
             self.peer.end(&key, End::NotDue);
             drop(table);
             self.release_slot(&lane);
         }
     }
 
-    /// Registers a request whose content was built at `content_at`. The returned signal asks to cancel it. `None` if
-    /// there is no such delivery.
-    pub fn begin_request(&self, target: &Target, content_at: Time) -> Option<(Arc<Notify>, EpisodeChange)> {
-        let (interval, now) = (target.route.route.group_interval, self.clock.monotonic());
-        Some(self.table.lock().by_key.get_mut(&target.key)?.begin_request(content_at, interval, now))
-    }
-
-    /// Adds content that was not delivered to the backlog, so that its alerts are notified even if they resolve meanwhile.
-    pub fn postpone(&self, key: &LogKey, content: &Content) {
-        if let Some(delivery) = self.table.lock().by_key.get_mut(key) {
-            delivery.backlog.add(
-                content.notification.now,
-                content.log_count(),
-                content.firing(),
-                content.explicit_ends(),
-            );
-        }
-    }
-
-    /// See [`backlog::Backlog::apply`].
-    pub fn apply_backlog(&self, key: &LogKey, facts: &mut [Fact], count: u64) {
-        if let Some(delivery) = self.table.lock().by_key.get(key) {
-            delivery.backlog.apply(facts, count);
-        }
-    }
-
-    /// See [`Deliveries::wake_if_holding_ends`].
-    pub fn set_holds_ends(&self, key: &LogKey, holds_ends: bool) {
-        if let Some(delivery) = self.table.lock().by_key.get_mut(key) {
-            delivery.holds_ends = holds_ends;
-        }
-    }
-
-    /// Ends the delivery or schedules its next attempt, and ends this node's claim.
-    pub fn finish(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
-        let target = &attempt.target;
-        let (key, lane) = (&target.key, &target.integration.lane);
-        // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
+    /// Registers a request. The returned signal asks to cancel it. `None` if there is no such delivery.
+    pub fn begin_request(&self, target: &Target) -> Option<(Arc<Notify>, EpisodeChange)> {
         let mut table = self.table.lock();
-        let (mut follow_up, mut is_woken) = (FollowUp::default(), false);
-        if let Some(delivery) = table.by_key.get_mut(key) {
+        let job = table.by_key.get_mut(&target.key)?;
+        Some((
+            job.cancel.clone(),
+            job.delivery.begin_request(target.route.route.group_interval, self.clock.monotonic()),
+        ))
+    }
+
+    /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, a flush during the
+    /// attempt has found more to send.
+    pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
+        let (target @ Target { key, integration, .. }, now) = (&attempt.target, self.clock.monotonic());
+        // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
+        let table = &mut *self.table.lock();
+        let mut follow_up = FollowUp::default();
+        if let Some(Job { delivery, .. }) = table.by_key.get_mut(key) {
             (delivery.floor, delivery.delay) = (attempt.floor, attempt.delay);
-            (is_woken, follow_up) = (delivery.is_woken, delivery.end_attempt(outcome));
+            follow_up = delivery.end_attempt(outcome);
         }
-        match outcome {
+        let end = match outcome {
             Outcome::Notified { .. } => {
-                let failed_before = table.lanes.succeeded(lane, key);
-                for key in &failed_before {
-                    if let Some(delivery) = table.by_key.get_mut(key) {
-                        delivery.floor.end_back_off(self.clock.monotonic());
-                    }
+                for failed in table.lanes.succeeded(&integration.lane, key) {
+                    self.handle(table, &failed, Event::ReceiverIsBack);
                 }
-                self.retry_now(&mut table, failed_before);
-                table.by_key.remove(key);
-                self.peer.end(key, End::Notified);
+                End::Notified
             }
-            Outcome::NotDue(_) => {
-                table.remove(lane, key);
-                self.peer.end(key, End::NotDue);
-            }
+            Outcome::NotDue(_) => End::NotDue,
             Outcome::Wait(wait) => {
-                self.peer.end(key, End::SteppedBack);
-                self.sleep(&mut table, key, if is_woken { self.clock.monotonic() } else { wait.until });
+                self.handle(table, key, Event::Waits(wait.until));
+                End::SteppedBack
             }
             Outcome::Failed(failure) => {
-                follow_up.failing = self.fail(&mut table, target, failure);
-                self.peer.end(key, follow_up.failing.map_or(End::NotDue, End::Failed));
+                follow_up.failing = self.fail(table, target, failure);
+                follow_up.failing.map_or(End::NotDue, End::Failed)
             }
-            Outcome::Abandoned => {
-                table.by_key.remove(key);
-                self.peer.end(key, End::Failed(self.abandoned(key)));
+            Outcome::Abandoned => End::Failed(self.abandoned(key)),
+        };
+        self.peer.end(key, end);
+        match table.by_key.get_mut(key).filter(|job| !matches!(job.delivery.stage, Stage::Asleep(_))) {
+            Some(job) if goes_on => {
+                job.delivery = Delivery::new(now, self.floor_from(now, integration));
+                self.handle(table, key, Event::Waits(now));
             }
+            Some(_) => table.remove(key),
+            None => {}
         }
         follow_up
+    }
+
+    /// Makes a delivery that sleeps, or is about to, decide again. Its back-off still applies.
+    pub fn wake(&self, key: &LogKey) {
+        self.handle(&mut self.table.lock(), key, Event::Woken);
+    }
+
+    /// Retries at once what has failed, and cancels the requests of integrations that are changed or gone.
+    pub fn reloaded(&self, epoch: &Epoch) {
+        let mut table = self.table.lock();
+        table.lanes.reset();
+        let settings: HashSet<_> = epoch.integrations().map(|one| (&one.lane, one.settings_hash)).collect();
+        let has_changed = |old: &IntegrationInfo| !settings.contains(&(&old.lane, old.settings_hash));
+        let all: Vec<_> = table.by_key.iter().map(|(key, job)| (key.clone(), has_changed(&job.integration))).collect();
+        for (key, has_changed) in all {
+            self.handle(&mut table, &key, Event::Reloaded { has_changed });
+        }
     }
 
     pub fn release_slot(&self, lane: &Lane) {
@@ -270,40 +308,10 @@ impl Deliveries {
         }
     }
 
-    /// Makes a delivery that sleeps, or is about to, decide again. Its back-off still applies.
-    pub fn wake(&self, key: &LogKey) {
-        let mut table = self.table.lock();
-        let now = self.clock.monotonic();
-        let Some(delivery) = table.by_key.get_mut(key) else { return };
-        delivery.is_woken = true;
-        if matches!(delivery.stage, Stage::Asleep(until) if until > now) && !table.stopped {
-            self.sleep(&mut table, key, now);
-        }
-    }
-
-    /// Wakes deliveries that sleep because their resolved alerts have to wait: firing alerts do not have to.
-    pub fn wake_if_holding_ends<'a>(&self, keys: impl Iterator<Item = &'a LogKey>) {
-        let mut table = self.table.lock();
-        for key in keys {
-            if table.by_key.get(key).is_some_and(|delivery| delivery.holds_ends && delivery.is_asleep()) {
-                self.sleep(&mut table, key, self.clock.monotonic());
-            }
-        }
-    }
-
-    /// Resets all back-offs, and retries at once.
-    pub fn retry_all(&self) {
-        let mut table = self.table.lock();
-        table.lanes.reset();
-        table.by_key.values_mut().for_each(|delivery| delivery.failures.reset());
-        let keys = table.by_key.keys().cloned().collect();
-        self.retry_now(&mut table, keys);
-    }
-
     /// After a reload: moves deliveries of removed groups to the new group with the same key and receiver.
     pub fn move_to_successors(&self, groups: &Groups) {
         let mut stale: Vec<(LogKey, Arc<Group>)> =
-            self.table.lock().by_key.iter().map(|(key, delivery)| (key.clone(), delivery.group.clone())).collect();
+            self.table.lock().by_key.iter().map(|(key, job)| (key.clone(), job.group.clone())).collect();
         stale.retain(|(_, group)| group.lock().removed);
         if stale.is_empty() {
             return;
@@ -313,19 +321,14 @@ impl Deliveries {
         let mut table = self.table.lock();
         for (key, _) in stale {
             let successor = by_name.get(&(key.group_key.clone(), key.receiver.clone()));
-            if let (Some(successor), Some(delivery)) = (successor, table.by_key.get_mut(&key)) {
-                delivery.group = successor.clone();
+            if let (Some(successor), Some(job)) = (successor, table.by_key.get_mut(&key)) {
+                job.group = successor.clone();
             }
         }
     }
 
-    pub fn contains_any(&self, mut keys: impl Iterator<Item = LogKey>) -> bool {
-        let table = self.table.lock();
-        keys.any(|key| table.by_key.contains_key(&key))
-    }
-
     pub fn status(&self, key: &LogKey) -> Option<DeliveryStatus> {
-        Some(self.table.lock().by_key.get(key)?.status(self.clock.now(), self.clock.monotonic()))
+        Some(self.table.lock().by_key.get(key)?.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
     /// See [`super::Dispatcher::failing_deliveries`].
@@ -336,9 +339,10 @@ impl Deliveries {
         let (now, instant) = (self.clock.now(), self.clock.monotonic());
         let mut table = self.table.lock();
         table.refusals.prune(instant, |key| self.notified_at(key));
-        let failed = table.by_key.iter().filter(|(_, delivery)| delivery.failures.count() > 0);
+        let all = || table.by_key.iter().map(|(key, job)| (key, &job.delivery));
+        let failed = all().filter(|(_, delivery)| delivery.failures.count() > 0);
         let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
-        let waiting = table.by_key.iter().filter(|(key, delivery)| {
+        let waiting = all().filter(|(key, delivery)| {
             delivery.failures.count() > 0 || (delivery.stage == Stage::Queued && failed.contains(&integration(key)))
         });
         let waiting = waiting.map(|(key, delivery)| (key.clone(), delivery.status(now, instant)));
@@ -398,60 +402,36 @@ impl Deliveries {
         self.metrics.notifications_in_flight.set(i64::try_from(table.lanes.running()).unwrap_or(i64::MAX));
     }
 
-    fn sleep(&self, table: &mut Table, key: &LogKey, until: Instant) {
-        if let Some(delivery) = table.by_key.get_mut(key) {
-            delivery.stage = Stage::Asleep(until);
-            self.timers.set(until, Timer::Resume(Box::new(key.clone())));
-        }
-    }
-
-    /// Ends the back-off of those of these deliveries that are asleep.
-    fn retry_now(&self, table: &mut Table, keys: Vec<LogKey>) {
-        let now = self.clock.monotonic();
-        let mut timers = Vec::new();
-        for key in keys {
-            if let Some(delivery) = table.by_key.get_mut(&key).filter(|delivery| delivery.is_asleep()) {
-                (delivery.stage, delivery.failures.retry_at) = (Stage::Asleep(now), Some(now));
-                timers.push(Timer::Resume(Box::new(key)));
-            }
-        }
-        self.timers.set_all(now, timers);
-    }
-
     /// Schedules the retry, if there is one. Returns what the peers need to know.
     fn fail(&self, table: &mut Table, target: &Target, failure: &Failure) -> Option<Failing> {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
         let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
-        let Delivery { failures, floor, is_over, .. } = table.by_key.get_mut(key)?;
-        if failure.cut_off == Some(CutOff::AtLimit) {
-            failures.double_limit();
-        }
-        let limit = failures.attempt_limit;
+        let Job { delivery: Delivery { failures, .. }, is_over, .. } = table.by_key.get_mut(key)?;
         if !failure.error.retry {
-            table.remove(lane, key);
             if !table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }
             // Each peer tries once; this node waits for the next flush.
-            let retry_at = now + interval / 2;
+            let (retry_at, limit) = (now + interval / 2, failures.attempt_limit);
             return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });
         }
         let (elsewhere, longest) = (self.peer.outlook(key, log_count).failures, retry::longest_wait(interval));
         failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
-        let given_up = failure.cut_off == Some(CutOff::ForNewAlerts);
+        let given_up = failure.cut_off == Some(CutOff::Outdated);
         if given_up {
             failures.skip_back_off(now);
         }
         let mut retry_at = failures.retry_at.unwrap_or(now);
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
-            retry_at = *failures.retry_at.insert(table.lanes.share_probe(lane, key, retry_at));
+            retry_at = table.lanes.share_probe(lane, key, retry_at);
         }
         // Nodes that all fail share one back-off, and take turns.
         let position = self.peer.position();
-        *floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
+        let floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
         table.lanes.failed(lane, key);
-        self.sleep(table, key, retry_at);
+        self.handle(table, key, Event::Failed { failure, retry_at, floor });
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
+        let limit = table.by_key.get(key)?.delivery.failures.attempt_limit;
         Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, log_count })
     }
 
@@ -479,8 +459,9 @@ impl Deliveries {
 }
 
 impl Table {
-    fn remove(&mut self, lane: &Lane, key: &LogKey) {
-        self.by_key.remove(key);
-        self.lanes.forget(lane, key);
+    fn remove(&mut self, key: &LogKey) {
+        if let Some(job) = self.by_key.remove(key) {
+            self.lanes.forget(&job.integration.lane, key);
+        }
     }
 }

@@ -1,21 +1,17 @@
-//! The state of one delivery, between and during its attempts.
+//! One delivery as a machine: an [`Event`] goes in, and an [`Action`] comes out. Pure.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use tokio::{sync::Notify, time::Instant};
+use tokio::time::Instant;
 
-use super::backlog::Backlog;
 use crate::{
     base::clock::{Time, delta},
-    net::trace::{self, Span},
     pipeline::{
         dispatch::{
-            attempt::{Attempt, EpisodeChange, FollowUp, Outcome, Target},
-            group::Group,
+            attempt::{CutOff, EpisodeChange, Failure, FollowUp, Outcome},
             views::DeliveryStatus,
         },
         notify::{
-            due::Fact,
             floor::Floor,
             retry::{Episode, Failures},
         },
@@ -28,101 +24,138 @@ const CUT_OFF_AFTER_MIN: Duration = Duration::from_secs(10);
 const CLOCK_DRIFT: Duration = Duration::from_millis(100);
 
 pub(super) struct Delivery {
-    pub group: Arc<Group>,
     pub stage: Stage,
+    /// When the notification became due.
+    pub since: Instant,
     pub failures: Failures,
     pub floor: Floor,
-    /// See [`Attempt::delay`].
+    /// The longest wait for Alertmanagers so far.
     pub delay: Duration,
-    /// Something that it may be waiting for has changed during its attempt.
-    pub is_woken: bool,
-    /// Nothing in the group fired at its last flush.
-    pub is_over: bool,
-    pub backlog: Backlog,
-    /// Resolved alerts were left out of the last content because of an orphaned request.
-    pub holds_ends: bool,
-    since: Instant,
+    /// A flush wants a request by then, whatever the back-off of any node says.
+    urged: Option<Instant>,
+    /// No request comes before this: the receiver has asked for that, or may still be handling the last one.
+    asked_for: Option<Instant>,
     episode: Option<Episode>,
-    in_flight: Option<InFlight>,
-    trace: Option<trace::Context>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     /// Waits for a slot in its lane.
     Queued,
-    Running,
+    /// Its attempt waits for the peers. With `is_woken`, something that it may wait for has changed meanwhile.
+    Asking { is_woken: bool },
+    /// With `lacks_news`, a flush has found a new firing since the request began.
+    Sending { began: Instant, lacks_news: bool },
     /// Waits for the timer of this instant. Its other timers are stale.
     Asleep(Instant),
 }
 
-struct InFlight {
-    began: Instant,
-    /// When the request's content was built.
-    content_at: Time,
-    cancel: Arc<Notify>,
+#[derive(Clone, Copy)]
+pub(super) enum Event<'a> {
+    /// A flush has found something due again. `urged` is when it wants the next request at the latest.
+    Flushed { has_news: bool, urged: Option<Instant>, group_interval: Duration },
+    /// A peer's claim, the log or the members have changed.
+    Woken,
+    /// Another group has reached the receiver.
+    ReceiverIsBack,
+    /// The new configuration may have mended what failed. With `has_changed`, the integration has other settings.
+    Reloaded { has_changed: bool },
+    /// The attempt may not send before this instant.
+    Waits(Instant),
+    /// The request has failed, and may be repeated at `retry_at`. The next attempt has this floor.
+    Failed { failure: &'a Failure, retry_at: Instant, floor: Floor },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    None,
+    SleepUntil(Instant),
+    CancelRequest,
 }
 
 impl Delivery {
-    pub fn new(group: Arc<Group>, since: Instant, floor: Floor, trace: Option<trace::Context>) -> Self {
-        Delivery {
-            group,
-            stage: Stage::Queued,
-            failures: Failures::default(),
-            floor,
-            delay: Duration::ZERO,
-            is_woken: false,
-            is_over: false,
-            backlog: Backlog::default(),
-            holds_ends: false,
-            since,
-            episode: None,
-            in_flight: None,
-            trace,
+    pub fn new(since: Instant, floor: Floor) -> Self {
+        let (failures, delay) = Default::default();
+        Delivery { stage: Stage::Queued, since, failures, floor, delay, urged: None, asked_for: None, episode: None }
+    }
+
+    pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
+        match event {
+            Event::Flushed { urged, .. } => self.urged = urged.or(self.urged),
+            Event::Reloaded { .. } => self.failures.reset(),
+            _ => {}
+        }
+        match (event, self.stage) {
+            (Event::Flushed { has_news, group_interval, .. }, Stage::Sending { began, lacks_news }) => {
+                let lacks_news = lacks_news || has_news;
+                self.stage = Stage::Sending { began, lacks_news };
+                // The time doubles with each failure, so that a slow receiver gets through in the end.
+                let after = group_interval.max(CUT_OFF_AFTER_MIN).saturating_mul(1 << self.failures.count().min(10));
+                if lacks_news && now + CLOCK_DRIFT >= began + after { Action::CancelRequest } else { Action::None }
+            }
+            (Event::Reloaded { has_changed: true }, Stage::Sending { .. }) => Action::CancelRequest,
+            (Event::Woken | Event::Flushed { urged: Some(_), .. }, Stage::Asking { .. }) => {
+                self.stage = Stage::Asking { is_woken: true };
+                Action::None
+            }
+            (Event::Woken | Event::Flushed { urged: Some(_), .. }, Stage::Asleep(until)) if until > now => {
+                self.sleep(now)
+            }
+            (Event::ReceiverIsBack | Event::Reloaded { .. }, Stage::Asleep(_)) => {
+                self.end_back_off(now);
+                self.sleep(now)
+            }
+            (Event::Waits(_), Stage::Asking { is_woken: true }) => self.sleep(now),
+            (Event::Waits(until), _) => self.sleep(until),
+            (Event::Failed { failure, retry_at, floor }, _) => {
+                if failure.cut_off == Some(CutOff::AtLimit) {
+                    self.failures.double_limit();
+                }
+                (self.failures.retry_at, self.floor) = (Some(retry_at), floor);
+                self.asked_for = (failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated))
+                    .then_some(retry_at);
+                self.sleep(self.urged_at().map_or(retry_at, |at| at.clamp(now, retry_at.max(now))))
+            }
+            _ => Action::None,
         }
     }
 
-    pub fn is_asleep(&self) -> bool {
-        matches!(self.stage, Stage::Asleep(_))
+    fn sleep(&mut self, until: Instant) -> Action {
+        self.stage = Stage::Asleep(until);
+        Action::SleepUntil(until)
     }
 
-    pub fn begin_attempt(&mut self, target: Target) -> Attempt {
-        (self.stage, self.is_woken) = (Stage::Running, false);
-        Attempt {
-            target,
-            since: self.since,
-            failures: self.failures.count(),
-            retry_at: self.failures.retry_at,
-            limit: self.failures.attempt_limit,
-            floor: self.floor,
-            delay: self.delay,
-            is_forced: false,
-            trace: self.trace.clone(),
-            flush_span: Span::default(),
-            prepared: None,
-            request: None,
+    fn urged_at(&self) -> Option<Instant> {
+        self.urged.map(|at| at.max(self.asked_for.unwrap_or(at)))
+    }
+
+    /// The floor of a node that has not failed counts no back-off.
+    fn end_back_off(&mut self, at: Instant) {
+        if let Some(retry_at) = &mut self.failures.retry_at {
+            *retry_at = at.min(*retry_at);
+            self.floor.end_back_off(at);
         }
     }
 
-    /// See [`super::Deliveries::begin_request`].
-    pub fn begin_request(
-        &mut self,
-        content_at: Time,
-        group_interval: Duration,
-        now: Instant,
-    ) -> (Arc<Notify>, EpisodeChange) {
+    pub fn begin_attempt(&mut self, now: Instant) {
+        self.stage = Stage::Asking { is_woken: false };
+        if let Some(at) = self.urged_at() {
+            self.end_back_off(at.max(now));
+        }
+    }
+
+    pub fn begin_request(&mut self, group_interval: Duration, now: Instant) -> EpisodeChange {
+        self.stage = Stage::Sending { began: now, lacks_news: false };
+        self.urged.take_if(|at| *at <= now);
         let previous = self.episode.take_if(|episode| episode.is_over(now));
         let previous_failed = previous.filter(|episode| !episode.is_counted).map(|episode| episode.failure());
         let begins = self.episode.is_none();
         self.episode.get_or_insert_with(|| Episode::begin(now, group_interval)).attempts += 1;
-        let cancel = Arc::new(Notify::new());
-        self.in_flight = Some(InFlight { began: now, content_at, cancel: cancel.clone() });
-        (cancel, EpisodeChange { begins, previous_failed })
+        EpisodeChange { begins, previous_failed }
     }
 
-    /// Closes the request and books the outcome in the episode.
+    /// Books the outcome in the episode.
     pub fn end_attempt(&mut self, outcome: &Outcome) -> FollowUp {
-        self.in_flight = None;
         let mut episode_failed = None;
         if let Outcome::Failed(failure) = outcome {
             let error = &failure.error;
@@ -137,17 +170,6 @@ impl Delivery {
         FollowUp { earlier_failures: self.failures.count(), requests, failing: None, episode_failed }
     }
 
-    /// Cancels a request that has been unanswered for long if it lacks a firing alert. The time doubles with each
-    /// failure, so that a slow receiver gets through eventually.
-    pub fn cut_off_for_new_alerts(&self, facts: &[Fact], group_interval: Duration, now: Instant) {
-        let Some(request) = &self.in_flight else { return };
-        let after = group_interval.max(CUT_OFF_AFTER_MIN).saturating_mul(1 << self.failures.count().min(10));
-        let is_new = |fact: &Fact| !fact.resolved && !fact.muted && fact.accepted_at > request.content_at;
-        if now + CLOCK_DRIFT >= request.began + after && facts.iter().any(is_new) {
-            request.cancel.notify_one();
-        }
-    }
-
     /// `now` and `instant` are the same moment on the two clocks.
     pub fn status(&self, now: Time, instant: Instant) -> DeliveryStatus {
         DeliveryStatus {
@@ -156,9 +178,9 @@ impl Delivery {
             error: self.failures.last_text().map(str::to_owned),
             next_try: match self.stage {
                 Stage::Asleep(until) => Some(now + delta(until.saturating_duration_since(instant))),
-                Stage::Queued | Stage::Running => None,
+                _ => None,
             },
-            is_running: self.stage == Stage::Running,
+            is_running: matches!(self.stage, Stage::Asking { .. } | Stage::Sending { .. }),
         }
     }
 }

@@ -15,9 +15,9 @@ use crate::{
         dispatch::{
             DispatcherParts,
             attempt::{self, Record, Request, Target, WaitReason},
-            content::Evaluation,
             group::{Group, GroupState},
             plan::{IntegrationInfo, RouteInfo},
+            stages::Evaluation,
             views::last_writer,
         },
         notify::{
@@ -73,7 +73,7 @@ impl DecisionWriter {
         if !self.decisions.is_on() || facts.is_empty() {
             return;
         }
-        let is_muted = facts.iter().all(|fact| fact.muted);
+        let is_muted = facts.iter().all(|fact| fact.is_muted());
         let mut not_due = not_due.peekable();
         if !is_muted && not_due.peek().is_none() {
             return;
@@ -103,6 +103,30 @@ impl DecisionWriter {
             });
             *state.run(place) = run;
         }
+    }
+
+    pub fn never_delivered(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        integration: &Arc<IntegrationInfo>,
+        lost: &[crate::alert::Alert],
+    ) {
+        let route = state.route.clone();
+        self.decisions.record(state.run(place_of(&route, integration)), || {
+            let mut decision = decision(Outcome::NotDue, Why::NeverDelivered, group, &route, Some(integration));
+            decision.totals.resolved = lost.len().try_into().unwrap_or(u32::MAX);
+            decision.alerts.extend(lost.iter().take(ALERTS_MAX).map(|alert| Alert {
+                fingerprint: alert.fingerprint(),
+                labels: Some(alert.labels.clone()),
+                status: Status::Resolved,
+                starts_at: Some(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }),
+                ends_at: alert.ends_at,
+                notified: false,
+                muted: None,
+            }));
+            decision
+        });
     }
 
     pub fn attempt(&self, record: &Record<'_>) {
@@ -359,7 +383,7 @@ fn signature_of(found: &Evaluation) -> Signature {
         signature = signature.with_text(name);
     }
     found.facts.iter().fold(signature, |signature, fact| {
-        let flags = fact.period << 2 | u64::from(fact.resolved) << 1 | u64::from(fact.muted);
+        let flags = fact.period << 2 | u64::from(fact.phase.is_over()) << 1 | u64::from(fact.is_muted());
         signature.with(fact.hash.0.wrapping_add(flags))
     })
 }

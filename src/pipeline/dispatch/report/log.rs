@@ -4,12 +4,14 @@ use parking_lot::Mutex;
 
 use super::throttle::Throttle;
 use crate::{
+    alert::Alert,
     base::clock::Clock,
     pipeline::{
         dispatch::{
             attempt::{NotDue, Outcome, Record, Target},
-            content::Evaluation,
             group::Group,
+            plan::IntegrationInfo,
+            stages::Evaluation,
             views::HeldEnds,
         },
         notify::NotifyError,
@@ -20,6 +22,7 @@ pub(super) struct LogWriter {
     clock: Clock,
     failures: Mutex<Throttle>,
     forced: Mutex<Throttle>,
+    undelivered: Mutex<Throttle>,
     held_ends: Mutex<Option<HeldEnds>>,
 }
 
@@ -42,7 +45,13 @@ pub(super) fn flush(group: &Group, found: &Evaluation) {
 
 impl LogWriter {
     pub fn new(clock: Clock) -> Self {
-        LogWriter { clock, failures: Mutex::default(), forced: Mutex::default(), held_ends: Mutex::default() }
+        LogWriter {
+            clock,
+            failures: Mutex::default(),
+            forced: Mutex::default(),
+            undelivered: Mutex::default(),
+            held_ends: Mutex::default(),
+        }
     }
 
     pub fn attempt(&self, record: &Record<'_>) {
@@ -70,6 +79,7 @@ impl LogWriter {
 
     pub fn sweep(&self) {
         self.failures.lock().sweep(self.clock.monotonic());
+        self.undelivered.lock().sweep(self.clock.monotonic());
         self.forced.lock().sweep(self.clock.monotonic());
     }
 
@@ -80,6 +90,20 @@ impl LogWriter {
             target,
             count,
             "notification is overdue and is sent without waiting any longer; it may be a duplicate"
+        );
+    }
+
+    pub fn never_delivered(&self, group: &Group, integration: &IntegrationInfo, first: &Alert, alerts: usize) {
+        let Some(groups) = self.undelivered.lock().add(&integration.lane, self.clock.monotonic()) else { return };
+        tracing::error!(
+            component = "dispatcher",
+            receiver = &*integration.lane.receiver,
+            integration = integration.name(),
+            aggrGroup = &*group.key,
+            alertname = first.name(),
+            alerts,
+            groups,
+            "firing was never delivered"
         );
     }
 

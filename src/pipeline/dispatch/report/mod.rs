@@ -17,19 +17,20 @@ use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter};
 use super::{
     DispatcherParts,
     attempt::{Attempt, Record, Request, Response, Target},
-    content::{Content, Evaluation},
+    content::Content,
     group::{Group, GroupState},
     plan::{IntegrationInfo, RouteInfo},
+    stages::Evaluation,
     views::HeldEnds,
 };
 use crate::{
-    alert::Entry,
+    alert::{Alert, Entry},
     base::{
         clock::{Clock, Time},
         metrics::Metrics,
     },
     net::trace::{Span, Tracer},
-    state::nflog::LogEntry,
+    state::nflog::{AlertHash, LogEntry},
 };
 
 pub(super) struct Reporter {
@@ -70,6 +71,28 @@ impl Reporter {
     /// A resolved alert is dropped although it was never notified.
     pub fn end_given_up(&self) {
         self.metrics.limit_reached_total.with_label_values(&["untold_resolution_age"]).inc();
+    }
+
+    /// The retries for these firings, which are sorted, have failed. Those that are over will not be tried again.
+    pub fn never_delivered(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        integration: &Arc<IntegrationInfo>,
+        failed: &[AlertHash],
+    ) {
+        if failed.is_empty() {
+            return;
+        }
+        let now = self.clock.now();
+        let members = state.members.iter().filter(|member| failed.binary_search(&member.hash).is_ok());
+        let lost: Vec<Alert> =
+            members.map(|member| member.entry.alert()).filter(|alert| alert.resolved_at(now)).collect();
+        if let Some(first) = lost.first() {
+            self.metrics.alerts_undelivered_total.inc_by(lost.len() as u64);
+            self.log.never_delivered(group, integration, first, lost.len());
+            self.decisions.never_delivered(group, state, integration, &lost);
+        }
     }
 
     /// The floor sends this notification.

@@ -10,8 +10,9 @@ use crate::{
     pipeline::{
         dispatch::{
             attempt::{Attempt, Outcome, Record, Response, Target},
-            content::{Content, Evaluation},
+            content::Content,
             group::Group,
+            stages::Evaluation,
         },
         notify::{NotifyError, retry},
     },

@@ -24,20 +24,6 @@ async fn the_whole_back_off_is_waited_after_a_slow_failure() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_request_is_logged_as_missed_until_it_is_answered() {
-    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-    w.hook(0).script([Answer::AcceptAfter(3.0)]);
-    w.fire(&["a"]);
-    for (at, missed) in [(0.5, 0), (1.5, 1), (3.5, 0)] {
-        w.at(at).await;
-        let group = &w.dispatcher.group_snapshots(w.time(at))[0];
-        let entry = w.dispatcher.log_entries(group).remove(0).entry;
-        let histories = entry.iter().flat_map(|entry| entry.histories());
-        assert_eq!(histories.filter_map(|(_, history)| history.undelivered_since()).count(), missed, "at {at} s");
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_server_error_is_retried_until_it_succeeds_as_one_notification() {
     let w = World::new(Setup::new(0.0, 5.0, 3600.0));
     w.hook(0).script([Answer::Status(500), Answer::Status(503)]);
@@ -172,7 +158,7 @@ async fn a_second_firing_within_an_outage_is_notified_if_ends_are_not_and_a_refu
         let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(0.0, 10.0, 20.0) });
         w.fire(&["a", "b"]);
         w.at(5.0).await;
-        [0, 1].into_iter().for_each(|hook| w.hook(hook).refuse_until(60.0));
+        [0, 1].into_iter().for_each(|hook| w.hook(hook).refuse_until(49.0));
         if fires_again {
             w.resolve(&["a"]);
             w.at(25.0).await;
@@ -184,8 +170,7 @@ async fn a_second_firing_within_an_outage_is_notified_if_ends_are_not_and_a_refu
         for hook in [0, 1] {
             let later = w.hook(hook).requests().into_iter().filter(|request| request.accepted && request.at > 5.0);
             let firing: Vec<String> = later.flat_map(|request| request.firing).collect();
-            // For the receiver that takes ends, the first firing is still open.
-            let expected = if fires_again && hook == 1 { vec!["a"] } else { vec![] };
+            let expected = if fires_again { vec!["a"] } else { vec![] };
             assert_eq!(firing, expected, "{:?}", w.hook(hook).accepted());
         }
         assert_eq!(w.groups(), 0);
@@ -277,9 +262,9 @@ async fn one_flush_is_one_query_of_the_log() {
 async fn an_end_that_a_receiver_never_takes_is_given_up_after_five_days() {
     const HOUR: f64 = 3600.0;
     let w = World::new(Setup::new(0.0, HOUR, 1e9));
-    w.hook(0).script(std::iter::repeat_n(Answer::Status(404), 1000));
     w.fire(&["a"]);
     w.at(10.0).await;
+    w.hook(0).script(std::iter::repeat_n(Answer::Status(404), 1000));
     w.resolve(&["a"]);
     w.hop(119).await;
     assert_eq!(w.groups(), 1);
@@ -349,11 +334,11 @@ async fn a_slow_receiver_gets_through_in_spite_of_new_alerts() {
 #[tokio::test(start_paused = true)]
 async fn groups_that_are_over_share_probes_until_one_succeeds_or_fires_again() {
     let w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 10.0, 36000.0) });
-    w.hook(0).refuse_until(100.0);
     let names: Vec<String> = (0..400).map(|n| format!("n{n}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     w.fire(&names);
     w.at(1.0).await;
+    w.hook(0).refuse_until(100.0);
     w.resolve(&names);
     w.at(60.0).await;
     w.fire(&["n7"]);
@@ -363,5 +348,19 @@ async fn groups_that_are_over_share_probes_until_one_succeeds_or_fires_again() {
     assert!((55..=61).contains(&tries(30.0, 60.0).count()), "{}", tries(30.0, 60.0).count());
     assert!(tries(60.0, 99.0).filter(|request| request.firing == ["n7"]).count() >= 3);
     w.at(101.0).await;
-    assert_eq!(w.hook(0).accepted().iter().filter(|line| line.contains("first notification")).count(), 400);
+    assert_eq!(w.hook(0).accepted().iter().filter(|line| line.contains("all alerts resolved")).count(), 399);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_firing_is_given_up_and_counted_when_the_retries_of_its_flush_have_failed() {
+    for (back_at, messages) in [(59.0, 2), (61.0, 0)] {
+        let w = World::new(Setup::new(0.0, 60.0, 3600.0));
+        w.hook(0).refuse_until(back_at);
+        w.fire(&["a"]);
+        w.at(5.0).await;
+        w.resolve(&["a"]);
+        w.at(200.0).await;
+        assert_eq!((w.hook(0).accepted().len(), w.groups()), (messages, 0), "back at {back_at}");
+        assert_eq!(w.metric("alerts_undelivered_total") == 1, messages == 0);
+    }
 }

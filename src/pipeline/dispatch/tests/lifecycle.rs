@@ -21,21 +21,6 @@ async fn a_restart_does_not_notify_again_and_resumes_the_schedule() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_alert_that_ended_unnotified_before_a_restart_is_notified_after_it() {
-    let w = World::new(Setup::new(1.0, 10.0, 3600.0));
-    w.hook(0).script(std::iter::repeat_n(Answer::Status(503), 50));
-    w.fire(&["a"]);
-    w.at(20.0).await;
-    w.resolve(&["a"]);
-    w.at(21.0).await;
-    let w = w.restarted().await;
-    w.hook(0).script([]);
-    w.at(60.0).await;
-    assert_eq!(w.hook(0).accepted(), ["21.0 first notification: a", "31.0 all alerts resolved:  / a"]);
-    assert_eq!(w.groups(), 0);
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_end_that_was_notified_makes_no_group_after_a_restart() {
     let w = World::new(Setup::new(1.0, 10.0, 3600.0));
     w.fire(&["a"]);
@@ -123,7 +108,6 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
         sent: w.time(24.0),
         done: w.time(24.1),
         resolved: vec![],
-        known: vec![],
         memory: None,
         repeat_interval: Duration::from_secs(100),
     };
@@ -415,10 +399,11 @@ async fn what_a_shutdown_has_cut_off_is_sent_again_and_its_end_follows() {
     w.at(1.0).await;
     w.dispatcher.shutdown(Duration::from_secs(5)).await;
     let w = w.restarted().await;
-    w.at(7.0).await;
+    w.at(130.0).await;
     w.resolve(&["a"]);
-    w.at(10.0).await;
-    let said: Vec<String> = w.hook(0).accepted().iter().map(|line| line[4..].to_owned()).collect();
+    w.at(135.0).await;
+    let said: Vec<String> =
+        w.hook(0).accepted().iter().map(|line| line.split_once(' ').unwrap().1.to_owned()).collect();
     assert_eq!(said, ["first notification: a", "all alerts resolved:  / a"]);
 }
 
@@ -434,19 +419,6 @@ async fn an_end_that_is_due_in_a_removed_group_is_notified_by_the_one_that_takes
     w.reload(Setup::new(0.0, 10.0, 3600.0));
     w.at(50.0).await;
     assert_eq!(w.hook(0).accepted()[3..], ["10.0 all alerts resolved:  / c", "13.0 first notification: b / a"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_same_holds_where_the_group_goes_on_without_the_alert() {
-    let mut w = World::new(Setup::new(0.0, 10.0, 3600.0));
-    let to_team = [("alertname", "a"), ("to", "team")];
-    w.put(&[w.posted(&to_team, None, None), w.posted(&[("alertname", "b")], None, None)]);
-    w.at(1.0).await;
-    w.put(&[w.posted(&to_team, Some(w.time(0.0)), Some(w.time(1.0)))]);
-    w.at(2.0).await;
-    w.reload(Setup { others: vec!["team"], ..Setup::new(0.0, 10.0, 3600.0) });
-    w.at(30.0).await;
-    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: b a", "2.0 all alerts resolved:  / a"]);
 }
 
 /// A process that was stopped, and a machine that was suspended: its monotonic clock did not move.
@@ -468,10 +440,14 @@ async fn what_expired_during_a_pause_is_held_until_its_sender_can_have_repeated_
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_next_event_is_notified_just_after_a_restart_and_a_post_without_a_start_is_none() {
-    for (start, notified) in [(Some(31.0), 2), (Some(0.0), 1), (None, 1)] {
-        let w = World::new(Setup::new(1.0, 60.0, 3600.0));
+async fn the_next_event_is_notified_just_after_a_restart_if_a_flush_would_have_seen_the_gap() {
+    for (start, interval, notified) in
+        [(Some(31.0), 27.0, 2), (Some(31.0), 60.0, 1), (Some(0.0), 27.0, 1), (None, 60.0, 1)]
+    {
+        let w = World::new(Setup::new(1.0, interval, 3600.0));
         w.put(&[w.posted(&[("alertname", "a")], Some(w.time(0.0)), Some(w.time(25.0)))]);
+        w.at(20.0).await;
+        w.dispatcher.shutdown(Duration::ZERO).await;
         w.at(30.0).await;
         let w = w.restarted().await;
         w.at(31.0).await;

@@ -25,8 +25,8 @@ async fn ends_wait_for_it_and_what_fires_does_not() {
     w.at(60.0).await;
     let expected = [
         "1.0 first notification: a b",
-        "13.0 new alerts added: c",
-        "23.0 new alerts added: a b c",
+        "21.0 new alerts added: c",
+        "31.0 new alerts added: a b c",
         "45.0 some alerts resolved: a b / c",
     ];
     assert_eq!(w.hook(0).accepted(), expected);

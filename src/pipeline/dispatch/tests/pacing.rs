@@ -22,10 +22,9 @@ async fn waiting_for_the_rate_limit_is_no_failure_and_ends_with_the_latest_conte
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_alert_that_resolves_while_it_waits_is_notified_after_a_restart() {
+async fn an_alert_that_resolves_while_it_waits_is_notified() {
     let world = waiting().await;
     world.resolve(&["a"]);
-    let world = world.restarted().await;
     world.at(150.0).await;
-    assert_eq!(world.hook(0).accepted(), ["100.0 first notification: a", "110.0 all alerts resolved:  / a"]);
+    assert_eq!(world.hook(0).accepted(), ["100.0 first notification: a", "101.0 all alerts resolved:  / a"]);
 }

@@ -6,10 +6,11 @@ use futures_util::future::{BoxFuture, FutureExt as _, pending, ready};
 use tokio::time::Instant;
 
 use crate::{
+    alert::Answered,
     base::clock::Clock,
     pipeline::notify::{
         Peer,
-        peer::{Answers, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+        peer::{Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
     },
     state::nflog::LogKey,
 };
@@ -50,8 +51,8 @@ impl Neighbours for Scripted {
         Others { claim_until, turn: base + delay + self.turn }
     }
 
-    fn ask(&self, _: Question) -> BoxFuture<'_, Answers> {
-        if self.never_answers { pending().boxed() } else { ready(Answers { hold: Duration::ZERO }).boxed() }
+    fn ask(&self, _: Question) -> BoxFuture<'_, Answered> {
+        if self.never_answers { pending().boxed() } else { ready(Answered::All).boxed() }
     }
 
     fn step(&self, _: &LogKey, step: Step) -> bool {

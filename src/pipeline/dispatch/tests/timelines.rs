@@ -122,7 +122,7 @@ async fn a_source_takes_its_target_out_of_the_batch_while_it_fires() {
         [
             "2.0 first notification: InstanceDown",
             "3.0 new alerts added: JobDown",
-            "4.0 some alerts resolved: InstanceDown / JobDown"
+            "4.0 new alerts added: InstanceDown / JobDown"
         ]
     );
 }
@@ -155,7 +155,7 @@ async fn a_silence_takes_one_of_two_alerts_out_as_long_as_it_lasts() {
             "2.0 first notification: a b",
             "3.0 repeat interval elapsed: b",
             "4.0 repeat interval elapsed: b",
-            "5.0 repeat interval elapsed: a b"
+            "5.0 new alerts added: a b"
         ]
     );
     assert_eq!(w.metric("notifications_suppressed_total{reason=\"silence\"}"), 2);
@@ -270,7 +270,7 @@ async fn firing_again_after_its_end_was_notified_is_a_first_notification_after_g
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_alert_that_fired_and_ended_between_two_flushes_is_not_notified() {
+async fn an_alert_that_fired_and_ended_between_two_flushes_is_notified_as_resolved() {
     let w = World::new(Setup::new(10.0, 300.0, 36000.0));
     w.fire(&["a"]);
     w.at(20.0).await;
@@ -280,7 +280,7 @@ async fn an_alert_that_fired_and_ended_between_two_flushes_is_not_notified() {
     w.at(40.0).await;
     w.resolve(&["long"]);
     w.at(320.0).await;
-    assert_eq!(w.hook(0).accepted(), ["10.0 first notification: a"]);
+    assert_eq!(w.hook(0).accepted(), ["10.0 first notification: a", "310.0 some alerts resolved: a / long short"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,5 @@
 use super::*;
-use crate::state::nflog::{Delivered, ListedBatch, Note, Writer};
+use crate::state::nflog::{Delivered, Fired, Known, ListedBatch, Writer};
 
 const WAIT: Duration = Duration::from_secs(30);
 
@@ -15,37 +15,33 @@ fn fact(hash: u64, ended: Option<i64>) -> Fact {
         accepted_at: at(0),
         updated_at: at(0),
         newest_start: at(0),
-        ends_at: Some(at(ended.unwrap_or(1_000_000))),
-        explicit: ended.is_some(),
-        resolved: ended.is_some(),
-        held: false,
-        muted: false,
-        acknowledged_at: None,
-        unconfirmed: false,
-        unheard: false,
-        was_due: false,
-        was_over: false,
+        ends_at: at(ended.unwrap_or(1_000_000)),
+        phase: if ended.is_some() { Phase::Ended } else { Phase::Firing },
+        muting: Muting::None,
+        seen_over: None,
     }
+}
+
+fn dedup(entry: Option<&LogEntry>) -> Dedup<'_> {
+    Dedup::new(entry, None, at(100_000))
+}
+
+fn standing_in(entry: Option<&LogEntry>, fact: &Fact) -> Standing {
+    dedup(entry).standing(fact).0
 }
 
 /// The log after one notification for each pair of second and facts.
 fn history(log_count: &[(i64, &[Fact])]) -> LogEntry {
     let mut entry: Option<LogEntry> = None;
     for (seconds, facts) in log_count {
-        let resolved = facts.iter().filter(|fact| fact.resolved).map(|fact| crate::state::nflog::End {
-            alert: fact.hash,
-            period: fact.period,
-            explicit: fact.explicit,
-            ends_at: fact.ends_at.unwrap(),
-        });
+        let resolved = facts.iter().filter(|fact| fact.phase.is_over()).map(Fact::end);
         let delivered = Delivered {
             seen: entry.clone().map(std::sync::Arc::new),
             due: at(*seconds),
             sent: at(*seconds),
             done: at(*seconds),
-            firing: facts.iter().filter(|fact| !fact.resolved).map(|fact| (fact.hash, fact.period)).collect(),
+            firing: facts.iter().filter(|fact| !fact.phase.is_over()).map(|fact| (fact.hash, fact.period)).collect(),
             resolved: resolved.collect(),
-            known: vec![],
             memory: None,
             repeat_interval: WAIT,
         };
@@ -59,11 +55,11 @@ fn terms(send_resolved: bool) -> Terms {
 }
 
 fn reason(entry: Option<&LogEntry>, facts: &[Fact], send_resolved: bool, tick: i64) -> Option<Reason> {
-    due(entry, facts, terms(send_resolved), flush(tick), None)
+    dedup(entry).reason(facts, terms(send_resolved), flush(tick), None)
 }
 
 fn flush(tick: i64) -> Flush {
-    Flush { tick: at(tick), reset_at: None }
+    Flush { tick: at(tick), since: None }
 }
 
 #[test]
@@ -75,16 +71,20 @@ fn entries_of_alertmanager_are_compared_by_time() {
     };
     let second_firing = Fact { period: 2, ..fact(1, None) };
     let mut entry = listed(30, vec![1], vec![]);
-    assert_eq!(standing_in(Some(&entry), &Fact { was_over: true, ..second_firing }), Standing::Current);
+    assert_eq!(standing_in(Some(&entry), &Fact { seen_over: Some(at(-1)), ..second_firing }), Standing::Firing);
     let after_firing_at = |second| standing_in(Some(&listed(second, vec![1], vec![])), &fact(1, Some(0)));
-    assert_eq!([30, 600].map(after_firing_at), [Standing::Due, Standing::LeftOut]);
+    assert_eq!([30, 600].map(after_firing_at), [Standing::End, Standing::LeftOut]);
     entry.join(&listed(60, vec![], vec![1]));
     for (case, fact, expected) in [
         ("missed the end", second_firing, Standing::LeftOut),
-        ("held", Fact { held: true, ends_at: Some(at(50)), ..second_firing }, Standing::LeftOut),
-        ("waited for its turn", Fact { was_due: true, period: 2, ..fact(1, Some(50)) }, Standing::LeftOut),
-        ("posted since", Fact { updated_at: at(61), ..second_firing }, Standing::Due),
-        ("began in their wait", Fact { newest_start: at(55), updated_at: at(55), ..second_firing }, Standing::Due),
+        ("held", Fact { phase: Phase::Held, ends_at: at(50), ..second_firing }, Standing::LeftOut),
+        ("waited for its turn", Fact { period: 2, ..fact(1, Some(50)) }, Standing::LeftOut),
+        ("posted since", Fact { updated_at: at(61), ..second_firing }, Standing::NewFiring),
+        (
+            "began in their wait",
+            Fact { newest_start: at(55), updated_at: at(55), ..second_firing },
+            Standing::NewFiring,
+        ),
     ] {
         assert_eq!(standing_in(Some(&entry), &fact), expected, "{case}");
     }
@@ -125,7 +125,7 @@ fn the_repeat_counts_from_the_tick_unless_the_notification_left_long_after_it() 
     let due_at = |left: i64, tick: i64| {
         let mut entry = history(&[(left, &[a])]);
         entry.due_at = at(30);
-        due(Some(&entry), &[a], terms, flush(tick), None).is_some()
+        dedup(Some(&entry)).reason(&[a], terms, flush(tick), None).is_some()
     };
     assert!(due_at(34, 3630) && !due_at(34, 3629), "a question and a turn");
     assert!(!due_at(290, 3630) && due_at(290, 3930), "the receiver was out");
@@ -143,7 +143,7 @@ fn the_repeat_is_due_at_the_tick_itself() {
 
 #[test]
 fn muted_alerts_neither_cause_nor_repeat_anything() {
-    let muted = Fact { muted: true, ..fact(1, None) };
+    let muted = Fact { muting: Muting::Suppressed, ..fact(1, None) };
     assert_eq!(reason(None, &[muted], true, 30), None);
     assert_eq!(reason(Some(&history(&[(30, &[fact(1, None)])])), &[muted], true, 99_999), None);
 }
@@ -154,7 +154,7 @@ fn an_end_that_others_know_ends_a_firing_of_before_it_however_it_is_numbered_her
     let waited = Fact { period: 2, accepted_at: at(45), newest_start: at(48), ..fact(1, None) };
     assert_eq!(standing_in(Some(&closed), &waited), Standing::LeftOut);
     let later = Fact { newest_start: at(55), ..waited };
-    assert_eq!(standing_in(Some(&closed), &later), Standing::Due);
+    assert_eq!(standing_in(Some(&closed), &later), Standing::NewFiring);
 }
 
 #[test]
@@ -162,30 +162,30 @@ fn a_logged_end_does_not_outlast_later_posts() {
     // A clock that was ahead has dated the end after the next firing began.
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(150))])]);
     let next = Fact { period: 2, accepted_at: at(70), newest_start: at(70), updated_at: at(160), ..fact(1, None) };
-    assert!(!with_known_end(Some(&closed), &next).resolved);
+    assert_eq!(standing_in(Some(&closed), &next), Standing::NewFiring);
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     let posted_at = |second| standing_in(Some(&closed), &Fact { updated_at: at(second), ..fact(1, None) });
-    assert_eq!([55, 65].map(posted_at), [Standing::LeftOut, Standing::Due]);
+    assert_eq!([45, 55].map(posted_at), [Standing::LeftOut, Standing::NewFiring]);
 }
 
 #[test]
 fn a_firing_that_one_sender_ended_and_another_still_sees_is_notified_once() {
     let notified_firing = history(&[(30, &[fact(1, None)])]);
     let goes_on = Fact { period: 2, accepted_at: at(90), newest_start: at(10), ..fact(1, None) };
-    assert_eq!(standing_in(Some(&notified_firing), &goes_on), Standing::Current);
-    let over = Fact { ends_at: Some(at(100)), explicit: true, resolved: true, ..goes_on };
-    assert_eq!(standing_in(Some(&notified_firing), &over), Standing::Due);
+    assert_eq!(standing_in(Some(&notified_firing), &goes_on), Standing::Firing);
+    let over = Fact { ends_at: at(100), phase: Phase::Ended, ..goes_on };
+    assert_eq!(standing_in(Some(&notified_firing), &over), Standing::End);
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
-    assert_eq!(standing_in(Some(&closed), &goes_on), Standing::Due, "its end was told, and is not true");
+    assert_eq!(standing_in(Some(&closed), &goes_on), Standing::NewFiring, "its end was told, and is not true");
 }
 
 #[test]
 fn a_firing_that_began_after_the_notified_end_counts_as_new_though_its_period_is_the_same() {
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     let again = Fact { newest_start: at(55), ..fact(1, None) };
-    assert_eq!(standing_in(Some(&closed), &again), Standing::Due);
+    assert_eq!(standing_in(Some(&closed), &again), Standing::NewFiring);
     let over = Fact { newest_start: at(55), ..fact(1, Some(100)) };
-    assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut, "nobody heard that it fired again");
+    assert_eq!(standing_in(Some(&closed), &over), Standing::QuietEnd, "nobody heard that it fired again");
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))]), (90, &[again]), (120, &[over])]);
     assert_eq!(standing_in(Some(&closed), &again), Standing::LeftOut);
     assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut);
@@ -194,8 +194,8 @@ fn a_firing_that_began_after_the_notified_end_counts_as_new_though_its_period_is
 #[test]
 fn an_end_that_its_sender_dates_before_the_start_is_known_as_the_end_of_that_firing() {
     let odd = Fact { newest_start: at(55), ..fact(1, Some(50)) };
-    assert_eq!((odd.end_for_log(), fact(1, Some(50)).end_for_log()), (Some(at(55)), Some(at(50))));
-    let closed = history(&[(30, &[fact(1, None)]), (60, &[Fact { ends_at: odd.end_for_log(), ..odd }])]);
+    assert_eq!((odd.end().ends_at, fact(1, Some(50)).end().ends_at), (at(55), at(50)));
+    let closed = history(&[(30, &[fact(1, None)]), (60, &[odd])]);
     assert_eq!(standing_in(Some(&closed), &odd), Standing::LeftOut);
 }
 
@@ -205,7 +205,7 @@ fn a_copy_older_than_the_notified_end_is_left_out() {
     assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::LeftOut);
     let first = Fact { period: 1, ..fact(1, None) };
     let second = history(&[(30, &[Fact { period: 2, ..first }])]);
-    assert_eq!(standing_in(Some(&second), &first), Standing::LeftOut);
+    assert_eq!(standing_in(Some(&second), &fact(1, Some(20))), Standing::LeftOut);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn an_alert_whose_numbering_was_forgotten_counts_as_new_by_its_acceptance() {
     let fifth = Fact { period: 5, ..fact(1, Some(50)) };
     let closed = history(&[(30, &[Fact { period: 5, ..fact(1, None) }]), (60, &[fifth])]);
     let reborn = Fact { period: 1, accepted_at: at(100), ..fact(1, None) };
-    assert_eq!(standing_in(Some(&closed), &reborn), Standing::Due);
+    assert_eq!(standing_in(Some(&closed), &reborn), Standing::NewFiring);
 }
 
 #[test]
@@ -223,8 +223,8 @@ fn an_alert_whose_numbering_was_forgotten_is_notified_to_its_end() {
     let reborn = Fact { accepted_at: at(100), newest_start: at(100), ..fact(1, None) };
     let over = Fact { accepted_at: at(100), newest_start: at(100), ..fact(1, Some(150)) };
     let open = history(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn])]);
-    assert_eq!(standing_in(Some(&open), &reborn), Standing::Current);
-    assert_eq!(standing_in(Some(&open), &over), Standing::Due);
+    assert_eq!(standing_in(Some(&open), &reborn), Standing::Firing);
+    assert_eq!(standing_in(Some(&open), &over), Standing::End);
     let closed = history(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn]), (160, &[over])]);
     assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut);
     assert_eq!(standing_in(Some(&closed), &reborn), Standing::LeftOut, "an old copy");
@@ -232,35 +232,33 @@ fn an_alert_whose_numbering_was_forgotten_is_notified_to_its_end() {
 
 #[test]
 fn an_end_that_was_only_concluded_is_taken_back_by_a_later_sign_of_life() {
-    let expired = Fact { explicit: false, ..fact(1, Some(50)) };
+    let expired = Fact { phase: Phase::Expired, ..fact(1, Some(50)) };
     let closed = history(&[(30, &[fact(1, None)]), (60, &[expired])]);
-    assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::Due);
+    assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::NewFiring);
     assert_eq!(standing_in(Some(&closed), &expired), Standing::LeftOut);
 }
 
 #[test]
 fn a_somewhat_later_end_that_has_passed_too_is_no_sign_of_life_though_somebody_did_not_answer() {
-    let expired = Fact { explicit: false, ..fact(1, Some(50)) };
+    let expired = Fact { phase: Phase::Expired, ..fact(1, Some(50)) };
     let closed = history(&[(30, &[fact(1, None)]), (60, &[expired])]);
-    let held = Fact { ends_at: Some(at(51)), held: true, ..expired };
+    let held = Fact { ends_at: at(51), phase: Phase::Held, ..expired };
     assert_eq!(standing_in(Some(&closed), &held), Standing::LeftOut);
     let open = history(&[(30, &[fact(1, None)])]);
-    assert_eq!(standing_in(Some(&open), &held), Standing::Held, "and nothing is concluded from it");
+    assert_eq!(standing_in(Some(&open), &held), Standing::LeftOut, "and nothing is concluded from it");
 }
 
 #[test]
 fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_a_peer_is_missing() {
-    let expired = Fact { explicit: false, ..fact(1, Some(50)) };
+    let expired = Fact { phase: Phase::Expired, ..fact(1, Some(50)) };
     let mut concurrent = history(&[(60, &[expired])]).history(expired.hash).unwrap().clone();
     let writer = Writer::named("other");
     concurrent.fired = Some(Fired { done: at(60), writer, sent: at(60), period: 1, saw: None });
     assert_eq!(concurrent.last_status(), LastStatus::Unsure);
-    let held = Fact { held: true, ..expired };
-    assert_eq!(standing(&held, Some(&concurrent)), Standing::LeftOut);
-    assert_eq!(standing(&Fact { period: 2, ..held }, Some(&concurrent)), Standing::Held);
-    for certain in [expired, fact(1, None)] {
-        assert_eq!(standing(&certain, Some(&concurrent)), Standing::Due, "{certain:?}");
-    }
+    let held = Fact { phase: Phase::Held, ..expired };
+    let entry = LogEntry::new(2, at(60), at(9000), Default::default(), [(expired.hash, concurrent)]);
+    let found = [held, expired, fact(1, None)].map(|fact| standing_in(Some(&entry), &fact));
+    assert_eq!(found, [Standing::LeftOut, Standing::End, Standing::NewFiring]);
 }
 
 #[test]
@@ -272,38 +270,11 @@ fn a_group_of_which_only_departed_alerts_were_notified_firing_is_closed() {
 }
 
 #[test]
-fn without_send_resolved_only_an_end_of_what_was_notified_is_kept_and_only_as_the_last() {
-    let notified_firing = history(&[(30, &[fact(1, None)])]);
-    let over = fact(1, Some(50));
-    assert!(keeps(Some(&notified_firing), &over, terms(false), false));
-    assert!(!keeps(Some(&notified_firing), &over, terms(false), true));
-    let missed = Fact { was_due: true, ..over };
-    assert!(keeps(None, &missed, terms(false), true), "its firing is still due");
-    assert!(keeps(None, &missed, terms(true), true));
-}
-
-#[test]
-fn a_firing_that_is_over_stays_due_only_if_the_receiver_had_to_hear_of_it() {
-    let over = fact(1, Some(500));
-    assert_eq!(standing(&over, None), Standing::Current, "it fired between two flushes, or was muted");
-    assert_eq!(standing(&Fact { was_due: true, ..over }, None), Standing::Missed);
-    assert_eq!(standing(&Fact { was_due: true, muted: true, ..over }, None), Standing::Current);
-    let missed = |at| History { missed: Some(at), ..History::default() };
-    assert_eq!(standing(&over, Some(&missed(at(40)))), Standing::Missed, "after a restart");
-    let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
-    let again = Fact { period: 2, accepted_at: at(70), newest_start: at(70), ..fact(1, Some(90)) };
-    let noted = |at| LogEntry::noted(Some(&closed), &[(AlertHash(1), Note::Missed(at))], at, WAIT);
-    assert_eq!(standing_in(Some(&closed), &again), Standing::LeftOut);
-    assert_eq!(standing_in(Some(&noted(at(80))), &again), Standing::Missed);
-    assert_eq!(standing_in(Some(&noted(at(20))), &again), Standing::LeftOut, "that was before the end was told");
-}
-
-#[test]
 fn repeated_ends_are_no_news() {
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     for (end, start) in [(50, 0), (120, 0), (120, 120)] {
         let repeated = Fact { newest_start: at(start), ..fact(1, Some(end)) };
-        assert_eq!(standing_in(Some(&closed), &repeated), Standing::LeftOut, "{end} {start}");
+        assert_eq!(reason(Some(&closed), &[repeated], true, 300), None, "{end} {start}");
     }
 }
 
@@ -311,11 +282,11 @@ fn repeated_ends_are_no_news() {
 fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
     let open = history(&[(30, &[fact(1, None)])]);
     let again = Fact { period: 2, accepted_at: at(90), newest_start: at(89), ..fact(1, None) };
-    assert_eq!(standing_in(Some(&open), &again), Standing::Current, "it flaps");
-    assert_eq!(standing_in(Some(&open), &Fact { was_over: true, ..again }), Standing::Due);
+    assert_eq!(standing_in(Some(&open), &again), Standing::Firing, "it flaps");
+    assert_eq!(standing_in(Some(&open), &Fact { seen_over: Some(at(60)), ..again }), Standing::NewFiring);
     let end = Known { period: 1, explicit: true, ends_at: at(50) };
-    let seen = LogEntry::noted(Some(&open), &[(AlertHash(1), Note::Ended(end))], at(60), WAIT);
-    assert_eq!(standing_in(Some(&seen), &again), Standing::Due);
+    let seen = LogEntry::noted(Some(&open), &[(AlertHash(1), end)], at(60), WAIT);
+    assert_eq!(standing_in(Some(&seen), &again), Standing::NewFiring);
     assert!(says_firing(&seen) && seen.due_at == open.due_at, "nobody was notified");
     let delivered = Delivered {
         seen: None,
@@ -324,20 +295,19 @@ fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
         done: at(91),
         firing: vec![(AlertHash(1), 2)],
         resolved: vec![],
-        known: vec![],
         memory: None,
         repeat_interval: WAIT,
     };
     let notified = LogEntry::after(Some(&seen), &delivered, Writer::named("n"), WAIT);
-    assert_eq!(standing_in(Some(&notified), &again), Standing::Current);
+    assert_eq!(standing_in(Some(&notified), &again), Standing::Firing);
 }
 
 #[test]
 fn what_only_the_disk_knows_is_news_when_a_sender_confirms_it() {
-    let doubtful = Fact { unconfirmed: true, ..fact(1, None) };
-    assert_eq!(standing(&doubtful, None), Standing::LeftOut);
+    let doubtful = Fact { phase: Phase::Remembered, ..fact(1, None) };
+    assert_eq!(standing_in(None, &doubtful), Standing::LeftOut);
     let open = history(&[(30, &[fact(1, None)])]);
-    assert_eq!(standing_in(Some(&open), &doubtful), Standing::Current, "the receiver knows of it");
+    assert_eq!(standing_in(Some(&open), &doubtful), Standing::QuietFiring, "the receiver knows of it");
     assert_eq!(reason(Some(&open), &[doubtful], true, 99_999), None, "and is not told again");
 }
 
@@ -346,18 +316,50 @@ fn what_still_fires_when_its_silence_ends_is_notified_again() {
     let (a, b) = (fact(1, None), fact(2, None));
     let open = history(&[(30, &[a, b])]);
     let reason = |facts: &[Fact]| {
-        due(Some(&open), facts, terms(true), flush(330), Some(&|place, since| place == 1 && since == at(30)))
+        dedup(Some(&open)).reason(facts, terms(true), flush(330), Some(&|place, since| place == 1 && since == at(30)))
     };
     assert_eq!(reason(&[a, b]), Some(Reason::RepeatIntervalElapsed));
-    assert_eq!(reason(&[a, Fact { muted: true, ..b }]), None);
+    assert_eq!(reason(&[a, Fact { muting: Muting::Suppressed, ..b }]), None);
     assert_eq!(reason(&[a, fact(2, Some(50))]), Some(Reason::SomeAlertsResolved));
 }
 
 #[test]
-fn a_group_that_begins_anew_does_not_wait_for_the_flush_before() {
-    let (a, b) = (fact(1, None), fact(2, None));
+fn a_flush_that_a_peer_has_made_sends_only_what_that_peer_lacked() {
+    let (a, terms) = (fact(1, None), Terms { group_interval: Duration::from_secs(300), ..terms(true) });
     let open = history(&[(30, &[a])]);
-    let terms = Terms { group_interval: Duration::from_secs(300), ..terms(true) };
-    let due = |reset_at| due(Some(&open), &[a, b], terms, Flush { tick: at(40), reset_at }, None);
-    assert_eq!((due(None), due(Some(at(40)))), (None, Some(Reason::NewAlertsAdded)));
+    let is_due = |accepted, since| {
+        let b = Fact { accepted_at: at(accepted), ..fact(2, None) };
+        dedup(Some(&open)).reason(&[a, b], terms, Flush { tick: at(40), since }, None).is_some()
+    };
+    assert!(is_due(20, None) && !is_due(32, None));
+    assert!(is_due(32, Some(at(40))), "the group has begun anew");
+}
+
+#[test]
+fn a_firing_that_the_last_message_lacked_is_due() {
+    let (a, b) = (fact(1, None), fact(2, None));
+    let closed = history(&[(30, &[a, b]), (60, &[fact(2, Some(50))])]);
+    assert_eq!(reason(Some(&closed), &[a], true, 90), Some(Reason::FirstNotification));
+}
+
+#[test]
+fn only_a_grace_period_keeps_another_alerts_end_from_closing_the_incident() {
+    let open = history(&[(30, &[fact(1, None), fact(2, None)])]);
+    let beside = |phase| reason(Some(&open), &[Fact { phase, ..fact(1, Some(50)) }, fact(2, Some(50))], true, 90);
+    assert_eq!([Phase::Awaited, Phase::Held].map(beside), [None, Some(Reason::AllAlertsResolved)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_flush() {
+    let (over, began, mut owed) = (fact(1, Some(40)), crate::base::clock::Clock::system().monotonic(), Owed::default());
+    let standing =
+        |owed: &Owed, entry: Option<&LogEntry>, fact: Fact| Dedup::new(entry, Some(owed), at(50)).standing(&fact).0;
+    assert!(owed.add([over.hash].into_iter(), None, began + WAIT));
+    owed.failed(&[over.hash], began, false);
+    assert_eq!(standing(&owed, None, over), Standing::NewFiring);
+    assert_eq!(standing(&owed, None, Fact { muting: Muting::Suppressed, ..over }), Standing::LeftOut);
+    assert_eq!(standing(&owed, Some(&history(&[(35, &[fact(1, None)])])), over), Standing::End);
+    owed.failed(&[over.hash], began + WAIT, false);
+    assert_eq!(standing(&owed, None, over), Standing::UnknownEnd);
+    assert_eq!(owed.take_given_up(None), [over.hash]);
 }

@@ -18,7 +18,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use crate::{
-    alert::Fingerprint,
+    alert::{self, Alert, Answered, Fingerprint},
     base::clock::Time,
     state::nflog::{LogEntry, LogKey},
 };
@@ -40,8 +40,8 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     /// If something does, the group is woken when that ends.
     fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others;
 
-    /// Asks all peers before sending. Returns when all have answered or timed out.
-    fn ask(&self, question: Question) -> BoxFuture<'_, Answers>;
+    /// Asks all peers before sending. Returns when all have answered or timed out, and what they knew is merged.
+    fn ask(&self, question: Question) -> BoxFuture<'_, Answered>;
 
     /// Returns `false` if the step is [`Step::Begin`] and a peer goes first.
     fn step(&self, key: &LogKey, step: Step) -> bool;
@@ -114,8 +114,11 @@ pub struct Position {
     pub peer_timeout: Duration,
     /// The live members besides this node.
     pub others: u32,
-    /// How far this node's clock is ahead of a live peer's, if one of the two is plainly wrong.
-    pub clock_lead: Duration,
+    /// What to add to the wait of a node that did not get the post, so that each node that did has had its turn.
+    pub takeover: Duration,
+    /// What to take from the wait of a node that got the post of a new firing, so that it closely follows the second node.
+    /// Behind a load balancer, no node before it may have got that post.
+    pub head_start: Duration,
     /// What to add to this node's wait so that every live Alertmanager goes first.
     pub delay_to_go_last: Duration,
 }
@@ -153,20 +156,13 @@ pub enum Life {
 
 impl Life {
     #[must_use]
-    pub fn of(explicit: bool, ends_at: Option<Time>, now: Time) -> Self {
-        match ends_at {
-            Some(end) if end <= now && explicit => Life::Ended,
-            Some(end) if end <= now => Life::Expired,
+    pub fn of(alert: &Alert, now: Time) -> Self {
+        match alert.plain_phase(now) {
+            alert::Phase::Ended => Life::Ended,
+            alert::Phase::Expired => Life::Expired,
             _ => Life::Firing,
         }
     }
-}
-
-/// The result of asking. What the peers knew has been merged into the log, the alerts and the silences.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answers {
-    /// How long after its end an expired alert is held, because a peer that may have a newer post did not answer.
-    pub hold: Duration,
 }
 
 /// How an attempt ended.
@@ -248,8 +244,8 @@ impl Neighbours for Alone {
         Others { claim_until: None, turn: base }
     }
 
-    fn ask(&self, _: Question) -> BoxFuture<'_, Answers> {
-        Box::pin(async { Answers { hold: Duration::ZERO } })
+    fn ask(&self, _: Question) -> BoxFuture<'_, Answered> {
+        Box::pin(async { Answered::All })
     }
 
     fn step(&self, _: &LogKey, _: Step) -> bool {

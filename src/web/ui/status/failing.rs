@@ -66,15 +66,19 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
     found
 }
 
-/// Undelivered notifications of restored alerts. No attempt is made until the alerts are confirmed, so only the log
+/// Undelivered notifications of restored alerts. No attempt is made until the alerts are confirmed, so no delivery
 /// knows of them.
 fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
     let members = group.members.iter().filter_map(|at| alerts.get(*at));
-    let (hashes, deadlines): (Vec<_>, Vec<_>) = members
+    let (restored, deadlines): (Vec<_>, Vec<_>) = members
         .filter(|alert| group.state(alert) == AlertState::Active)
-        .filter_map(|alert| alert.unconfirmed_until.map(|until| (AlertHash::of(alert.labels()), until)))
+        .filter_map(|alert| {
+            alert
+                .unconfirmed_until
+                .map(|until| ((AlertHash::of(alert.labels()), alert.entry.lock().accepted_at), until))
+        })
         .unzip();
-    let Some(deadline) = deadlines.into_iter().min() else { return Vec::new() };
+    let Some(deadline) = deadlines.into_iter().min().filter(|_| group.info.has_flushed) else { return Vec::new() };
     let status = |since| DeliveryStatus {
         since,
         failures: 0,
@@ -83,7 +87,8 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
         is_running: false,
     };
     let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
-        let since = hashes.iter().filter_map(|hash| log.entry.as_ref()?.history(*hash)?.undelivered_since()).min()?;
+        let is_delivered = |hash: AlertHash| log.entry.as_ref().is_some_and(|entry| entry.has_as_firing(hash));
+        let since = restored.iter().filter(|(hash, _)| !is_delivered(*hash)).map(|(_, at)| *at).min()?;
         Some((log.key, status(since)))
     });
     missed.collect()

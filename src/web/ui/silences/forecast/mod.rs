@@ -144,9 +144,15 @@ impl<'a> Forecast<'a> {
         let from = if from > self.cx.request.time.now { from } else { group.info.next_flush };
         let notifications = self.dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
             let entry = log.entry.as_deref();
+            let (dedup, is_open) = (due::Dedup::new(entry, None, snapshot.now), entry.is_some_and(due::says_firing));
             let is_due = |alert: &&Arc<Entry>| {
                 let fact = Fact::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
-                log.send_resolved && due::standing_in(entry, &fact) == Standing::Due
+                log.send_resolved
+                    && match dedup.standing(&fact).0 {
+                        Standing::End => true,
+                        Standing::UnknownEnd => is_open,
+                        _ => false,
+                    }
             };
             let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
                 is_wanted: false,

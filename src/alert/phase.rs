@@ -1,0 +1,125 @@
+//! An alert's phase: what this node believes of it, given the posts that it may have missed. Pure.
+//!
+//! An alert's end is always its sender's word. The phase is a judgement beside it, and does not reach the disk.
+
+use std::time::Duration;
+
+use chrono::TimeDelta;
+
+use super::Alert;
+use crate::base::clock::{Time, delta};
+
+/// How long an expired alert may yet be posted, by a sender that restarts or that reaches only an unreachable peer.
+/// Prometheus waits up to ten minutes before it fires again after a restart.
+pub const HOLD: Duration = Duration::from_secs(15 * 60);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    Firing,
+    /// Only a disk says that it fires. It may have ended while the node was down, so it causes no page.
+    Remembered,
+    /// It has expired in its grace period: the node was down or paused, and the next post is about to come.
+    Awaited,
+    /// It has expired, but a post may have been missed. Its "resolved" waits.
+    Held,
+    /// Its end has passed without another post.
+    Expired,
+    /// A sender has resolved it.
+    Ended,
+}
+
+/// From where this node has an alert's present firing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// This node got its last post.
+    Sender,
+    /// This node got a post, and only a peer got a later one.
+    Both,
+    Peer,
+    /// A node has read it at its start. Nobody has posted it since, and no peer has vouched for it.
+    Disk,
+}
+
+/// Which of the known members have answered this node's question.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Answered {
+    #[default]
+    All,
+    /// With this node they are more than half.
+    Most,
+    Few,
+}
+
+/// Which posts this node may have missed, at one moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Absence {
+    /// The start of the process, until it has received posts for [`HOLD`]. Its senders may have restarted with it.
+    pub started_at: Option<Time>,
+    /// The last post of any alert to this node.
+    pub last_post: Option<Time>,
+    /// A load balancer spreads the posts of one alert over the nodes.
+    pub is_balanced: bool,
+    pub answered: Answered,
+    /// How far this node's clock is ahead of a peer's, while no majority says which is right.
+    pub clock_lead: TimeDelta,
+}
+
+impl Phase {
+    /// `grace_until` is the end of the alert's grace period, if it got one.
+    #[must_use]
+    #[inline]
+    pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
+        let is_in_grace = || grace_until.is_some_and(|until| now < until);
+        match alert.ends_at.filter(|end| *end <= now) {
+            None if source == Source::Disk && (is_in_grace() || !alert.is_long_lived()) => Phase::Remembered,
+            None => Phase::Firing,
+            // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
+            Some(end) if (absence.clock_lead / 2..absence.clock_lead).contains(&(now - end)) => Phase::Held,
+            Some(_) if alert.explicit => Phase::Ended,
+            Some(_) if is_in_grace() => Phase::Awaited,
+            Some(_) if source == Source::Disk && absence.started_at.is_some() => Phase::Held,
+            Some(end) if now - end < delta(HOLD) && absence.hides_posts_of(alert, source, end) => Phase::Held,
+            Some(_) => Phase::Expired,
+        }
+    }
+
+    /// Whether its end has passed, in doubt or not.
+    #[must_use]
+    pub fn is_over(self) -> bool {
+        !matches!(self, Phase::Firing | Phase::Remembered)
+    }
+
+    /// Whether it may be notified as resolved.
+    #[must_use]
+    pub fn is_resolved(self) -> bool {
+        matches!(self, Phase::Expired | Phase::Ended)
+    }
+}
+
+impl Absence {
+    /// Whether a member that has not answered may have a later post. A node that got all posts itself would have got that one
+    /// too, unless it is cut off from its senders as well as from most peers.
+    fn hides_posts_of(&self, alert: &Alert, source: Source, end: Time) -> bool {
+        let got_all = source == Source::Sender && !self.is_balanced;
+        let hears_senders = || self.last_post > Some(end - (end - alert.updated_at) / 2);
+        match self.answered {
+            Answered::All => false,
+            Answered::Most => !got_all,
+            Answered::Few => !got_all || !(hears_senders() || alert.is_event()),
+        }
+    }
+}
+
+impl Alert {
+    /// Whether its sender gave an end an hour or more ahead. Such a sender may not post again before it.
+    #[must_use]
+    pub fn is_long_lived(&self) -> bool {
+        !self.timeout && self.ends_at.is_none_or(|end| end - self.updated_at > TimeDelta::minutes(59))
+    }
+
+    /// Whether it was posted once, and not by a rule: Prometheus and its like always give a link.
+    #[must_use]
+    pub fn is_event(&self) -> bool {
+        self.generator_url.is_empty() && self.is_one_post()
+    }
+}

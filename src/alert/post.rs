@@ -1,0 +1,167 @@
+//! What a sender's post means for a known alert, and what it changes. Pure.
+//!
+//! Times merge as in Alertmanager (tests/alertmanager/api.md). Only a post can begin a period.
+
+use chrono::TimeDelta;
+
+use super::{Alert, Change, Interner, Posted, Zones, merge::is_extension};
+use crate::base::clock::{self, Time};
+
+/// How long Prometheus repeats a resolution, and the time that its last repetition may take.
+pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
+/// How far ahead a sender's "ends now" may be, because its clock is.
+pub(super) const SENDER_AHEAD: TimeDelta = TimeDelta::seconds(5);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Meaning {
+    /// The alert fires on.
+    Refresh,
+    /// It fires on, with an earlier end. That begins a period, because within one the later end wins among nodes.
+    Shortens,
+    /// It has expired here, but its sender says that it has fired all along.
+    Continues,
+    NewFiring,
+    Ends,
+    /// It is the end of an earlier firing.
+    Outdated,
+    /// The alert was stored while the clock was far ahead, so none of its times counts.
+    Replaces,
+}
+
+/// Builds the record of an alert that is new to this node.
+#[must_use]
+pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner) -> Alert {
+    let mut alert = Alert {
+        labels: texts.labels(&posted.labels),
+        annotations: texts.labels(&posted.annotations),
+        generator_url: texts.share(&posted.generator_url),
+        starts_at: posted.starts_at,
+        ends_at: Some(posted.ends_at),
+        updated_at: now,
+        timeout: posted.timeout,
+        period,
+        accepted_at: now,
+        explicit: posted.ends_at <= now,
+        zones: posted.zones,
+        bounds: None,
+    };
+    posted.reach(now).put_into(&mut alert);
+    alert
+}
+
+impl Meaning {
+    /// The meaning of a post that was sent at `now`. With `was_away`, this node has just been down or paused.
+    #[must_use]
+    pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
+        let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
+        // Synchronized clocks differ by a little, so "ends now" can be an instant ahead.
+        let says_end =
+            posted.ends_at <= now || (!posted.timeout && !clock::is_after(posted.ends_at, now, clock::TOLERANCE));
+        if alert.explicit && posted.ends_at == end && !says_end {
+            Meaning::Outdated
+        } else if alert.is_from_the_future(now) {
+            Meaning::Replaces
+        } else if says_end {
+            if ends_an_earlier_firing(posted, alert, now) { Meaning::Outdated } else { Meaning::Ends }
+        } else if alert.explicit {
+            Meaning::NewFiring
+        } else if end <= now {
+            // A script may give each of its events the same start.
+            if posted.starts_at < end && (was_away || !alert.is_one_post()) {
+                Meaning::Continues
+            } else {
+                Meaning::NewFiring
+            }
+        } else if clock::is_after(end, posted.ends_at, clock::TOLERANCE) {
+            // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted since.
+            let (cut, left) = (end - posted.ends_at, posted.ends_at - now);
+            let is_forgotten = was_away && cut > END_REPEATED_FOR;
+            let ends_soon = !posted.timeout && left <= SENDER_AHEAD && cut > SENDER_AHEAD;
+            if alert.timeout || is_forgotten || ends_soon || !overlaps(posted, alert) {
+                Meaning::Shortens
+            } else {
+                Meaning::Refresh
+            }
+        } else {
+            Meaning::Refresh
+        }
+    }
+
+    /// Applies the post in place, without copying unchanged text.
+    pub fn apply(self, posted: &Posted<'_>, alert: &mut Alert, now: Time, texts: &mut Interner) -> Change {
+        let (old_end, was_explicit) = (alert.ends_at, alert.explicit);
+        let is_joined = self == Meaning::Continues || overlaps(posted, alert);
+        let start = if is_joined { alert.starts_at.min(posted.starts_at) } else { posted.starts_at };
+        let later_end = old_end.map_or(posted.ends_at, |end| end.max(posted.ends_at));
+        let reach = match self {
+            Meaning::Outdated => return Change::Refreshed,
+            Meaning::Replaces => {
+                *alert = accept(posted, alert.period.saturating_add(1), now, texts);
+                return if alert.explicit { Change::Resolved } else { Change::Refired };
+            }
+            Meaning::Refresh | Meaning::Continues => posted.reach_of_firing(alert, later_end),
+            Meaning::Ends if alert.resolved_at(now) => posted.reach_of_end(alert, later_end, now),
+            Meaning::Ends => posted.reach_of_end(alert, posted.ends_at, now),
+            Meaning::Shortens | Meaning::NewFiring => {
+                alert.period = alert.period.saturating_add(1);
+                posted.reach(now)
+            }
+        };
+        if self == Meaning::NewFiring {
+            alert.accepted_at = now;
+        }
+        let is_rewritten = take_text(alert, posted, texts) || alert.starts_at != start;
+        alert.zones = Zones {
+            start: if start == posted.starts_at { posted.zones.start } else { alert.zones.start },
+            ..posted.zones
+        };
+        (alert.starts_at, alert.updated_at, alert.timeout) = (start, now, posted.timeout);
+        reach.put_into(alert);
+        match self {
+            Meaning::Continues | Meaning::NewFiring => Change::Refired,
+            Meaning::Ends if !was_explicit || alert.ends_at != old_end => Change::Resolved,
+            _ if is_rewritten || self == Meaning::Shortens => Change::Changed,
+            _ if is_extension(old_end, alert, now) => Change::Extended,
+            _ => Change::Refreshed,
+        }
+    }
+}
+
+fn overlaps(posted: &Posted<'_>, alert: &Alert) -> bool {
+    let is_inside = |at: Time| at > alert.starts_at && alert.ends_at.is_none_or(|end| at < end);
+    is_inside(posted.starts_at) || is_inside(posted.ends_at)
+}
+
+/// A resolution can come after the next firing in two ways:
+///
+/// * Of a Prometheus pair, one resolves at 30 and repeats that for 15 minutes. The other posts "firing" at 40, with a start of its own.
+/// * Behind a load balancer, "ended at 107" is overtaken by "fires since 112".
+///
+/// If this guess is wrong, the alert fires until it expires, so it is made only for an alert that expires soon.
+fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
+    let (start, newest_start) = (posted.starts_at, alert.newest_start());
+    let is_recent = |at: Time| at - newest_start < clock::TOLERANCE * 4;
+    let is_repeated = alert.period > 1 && start != newest_start && posted.ends_at < alert.accepted_at;
+    // Some senders give the time of each post as the start, and date their end back. Their newest start is their last post.
+    let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
+        && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at)));
+    (is_repeated || is_overtaken)
+        && posted.start_given
+        && start < posted.ends_at
+        && now - posted.ends_at < END_REPEATED_FOR
+        && !alert.has_expired(now)
+        && alert.ends_at.is_some_and(|end| end - now < END_REPEATED_FOR)
+}
+
+/// Annotations and generator URL of the post, copied only if they differ.
+fn take_text(alert: &mut Alert, posted: &Posted<'_>, texts: &mut Interner) -> bool {
+    let annotations_differ = !alert.annotations.equals(&posted.annotations);
+    if annotations_differ {
+        alert.annotations = texts.labels(&posted.annotations);
+    }
+    let url_differs = *alert.generator_url != *posted.generator_url;
+    if url_differs {
+        alert.generator_url = texts.share(&posted.generator_url);
+    }
+    annotations_differ || url_differs
+}

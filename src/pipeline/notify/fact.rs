@@ -1,0 +1,153 @@
+//! One alert at one flush, and what a receiver was told of it. Pure.
+
+use chrono::TimeDelta;
+
+use crate::{
+    alert::{Alert, Phase},
+    base::clock::{self, Time},
+    state::nflog::{AlertHash, End, Fired, History, LastStatus, Resolved, Writer},
+};
+
+/// An Alertmanager sends alerts as they were before it waited for its position, which takes less than this.
+const ALERTMANAGER_WAIT_MAX: TimeDelta = TimeDelta::seconds(120);
+
+/// What the mute stages make of an alert.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Muting {
+    None,
+    /// Only acknowledgements match it, since this time. They mute it only while it fires.
+    Acknowledged(Time),
+    /// Only a time interval mutes it.
+    Interval,
+    /// It is inhibited or silenced.
+    Suppressed,
+}
+
+/// The state of one alert at one flush.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fact {
+    pub hash: AlertHash,
+    pub phase: Phase,
+    pub muting: Muting,
+    pub period: u64,
+    pub accepted_at: Time,
+    /// The last post.
+    pub updated_at: Time,
+    /// The newest start that a sender gave in this period.
+    pub newest_start: Time,
+    pub ends_at: Time,
+    /// When a flush of this node last found the alert over.
+    pub seen_over: Option<Time>,
+}
+
+/// What a receiver was told of an alert, compared with this node's copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Told {
+    /// Nothing about this firing.
+    Nothing,
+    /// The last message had it as firing.
+    Firing,
+    /// The receiver may believe that it fires. But a later message lacked it, or this is another firing.
+    Open,
+    /// The last message had the end of an earlier firing.
+    EarlierEnd,
+    /// The receiver has the end of this firing, or something later.
+    Over,
+}
+
+impl Fact {
+    /// An unmuted alert, taken at its word.
+    #[must_use]
+    pub fn of(alert: &Alert, hash: AlertHash, now: Time) -> Self {
+        Fact::in_phase(alert, hash, alert.plain_phase(now))
+    }
+
+    #[must_use]
+    #[inline]
+    pub fn in_phase(alert: &Alert, hash: AlertHash, phase: Phase) -> Self {
+        Fact {
+            hash,
+            phase,
+            muting: Muting::None,
+            period: alert.period,
+            accepted_at: alert.accepted_at,
+            updated_at: alert.updated_at,
+            newest_start: alert.newest_start(),
+            ends_at: alert.ends_at.unwrap_or(Time::MAX_UTC),
+            seen_over: None,
+        }
+    }
+
+    #[must_use]
+    pub fn is_muted(&self) -> bool {
+        match self.muting {
+            Muting::None => false,
+            Muting::Acknowledged(_) => !self.phase.is_over(),
+            Muting::Interval | Muting::Suppressed => true,
+        }
+    }
+
+    /// The end to log, which is never before the start of the firing that it ended.
+    #[must_use]
+    pub fn end(&self) -> End {
+        let (explicit, ends_at) = (self.phase == Phase::Ended, self.ends_at.max(self.newest_start));
+        End { alert: self.hash, period: self.period, explicit, ends_at }
+    }
+
+    /// The one test for "is this another firing than the one that ended then?". It goes by times, because a node that
+    /// has forgotten an alert numbers its firings from 1 again.
+    fn began_after(&self, end: Time) -> bool {
+        self.accepted_at.max(self.newest_start) > end
+    }
+
+    /// The explicit end that the log has and this copy has missed. Example: this node's last post is from 40, and a peer
+    /// has notified "resolved at 50". A post after 50 would show that the alert fires again.
+    #[must_use]
+    #[inline]
+    pub fn missed_end(&self, history: &History, now: Time) -> Option<Time> {
+        // An Alertmanager's entry does not say why or when an alert ended, only when it said so.
+        let notified = history.resolved.as_ref().filter(|end| match end.writer {
+            Writer::UNKNOWN => {
+                self.updated_at <= end.sent
+                    && history.fired.is_some_and(|fired| (self.newest_start..end.sent).contains(&fired.sent))
+            }
+            _ => end.explicit && !matches!(history.last_status(), LastStatus::Fired(_)),
+        });
+        let end =
+            history.known.filter(|end| end.explicit).map(|end| end.ends_at).max(notified.map(|end| end.ends_at))?;
+        let is_later = !self.began_after(end) && !clock::is_after(self.updated_at, end, clock::TOLERANCE * 4);
+        (is_later && self.phase != Phase::Ended && !clock::is_after(end, now, clock::TOLERANCE * 4)).then_some(end)
+    }
+
+    /// `is_in_last` says whether what was answered at a time belongs to the last message.
+    #[inline]
+    pub(super) fn told(&self, history: &History, is_in_last: impl Fn(Time) -> bool) -> Told {
+        match history.last_status() {
+            LastStatus::None => Told::Nothing,
+            LastStatus::Unsure => Told::Open,
+            LastStatus::Fired(fired) if self.phase.is_over() && self.is_older_than(fired) => Told::Over,
+            LastStatus::Fired(fired) => {
+                // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
+                let is_between = |end: Time| fired.sent < end && self.began_after(end);
+                let is_another =
+                    self.seen_over.is_some_and(is_between) || history.known.is_some_and(|end| is_between(end.ends_at));
+                if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }
+            }
+            LastStatus::Resolved(end) if self.is_ended_by(end) => Told::Over,
+            LastStatus::Resolved(end) if is_in_last(end.done) => Told::EarlierEnd,
+            LastStatus::Resolved(_) => Told::Nothing,
+        }
+    }
+
+    fn is_ended_by(&self, end: &Resolved) -> bool {
+        self.end().ends_at <= end.ends_at || !self.began_after(end.ends_at)
+    }
+
+    /// Whether another node has notified a later firing than this ended one.
+    fn is_older_than(&self, fired: &Fired) -> bool {
+        if fired.writer == Writer::UNKNOWN {
+            return self.phase == Phase::Ended && fired.sent - self.updated_at > ALERTMANAGER_WAIT_MAX;
+        }
+        self.period < fired.period && self.accepted_at.max(self.ends_at) <= fired.done
+    }
+}

@@ -1,0 +1,75 @@
+//! The firings that flushes have found due for one integration, and that are not delivered yet. Pure.
+//!
+//! Alertmanager retries the content of a flush until the next one. So an alert that fires at the flush at 30 and ends at
+//! 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and this list
+//! keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit loses nothing.
+
+use tokio::time::Instant;
+
+use crate::{
+    base::clock::Time,
+    state::nflog::{AlertHash, LogEntry},
+};
+
+/// Sorted by hash.
+#[derive(Debug, Default)]
+pub struct Owed(Vec<Firing>);
+
+#[derive(Clone, Copy, Debug)]
+struct Firing {
+    alert: AlertHash,
+    /// The alert's last "firing" in the log at the flush. That changes when any node delivers it.
+    logged: Option<Time>,
+    /// When the retries of its flush end; `None` once they have failed.
+    until: Option<Instant>,
+}
+
+fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> Option<Time> {
+    Some(entry?.history(alert)?.fired?.done)
+}
+
+impl Firing {
+    fn is_undelivered(&self, entry: Option<&LogEntry>) -> bool {
+        logged(entry, self.alert) <= self.logged
+    }
+}
+
+impl Owed {
+    /// Adds the firings that a flush has found due. Returns whether any of them is new here.
+    pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
+        self.0.retain(|firing| firing.is_undelivered(entry));
+        let before = self.0.len();
+        self.0.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), until: Some(until) }));
+        self.0.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until)));
+        self.0.dedup_by_key(|firing| firing.alert);
+        self.0.len() > before
+    }
+
+    #[must_use]
+    pub fn has(&self, alert: AlertHash, entry: Option<&LogEntry>) -> bool {
+        let found = self.0.binary_search_by_key(&alert, |firing| firing.alert).ok().and_then(|at| self.0.get(at));
+        found.is_some_and(|firing| firing.until.is_some() && firing.is_undelivered(entry))
+    }
+
+    /// When the retries of the oldest undelivered firing end.
+    #[must_use]
+    pub fn first_deadline(&self, entry: Option<&LogEntry>) -> Option<Instant> {
+        self.0.iter().filter(|firing| firing.is_undelivered(entry)).filter_map(|firing| firing.until).min()
+    }
+
+    /// A request with these alerts, which are sorted, has failed. With `is_final`, its flush makes no other. Returns
+    /// whether that ended the retries of any firing.
+    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, is_final: bool) -> bool {
+        let mut has_ended = false;
+        for firing in self.0.iter_mut().filter(|firing| sent.binary_search(&firing.alert).is_ok()) {
+            has_ended |= firing.until.take_if(|until| is_final || *until <= began).is_some();
+        }
+        has_ended
+    }
+
+    /// Removes the firings whose retries have failed, and returns those that no other node has delivered, sorted.
+    pub fn take_given_up(&mut self, entry: Option<&LogEntry>) -> Vec<AlertHash> {
+        let failed = self.0.extract_if(.., |firing| firing.until.is_none());
+        failed.filter(|firing| firing.is_undelivered(entry)).map(|firing| firing.alert).collect()
+    }
+}
