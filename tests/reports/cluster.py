@@ -3,23 +3,33 @@
 from lib import Server, free_port, wait_for
 
 
+def free_addresses(count: int) -> list[str]:
+    return [f"127.0.0.1:{free_port()}" for _ in range(count)]
+
+
+def member(
+    config: str, number: int, addresses: list[str], *flags: str, **more: object
+) -> Server:
+    """The node at `addresses[number]`, with an empty data directory."""
+    return Server(
+        config,
+        f"--cluster.listen-address={addresses[number]}",
+        f"--cluster.peer-name=n{number}",
+        *[f"--cluster.peer={address}" for address in addresses],
+        *flags,
+        **more,
+    )
+
+
 def members(configs, *flags, wraps=None):
     """One node for each configuration, named n0, n1 and so on, which is also their order in the cluster.
 
     `wraps`: by a node's number, what to put before its command.
     """
-    addresses = [f"127.0.0.1:{free_port()}" for _ in configs]
-    peers = [f"--cluster.peer={address}" for address in addresses]
+    addresses = free_addresses(len(configs))
     return [
-        Server(
-            config,
-            f"--cluster.listen-address={own}",
-            f"--cluster.peer-name=n{number}",
-            *peers,
-            *flags,
-            wrap=(wraps or {}).get(number, ()),
-        )
-        for number, (config, own) in enumerate(zip(configs, addresses))
+        member(config, number, addresses, *flags, wrap=(wraps or {}).get(number, ()))
+        for number, config in enumerate(configs)
     ]
 
 

@@ -57,8 +57,8 @@ def alone():
 class Server(harness.Server):
     """One node with this configuration, alone unless `flags` have a cluster address. `output`: a file descriptor for its log."""
 
-    def __init__(self, config, *flags, wait=True, env=None, output=None, **more):
-        super().__init__(BIN, tempfile.mkdtemp(dir=ROOT), config, flags, env={**os.environ, **(env or {})}, **more)
+    def __init__(self, config, *flags, wait=True, env=None, output=None, program=BIN, **more):
+        super().__init__(program, tempfile.mkdtemp(dir=ROOT), config, flags, env={**os.environ, **(env or {})}, **more)
         os.chmod(self.dir, 0o755)       # for a server of another user
         self.spawn(**({"stdout": output, "stderr": output} if output else {}))
         if wait:
