@@ -11,6 +11,9 @@ import time
 
 import harness
 
+from .env import Env
+from .node import Node
+
 
 def G(prefix, n):
     return ["%s%03d" % (prefix, i) for i in range(n)]
@@ -18,6 +21,20 @@ def G(prefix, n):
 
 def gap(t):
     return None if t is None else round(t, 2)
+
+
+def small_disk(node: Node) -> None:
+    os.makedirs(node.storage)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=12m", "none", node.storage], check=True)
+
+
+def fill(filler: str) -> None:
+    try:
+        with open(filler, "wb", buffering=0) as f:
+            while True:
+                f.write(bytes(1 << 16))
+    except OSError:
+        pass                      # nothing more fits
 
 
 # 1 ---------------------------------------------------------------------------
@@ -464,8 +481,7 @@ def disk_full(e, pt="15s", seconds=10):
     """The disks of all nodes are full for a while."""
     e.build(peer_timeout=pt)
     for n in e.nodes:
-        os.makedirs(n.storage)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=12m", "none", n.storage], check=True)
+        small_disk(n)
     e.start_all()
     e.by_position()
     before, during = G("before", 5), G("during", 10)
@@ -473,12 +489,7 @@ def disk_full(e, pt="15s", seconds=10):
     e.sleep(e.gw + e.all_waits())
     fillers = [os.path.join(n.storage, "filler") for n in e.nodes]
     for filler in fillers:
-        try:
-            with open(filler, "wb", buffering=0) as f:
-                while True:
-                    f.write(bytes(1 << 16))
-        except OSError:
-            pass                      # nothing more fits
+        fill(filler)
     e.note("the disks are full")
     e.fire(during)
 
@@ -495,6 +506,42 @@ def disk_full(e, pt="15s", seconds=10):
                              and time.time() - th)
     e.extra["silence_afterwards"] = post_silence()
     e.sleep(e.gw + e.all_waits())
+    e.resolve(before + during)
+    e.sleep(e.all_waits() + e.gi)
+
+
+# 17 --------------------------------------------------------------------------
+def disk_full_and_kills(e: Env, pt: str = "15s", gi: str = "10s") -> None:
+    """What a node with a full disk has notified is on the disks of the others."""
+    e.build(peer_timeout=pt, gi=gi, interval=10.0, fixed_names=True)
+    first = e.nodes[0]
+    small_disk(first)
+    e.start_all()
+    e.by_position()
+    before, during = G("before", 5), G("during", 10)
+    e.fire(before)
+    e.sleep(e.gw + 5)
+    fill(os.path.join(first.storage, "filler"))
+    e.note(f"the disk of {first.name} is full")
+    e.fire(during)
+    e.sleep(e.gw + e.gi)
+    e.extra["degraded"] = first.metric("alertmanager_store_degraded")
+    for _ in range(2):
+        first.kill()
+        first.start()
+        e.wait_ready(60)
+        e.sleep(e.gi + 5)
+    # A flush comes before the first post, while the alerts on the disks have run out.
+    pool, e.sender.pool = e.sender.pool, []
+    for n in e.nodes:
+        n.kill()
+    for n in e.nodes:
+        n.start()
+    e.extra["recover"] = e.wait_ready(60)
+    e.sleep(e.gi + 1)
+    e.sender.pool = pool
+    e.sleep(e.gi)
+    e.sleep(e.all_waits())
     e.resolve(before + during)
     e.sleep(e.all_waits() + e.gi)
 
@@ -528,4 +575,5 @@ SCENARIOS = {
     "receiver-outage": (receiver_outage, [LONG, SHORT, {"pt": "15s", "gi": "5s"}], 2, 150),
     "partial-partition": (partial_partition, [LONG, SHORT], 2, 190),
     "disk-full": (disk_full, [LONG, SHORT], 2, 170),
+    "disk-full-and-kills": (disk_full_and_kills, [LONG, SHORT], 2, 180),
 }
