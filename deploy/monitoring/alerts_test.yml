@@ -172,3 +172,21 @@ tests:
               description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
       - eval_time: 66m
         alertname: CarillonAlertsNeverDelivered
+
+  - name: clocks that no majority corrects
+    interval: 1m
+    input_series:
+      - series: 'alertmanager_cluster_peer_clock_offset_seconds{job="pair",instance="a",peer="b"}'
+        values: '-45x10'
+      - series: 'alertmanager_cluster_peer_clock_offset_seconds{job="three",instance="a",peer="b"}'
+        values: '-45x10'
+      - series: 'alertmanager_cluster_clock_correction_seconds{job="three",instance="b"}'
+        values: '45x10'
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: CarillonClocksDisagree
+        exp_alerts:
+          - exp_labels: {severity: warning, job: pair, instance: a}
+            exp_annotations:
+              summary: The clocks of a and a peer differ
+              description: By 45 s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation.

@@ -160,7 +160,15 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The clock of {{ $labels.instance }} is off"
-            description: "By {{ $value }} s against the median of the nodes. It works with the median; mend its time synchronisation."
+            description: "By {{ $value }} s against the majority of the nodes. It works with their time; mend its time synchronisation."
+
+        - alert: CarillonClocksDisagree
+          expr: max by (job, instance) (abs(alertmanager_cluster_peer_clock_offset_seconds)) > 2 unless on (job) (abs(alertmanager_cluster_clock_correction_seconds) > 2)
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The clocks of {{ $labels.instance }} and a peer differ"
+            description: "By {{ $value }} s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation."
 
         - alert: CarillonStrangers
           expr: sum by (job, instance, reason) (increase(alertmanager_cluster_strangers_total[15m])) > 10
