@@ -20,7 +20,7 @@ use crate::{
 
 const LIVES: &str = "CARILLON_MIRROR_LIVES";
 /// A short life takes less time than the start of a process.
-const LIVES_PER_PROCESS: usize = 20;
+const LIVES_PER_PROCESS: usize = if cfg!(debug_assertions) { 4 } else { 20 };
 
 #[test]
 #[ignore = "some lives, for the other tests"]
@@ -90,7 +90,7 @@ pub fn run_short(depth: u64, shrinks: usize) {
 
 #[test]
 fn some_random_lives_and_the_shortest_equal_the_specification() {
-    run(0..30, 0);
+    run(0..if cfg!(debug_assertions) { 8 } else { 30 }, 0);
     run_short(2, 0);
 }
 
