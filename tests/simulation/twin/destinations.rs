@@ -144,7 +144,10 @@ impl Client {
             status => Trouble::Status(status),
         };
         let (trouble, left) = life.events.iter().find_map(trouble_of).unwrap_or((usual, 0));
-        let refused = |status| error(FailureReason::from_status(status), Progress::Refused);
+        let refused = |status| NotifyError {
+            may_be_content: status == 413,
+            ..error(FailureReason::from_status(status), Progress::Refused)
+        };
         let deliver = |takes: Ms| {
             let url = self.config.url(&self.receiver, self.index, team);
             let delivery = Delivery { sent, at: sent + takes, host: self.host, url, group_key, alerts };
