@@ -6,12 +6,14 @@ use std::cmp::Ordering;
 
 use chrono::TimeDelta;
 
-use super::{Alert, Labels, Zones, bounds::Reach, post::SENDER_AHEAD};
+use super::{Alert, Labels, Zones, bounds::Reach};
 use crate::base::clock::{self, Time};
 
 /// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
 /// end is held for longer.
 pub(super) const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
+/// An end that moves by less is not worth a write.
+const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
 
 /// How a post or a record changed the stored alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -132,7 +134,7 @@ pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> b
     let life = new - now;
     if life <= SHORT_LIFE {
         // Prometheus posts again after a quarter to a half of a life.
-        return (old - now).num_seconds() * 20 < life.num_seconds() * 9 && new - old > SENDER_AHEAD;
+        return (old - now).num_seconds() * 20 < life.num_seconds() * 9 && new - old > EXTENSION_MIN;
     }
     let step = 1 << (life.num_seconds() / 2).ilog2();
     // Each start has lines of its own, so that not all alerts are written at once.

@@ -9,8 +9,6 @@ use crate::base::clock::{self, Time};
 
 /// How long Prometheus repeats a resolution, and the time that its last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
-/// How far ahead a sender's "ends now" may be, because its clock is.
-pub(super) const SENDER_AHEAD: TimeDelta = TimeDelta::seconds(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
@@ -74,14 +72,8 @@ impl Meaning {
             }
         } else if clock::is_after(end, posted.ends_at, clock::TOLERANCE) {
             // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted since.
-            let (cut, left) = (end - posted.ends_at, posted.ends_at - now);
-            let is_forgotten = was_away && cut > END_REPEATED_FOR;
-            let ends_soon = !posted.timeout && left <= SENDER_AHEAD && cut > SENDER_AHEAD;
-            if alert.timeout || is_forgotten || ends_soon || !overlaps(posted, alert) {
-                Meaning::Shortens
-            } else {
-                Meaning::Refresh
-            }
+            let is_forgotten = was_away && end - posted.ends_at > END_REPEATED_FOR;
+            if alert.timeout || is_forgotten || !overlaps(posted, alert) { Meaning::Shortens } else { Meaning::Refresh }
         } else {
             Meaning::Refresh
         }
