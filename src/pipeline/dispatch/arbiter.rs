@@ -139,6 +139,8 @@ impl Arbiter {
         };
         let (mut asked, mut rounds) = (false, 0);
         let wait = loop {
+            // What is only logged does not burden the receiver, and its group cannot close before it.
+            let retry_at = retry_at.filter(|_| !content.log_only);
             let outlook = self.outlook(&attempt.target.key);
             let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, outlook, since));
             if base > since && retry_at.is_none() {

@@ -92,6 +92,8 @@ impl Member {
 
     /// Stores what the flush at `at` found.
     pub fn note_phase(&mut self, fact: &Fact, at: Time) {
+        // An idle alert keeps the first flush that saw its end. A peer may have got the next firing just before a later one.
+        let is_seen = self.role == Role::Idle && self.seen_over >= Some(fact.ends_at.max(fact.accepted_at));
         self.role = match (fact.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
             (Phase::Expired | Phase::Ended, _) => Role::Over,
@@ -101,8 +103,11 @@ impl Member {
         };
         // A hold hides no new firing, with one exception. A Prometheus that restarts with this node gives a new start to
         // what has fired all along, and that must not page again.
-        let may_be_restarted = || self.entry.source() == Source::Disk && !self.entry.lock().is_event();
-        if fact.phase.is_resolved() || (fact.phase.is_over() && !may_be_restarted()) {
+        let may_be_restarted = || {
+            let alert = self.entry.lock();
+            self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout
+        };
+        if !is_seen && (fact.phase.is_resolved() || (fact.phase.is_over() && !may_be_restarted())) {
             self.seen_over = Some(at);
         }
     }

@@ -219,7 +219,11 @@ impl Placer {
     fn admits_end(&self, group: &Group, route: &RouteInfo, member: &mut Member, trigger: Trigger, now: Time) -> bool {
         let logs: Vec<Arc<LogEntry>> = self.logs(group, route).flatten().collect();
         let fact = member.fact(&Absence { started_at: Some(now), ..Absence::default() }, now);
-        if let Some(log) = logs.iter().find(|log| log.has_as_firing(fact.hash)) {
+        let awaiting = self.logs(group, route).zip(route.integrations.iter()).find_map(|(log, integration)| {
+            let is_noted = log.as_ref()?.note_of(fact.end()).is_none();
+            log.filter(|log| log.has_as_firing(fact.hash) && (integration.send_resolved || !is_noted))
+        });
+        if let Some(log) = awaiting {
             // A flush that this node has missed would have seen the end.
             let tick = flush_times::last_until(log.due_at, now, route.route.group_interval);
             if tick > fact.ends_at.max(fact.updated_at) {

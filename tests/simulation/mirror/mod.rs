@@ -94,6 +94,13 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
     run_short(2, 0);
 }
 
+/// In both, an integration without `send_resolved` kept an ended alert in its group.
+#[test]
+fn lives_that_once_differed_equal_the_specification() {
+    let on_one_node = Life { settings: [Setting::InhibitorInGroup].into(), ..Life::drawn(10133) };
+    assert_eq!(findings(0, &[on_one_node, Life::drawn(10644)]), Findings::new());
+}
+
 #[test]
 fn a_planted_fault_turns_the_mirror_red() {
     let lives = Life::all_short(&[Setting::PlantedFault], 2);
