@@ -139,7 +139,7 @@ impl Arbiter {
         };
         let (mut asked, mut rounds) = (false, 0);
         let wait = loop {
-            // What is only logged does not burden the receiver, and its group cannot close before it.
+            // What is only logged waits for the back-off of no node: its group cannot close before it.
             let retry_at = retry_at.filter(|_| !content.log_only);
             let outlook = self.outlook(&attempt.target.key);
             let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, outlook, since));
@@ -150,7 +150,8 @@ impl Arbiter {
             attempt.delay = if outlook.delay.is_zero() { Duration::ZERO } else { attempt.delay.max(outlook.delay) };
             let key = &attempt.target.key;
             let mut others = self.peer.others(key, content.log_count(), base, attempt.delay);
-            others.turn = others.turn.min(attempt.floor.moment());
+            let skips_back_off = content.log_only && outlook.failures > 0;
+            others.turn = others.turn.min(if skips_back_off { since } else { attempt.floor.moment() });
             let now = self.clock.monotonic();
             let wait = |until, reason| Wait { until, reason };
             match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {

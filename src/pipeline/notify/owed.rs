@@ -61,8 +61,10 @@ impl Owed {
     /// whether that ended the retries of any firing.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, is_final: bool) -> bool {
         let mut has_ended = false;
-        for firing in self.0.iter_mut().filter(|firing| sent.binary_search(&firing.alert).is_ok()) {
-            has_ended |= firing.until.take_if(|until| is_final || *until <= began).is_some();
+        for firing in &mut self.0 {
+            // A firing that was muted meanwhile is in no request, and its retries end all the same.
+            let is_refused = is_final && sent.binary_search(&firing.alert).is_ok();
+            has_ended |= firing.until.take_if(|until| is_refused || *until <= began).is_some();
         }
         has_ended
     }

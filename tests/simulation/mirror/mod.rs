@@ -94,11 +94,11 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
     run_short(2, 0);
 }
 
-/// In both, an integration without `send_resolved` kept an ended alert in its group.
+/// In each, an ended alert stayed in its group, or a firing stayed owed, for longer than in Alertmanager.
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
-    let on_one_node = Life { settings: [Setting::InhibitorInGroup].into(), ..Life::drawn(10133) };
-    assert_eq!(findings(0, &[on_one_node, Life::drawn(10644)]), Findings::new());
+    let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565].map(Life::drawn);
+    assert_eq!(findings(0, &lives), Findings::new());
 }
 
 #[test]
