@@ -5,11 +5,10 @@
 
 use std::fmt;
 
-use chrono::{Datelike as _, NaiveDateTime, TimeDelta, Timelike as _};
-use chrono_tz::Tz;
+use chrono::{Datelike as _, NaiveDateTime, Timelike as _};
 
 use crate::{
-    base::{clock::Time, time_zones},
+    base::{clock::Time, time_zones::Tz},
     go::text::quote,
 };
 
@@ -299,20 +298,21 @@ impl Location {
             _ if name.contains("..") || name.starts_with('/') || name.contains('\\') => {
                 Err(TimeIntervalError::ZoneName)
             }
-            _ => name.parse().map(Location::Zone).map_err(|_| TimeIntervalError::Zone(name.to_owned())),
+            _ => name
+                .trim_start_matches("posix/")
+                .parse()
+                .map(Location::Zone)
+                .map_err(|_| TimeIntervalError::Zone(name.to_owned())),
         }
     }
 
     /// The local date and time in this zone.
     fn local(self, time: Time) -> NaiveDateTime {
-        let utc = time.naive_utc();
-        let seconds = match self {
-            Location::Utc => return utc,
-            Location::Local => time_zones::local_seconds(time),
-            Location::Zone(zone) => time_zones::offset(zone, time).seconds,
-        };
-        // Out of range only at the ends of chrono's calendar, hundreds of thousands of years away.
-        utc.checked_add_signed(TimeDelta::seconds(i64::from(seconds))).unwrap_or(utc)
+        match self {
+            Location::Utc => time.naive_utc(),
+            Location::Local => Tz::local().wall_clock(time),
+            Location::Zone(zone) => zone.wall_clock(time),
+        }
     }
 }
 
@@ -508,7 +508,7 @@ mod tests {
                 for field in [Field::Weekdays, Field::DaysOfMonth, Field::Months, Field::Years] {
                     let range = field.parse(text).unwrap_or_default();
                     let _ = field.show(range);
-                    let spec = Spec { days_of_month: Some(vec![range]), location: Some(Location::Zone(chrono_tz::Europe::Berlin)), ..Spec::default() };
+                    let spec = Spec { days_of_month: Some(vec![range]), location: Some(Location::Zone("Europe/Berlin".parse().unwrap())), ..Spec::default() };
                     if let Some(time) = chrono::DateTime::from_timestamp(seconds % 8_200_000_000_000, 0) {
                         let _ = spec.contains(time);
                     }

@@ -23,7 +23,7 @@ struct Golden {
 
 fn read<T: serde::de::DeserializeOwned>(path: &Path) -> T {
     let text = std::fs::read_to_string(path).unwrap();
-    serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    crate::go::yaml::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 fn render(case: &BTreeMap<String, Json>, sets: &BTreeMap<String, Json>) -> Result<String, String> {

@@ -3,11 +3,13 @@
 use std::fmt;
 
 use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, Offset, TimeDelta, Timelike, Utc};
-use chrono_tz::Tz;
 
 use super::layout;
 use crate::{
-    base::{clock::Time, time_zones},
+    base::{
+        clock::Time,
+        time_zones::{self, Tz},
+    },
     go::text::format_go_duration,
 };
 
@@ -24,8 +26,6 @@ pub enum Zone {
     Named(Tz),
     /// Seconds east of UTC, and the abbreviation that was parsed with them.
     Fixed(i32, String),
-    /// The system's zone, if it is not in the zone database.
-    Machine,
 }
 
 /// Go's zero time.
@@ -47,11 +47,7 @@ impl Zone {
 
     /// The system's zone.
     pub fn local() -> Zone {
-        match time_zones::local() {
-            time_zones::Local::Utc => Zone::Utc,
-            time_zones::Local::Zone(zone) => Zone::Named(zone),
-            time_zones::Local::Unnamed => Zone::Machine,
-        }
+        if Tz::local() == Tz::UTC { Zone::Utc } else { Zone::Named(Tz::local()) }
     }
 
     /// Seconds east of UTC and abbreviation at a moment.
@@ -60,10 +56,9 @@ impl Zone {
             Zone::Utc => (0, "UTC".to_owned()),
             Zone::Fixed(seconds, name) => (*seconds, name.clone()),
             Zone::Named(tz) => {
-                let offset = time_zones::offset(*tz, at);
-                (offset.seconds, offset.name.unwrap_or_else(|| layout::short_zone(offset.seconds)))
+                let offset = tz.offset(at);
+                (offset.seconds, offset.name)
             }
-            Zone::Machine => (time_zones::local_seconds(at), String::new()),
         }
     }
 
@@ -73,7 +68,6 @@ impl Zone {
             Zone::Utc => "UTC".to_owned(),
             Zone::Named(tz) => tz.name().to_owned(),
             Zone::Fixed(_, name) => name.clone(),
-            Zone::Machine => "Local".to_owned(),
         }
     }
 }
@@ -166,7 +160,7 @@ impl Moment {
         let (local, _, _) = self.local();
         let zone = match &self.zone {
             Zone::Utc => "time.UTC".to_owned(),
-            Zone::Machine => "time.Local".to_owned(),
+            Zone::Named(zone) if zone.name() == time_zones::LOCAL => "time.Local".to_owned(),
             zone => format!("time.Location({})", super::engine::ast::quoted(&zone.name())),
         };
         format!(

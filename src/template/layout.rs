@@ -43,13 +43,6 @@ pub fn numeric_zone(seconds: i32) -> String {
     out
 }
 
-/// `-05`, `+0530`: the zone database's abbreviation for unnamed zones.
-pub fn short_zone(seconds: i32) -> String {
-    let mut out = String::new();
-    push_offset(&mut out, seconds, false, seconds % 3600 != 0, false);
-    out
-}
-
 /// One element of a layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Element {

@@ -7,7 +7,7 @@ pub(super) mod why;
 use crate::{
     base::{
         clock::{Time, delta},
-        time_zones::{self, Local},
+        time_zones::Tz,
     },
     carillonctl::error::CtlError,
     go::text::{parse_prometheus_duration, parse_time},
@@ -37,9 +37,7 @@ pub struct PeriodArgs {
 }
 
 fn zone(given: Option<&String>) -> String {
-    given
-        .cloned()
-        .unwrap_or_else(|| if let Local::Zone(zone) = time_zones::local() { zone.name() } else { "UTC" }.to_owned())
+    given.cloned().unwrap_or_else(|| Tz::named_like_local().unwrap_or(Tz::UTC).name().to_owned())
 }
 
 fn moment(flag: &str, text: &str, now: Time) -> Result<Time, CtlError> {

@@ -37,8 +37,7 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
     let server = context.server().await?;
     if args.shift {
         let from = period.since.as_ref().map(|text| moment("since", text, now)).transpose()?;
-        query
-            .extend(from.map(|from| ("from", from.with_timezone(&terms.zone).format("%Y-%m-%dT%H:%M:%S").to_string())));
+        query.extend(from.map(|from| ("from", terms.zone.wall_clock(from).format("%Y-%m-%dT%H:%M:%S").to_string())));
         query.push(("format", "shift".to_owned()));
         return Ok(write!(out, "{}", server.own("/report", &query).await?)?);
     }

@@ -63,7 +63,7 @@ struct Event {
 /// No alert or too many match, or the server cannot explain them.
 pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let (server, zone) = (context.server().await?, zone(args.zone.as_ref()));
-    if zone.parse::<chrono_tz::Tz>().is_err() {
+    if zone.parse::<crate::base::time_zones::Tz>().is_err() {
         return Err(CtlError::Text(format!("--time-zone: {zone:?} is no name like Europe/Berlin")));
     }
     let alerts = match args.matchers.as_slice() {

@@ -73,11 +73,8 @@ impl ClusterTls {
     /// # Errors
     /// What is wrong, and where.
     pub fn load(path: &Path) -> Result<Self, TlsFileError> {
-        let text =
-            std::fs::read_to_string(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
-        // The default quotes the lines around an error, keys included.
-        let options = serde_saphyr::options! { with_snippet: false };
-        let file: TlsFile = serde_saphyr::from_str_with_options(&text, options)
+        let bytes = std::fs::read(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
+        let file: TlsFile = crate::go::yaml::from_str(&crate::net::settings::encoding::any_text(&bytes))
             .map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
         let missing = |section: &str| TlsFileError(format!("missing '{section}' entry in the TLS configuration"));
         let server = file.tls_server_config.ok_or_else(|| missing("tls_server_config"))?;

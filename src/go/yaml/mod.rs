@@ -6,6 +6,7 @@
 //! by accident, but nothing here may overflow a stack or run away over aliases because of it.
 
 pub mod decode;
+mod deserialize;
 pub mod emit;
 mod fault;
 mod kinds;
@@ -13,6 +14,7 @@ pub mod scalar;
 pub mod structure;
 mod tree;
 
+pub use deserialize::from_str;
 pub use fault::{FAULTS_MAX, Fault};
 pub use tree::{Kind, NodeId, SyntaxError, Tag, Tree};
 

@@ -9,13 +9,12 @@ use std::{
 };
 
 use chrono::{NaiveTime, TimeDelta};
-use chrono_tz::Tz;
 use serde::{Deserialize, Serialize};
 
 use super::{Account, FLAPPING_FROM, Gap, Notified, Past};
 use crate::{
     alert::Fingerprint,
-    base::clock::Time,
+    base::{clock::Time, time_zones::Tz},
     history::decision_log::{Slot, Why},
     state::silence::Silence,
 };
@@ -113,14 +112,14 @@ impl Terms {
 
     #[must_use]
     pub fn is_night(&self, at: Time) -> bool {
-        let (Night(from, until), time) = (self.night, at.with_timezone(&self.zone).time());
+        let (Night(from, until), time) = (self.night, self.zone.wall_clock(at).time());
         if from <= until { from <= time && time < until } else { from <= time || time < until }
     }
 
     /// `Sat 26 Dec 09:00`.
     #[must_use]
     pub fn time(&self, at: Time) -> String {
-        at.with_timezone(&self.zone).format("%a %-d %b %H:%M").to_string()
+        self.zone.wall_clock(at).format("%a %-d %b %H:%M").to_string()
     }
 }
 

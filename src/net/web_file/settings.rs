@@ -40,7 +40,7 @@ pub(crate) struct TlsSettings {
     pub key: Pem,
     pub client_auth: ClientAuth,
     pub client_ca: Option<Pem>,
-    pub allowed_sans: Vec<String>,
+    pub allowed_sans: Option<Vec<String>>,
     pub versions: Versions,
     /// Go's names; empty: all that are supported.
     pub cipher_suites: Vec<String>,
@@ -127,15 +127,8 @@ struct RateSection {
 impl Settings {
     /// Parses `text`, the content of the file at `path`. Files that it names are not read.
     pub fn parse(text: &str, path: &Path) -> Result<Self, WebFileError> {
-        // A snippet of the source in an error could reveal a key.
-        let options = serde_saphyr::options! { with_snippet: false };
-        let section = if text.trim().is_empty() {
-            None
-        } else {
-            serde_saphyr::from_str_with_options::<Option<FileSection>>(text, options)
-                .map_err(|error| WebFileError::Yaml { path: path.to_owned(), why: error.to_string().into() })?
-        };
-        let section = section.unwrap_or_default();
+        let section: FileSection = crate::go::yaml::from_str(text)
+            .map_err(|error| WebFileError::Yaml { path: path.to_owned(), why: error.to_string().into() })?;
         let http = section.http_server_config.unwrap_or_default();
         let users = check_users(section.basic_auth_users.unwrap_or_default())?;
         let read_only = section.read_only_users.unwrap_or_default();
@@ -184,7 +177,7 @@ impl TlsSection {
             key,
             client_auth,
             client_ca,
-            allowed_sans: self.client_allowed_sans.unwrap_or_default(),
+            allowed_sans: self.client_allowed_sans,
             versions,
             cipher_suites: self.cipher_suites.unwrap_or_default(),
             curves: self.curve_preferences.unwrap_or_default(),
@@ -322,7 +315,7 @@ mod tests {
         ))
         .unwrap();
         let tls = settings.tls.unwrap();
-        assert_eq!((tls.client_auth, tls.allowed_sans.len()), (ClientAuth::RequireAnyClientCert, 1));
+        assert_eq!((tls.client_auth, tls.allowed_sans.unwrap().len()), (ClientAuth::RequireAnyClientCert, 1));
         assert_eq!((settings.http2, settings.headers.len(), settings.users.len()), (false, 1, 1));
         assert_eq!(settings.rate, Some((Duration::from_millis(100), 3)));
     }

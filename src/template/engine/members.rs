@@ -9,10 +9,7 @@ use super::{
     params::Param,
     value::{IntType, ListKind, Value, own_text, sorted_pairs},
 };
-use crate::{
-    base::time_zones,
-    template::gotime::{self, Moment, Zone},
-};
+use crate::template::gotime::{self, Moment, Zone};
 
 /// A method's implementation, given its receiver and arguments. The error is the message.
 pub type Call = fn(&Value, &[Value]) -> Result<Value, String>;
@@ -227,7 +224,7 @@ fn plain_time_method(name: &str) -> Option<Call> {
 }
 
 fn is_summer_time(moment: &Moment) -> bool {
-    matches!(&moment.zone, Zone::Named(tz) if time_zones::offset(*tz, moment.at).is_summer_time)
+    matches!(&moment.zone, Zone::Named(tz) if tz.offset(moment.at).is_summer_time)
 }
 
 fn time_method_with_arguments(name: &str) -> Option<Method> {

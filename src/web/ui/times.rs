@@ -8,10 +8,9 @@ use std::{
 };
 
 use askama::filters::HtmlSafe;
-use chrono::{Datelike as _, Days, NaiveDate, NaiveDateTime, NaiveTime, Offset as _, TimeDelta, TimeZone as _, Utc};
-use chrono_tz::Tz;
+use chrono::{Datelike as _, Days, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
 
-use crate::base::clock::Time;
+use crate::base::{clock::Time, time_zones::Tz};
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
@@ -38,26 +37,19 @@ impl LocalTime {
 
     #[must_use]
     pub fn local(&self, at: Time) -> NaiveDateTime {
-        at.with_timezone(&self.zone).naive_local()
+        self.zone.wall_clock(at)
     }
 
     /// Converts a local time. An ambiguous time is the earlier one; a skipped time moves forward.
     #[must_use]
     pub fn moment_of(&self, local: NaiveDateTime) -> Time {
-        let mut wanted = local;
-        for _ in 0..5 {
-            if let Some(at) = self.zone.from_local_datetime(&wanted).earliest() {
-                return at.with_timezone(&Utc);
-            }
-            wanted += TimeDelta::minutes(30);
-        }
-        local.and_utc()
+        self.zone.moments(local).map_or(local.and_utc(), |(first, _)| first)
     }
 
     /// `Europe/Berlin (UTC+1)`.
     #[must_use]
     pub fn zone_text(&self) -> String {
-        let seconds = self.zone.offset_from_utc_datetime(&self.now.naive_utc()).fix().local_minus_utc();
+        let seconds = self.zone.seconds(self.now);
         if self.zone == Tz::UTC {
             return "UTC".to_owned();
         }

@@ -71,7 +71,7 @@ impl Relabeling {
     /// # Errors
     /// The configuration has something that cannot be applied here.
     pub fn of(yaml: &str) -> Result<Self, String> {
-        let File { global, alerting } = serde_saphyr::from_str(yaml).map_err(|error| error.to_string())?;
+        let File { global, alerting } = crate::go::yaml::from_str(yaml).map_err(|error| error.to_string())?;
         let mut own = alerting.alertmanagers.iter().map(|alertmanager| &alertmanager.alert_relabel_configs);
         let first = own.next();
         if own.any(|other| Some(other) != first) {
