@@ -24,9 +24,8 @@ pub(super) const SUITES: [(&str, &str); 10] = [
 pub(super) const SUITES_OF_TLS13: [&str; 3] =
     ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
-const CURVES: &str = "X25519:P-256:P-384:P-521";
-/// Needs OpenSSL 3.5. A star sends a key share, which saves a round trip.
-const CURVES_WITH_ML_KEM: &str = "*X25519MLKEM768:*X25519:P-256:P-384:P-521:SecP256r1MLKEM768:SecP384r1MLKEM1024";
+/// Those with ML-KEM need OpenSSL 3.5.
+const CURVES: &str = "X25519MLKEM768:X25519:P-256:P-384:P-521:SecP256r1MLKEM768:SecP384r1MLKEM1024";
 
 /// For signatures in the handshake.
 const SIGNATURES: &str = "rsa_pss_rsae_sha256:ECDSA+SHA256:ed25519:rsa_pss_rsae_sha384:rsa_pss_rsae_sha512:\
@@ -90,8 +89,16 @@ pub(super) fn builder(method: SslMethod) -> Result<SslContextBuilder, ErrorStack
     builder.set_security_level(0);
     builder.set_cipher_list(&SUITES.map(|(_, name)| name).join(":"))?;
     builder.set_ciphersuites(&SUITES_OF_TLS13.join(":"))?;
-    builder.set_groups_list(CURVES_WITH_ML_KEM).or_else(|_| builder.set_groups_list(CURVES))?;
-    builder.set_sigalgs_list(SIGNATURES)?;
+    // OpenSSL refuses a whole list for one entry that it lacks, as it lacks X25519 in FIPS mode.
+    let curves = CURVES.split(':').filter(|name| builder.set_groups_list(name).is_ok()).collect::<Vec<_>>().join(":");
+    // Since OpenSSL 3.5 a star sends a key share, which saves a round trip.
+    builder
+        .set_groups_list(&format!("*{}", curves.replacen(':', ":*", 1)))
+        .or_else(|_| builder.set_groups_list(&curves))?;
+    let signatures: Vec<&str> = SIGNATURES.split(':').filter(|name| builder.set_sigalgs_list(name).is_ok()).collect();
+    builder.set_sigalgs_list(&signatures.join(":"))?;
+    builder
+        .clear_options(SslOptions::NO_TLSV1 | SslOptions::NO_TLSV1_1 | SslOptions::NO_TLSV1_2 | SslOptions::NO_TLSV1_3);
     builder.set_options(
         SslOptions::NO_COMPRESSION
             | SslOptions::NO_RENEGOTIATION

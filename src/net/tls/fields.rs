@@ -1,9 +1,6 @@
 //! The fields of a certificate that the `openssl` crate does not show, read from its DER encoding.
 
-use std::{fmt, net::IpAddr};
-
 const BOOLEAN: u8 = 0x01;
-const BITS: u8 = 0x03;
 const OCTETS: u8 = 0x04;
 const OBJECT_ID: u8 = 0x06;
 const SEQUENCE: u8 = 0x30;
@@ -12,19 +9,13 @@ const EXTENSIONS: u8 = 0xA3;
 
 /// Object identifiers, encoded.
 pub(super) mod id {
-    pub const KEY_USAGE: &[u8] = &[0x55, 0x1D, 15];
-    pub const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1D, 17];
     pub const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 19];
     pub const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 30];
     pub const POLICIES: &[u8] = &[0x55, 0x1D, 32];
     pub const ANY_POLICY: &[u8] = &[0x55, 0x1D, 32, 0];
     pub const POLICY_MAPPINGS: &[u8] = &[0x55, 0x1D, 33];
     pub const POLICY_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 36];
-    pub const EXTENDED_USAGE: &[u8] = &[0x55, 0x1D, 37];
-    pub const ANY_USAGE: &[u8] = &[0x55, 0x1D, 37, 0];
     pub const INHIBIT_ANY_POLICY: &[u8] = &[0x55, 0x1D, 54];
-    pub const SERVER_AUTH: &[u8] = &[0x2B, 6, 1, 5, 5, 7, 3, 1];
-    pub const CLIENT_AUTH: &[u8] = &[0x2B, 6, 1, 5, 5, 7, 3, 2];
     /// Followed by 1, 2 or 3 for SHA-256, SHA-384 or SHA-512.
     pub const HASHES: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2];
 }
@@ -35,20 +26,11 @@ type Element<'d> = (u8, &'d [u8]);
 /// An extension that is malformed allows nothing.
 #[derive(Debug)]
 pub(super) struct Fields<'d> {
-    pub is_version_3: bool,
     pub issuer: &'d [u8],
     pub subject: &'d [u8],
     algorithm: &'d [u8],
     /// Identifier and value.
     extensions: Vec<(&'d [u8], &'d [u8])>,
-}
-
-/// An entry of `subjectAltName`.
-#[derive(Debug)]
-pub(super) enum AlternativeName<'d> {
-    Host(&'d str),
-    Address(IpAddr),
-    MailOrUri(&'d str),
 }
 
 impl<'d> Fields<'d> {
@@ -72,7 +54,7 @@ impl<'d> Fields<'d> {
         }
         extensions.sort_unstable();
         let is_unique = extensions.windows(2).all(|pair| pair[0].0 != pair[1].0);
-        is_unique.then_some(Fields { is_version_3, issuer, subject, algorithm, extensions })
+        is_unique.then_some(Fields { issuer, subject, algorithm, extensions })
     }
 
     pub fn has(&self, id: &[u8]) -> bool {
@@ -82,18 +64,6 @@ impl<'d> Fields<'d> {
     /// Whether `basicConstraints` says `CA:TRUE`.
     pub fn is_authority(&self) -> bool {
         matches!(self.list(id::BASIC_CONSTRAINTS).first(), Some((BOOLEAN, [0xFF])))
-    }
-
-    /// Whether `keyUsage` is absent or has `keyCertSign`.
-    pub fn may_sign_certificates(&self) -> bool {
-        self.extension(id::KEY_USAGE)
-            .is_none_or(|value| matches!(element(value), Some(((BITS, [_, first, ..]), _)) if first & 0x04 != 0))
-    }
-
-    /// Whether `extendedKeyUsage` is absent or allows `usage`.
-    pub fn allows(&self, usage: &[u8]) -> bool {
-        let listed = self.list(id::EXTENDED_USAGE);
-        !self.has(id::EXTENDED_USAGE) || listed.iter().any(|(_, own)| *own == usage || *own == id::ANY_USAGE)
     }
 
     pub fn policies(&self) -> Vec<&'d [u8]> {
@@ -114,20 +84,6 @@ impl<'d> Fields<'d> {
         matches!(hash(), Some([1..=3]))
     }
 
-    /// Names of other kinds, and those that cannot be read, are left out.
-    pub fn alternative_names(&self) -> Vec<AlternativeName<'d>> {
-        let name = |(tag, value): Element<'d>| match tag {
-            0x82 => str::from_utf8(value).ok().map(AlternativeName::Host),
-            0x81 | 0x86 => str::from_utf8(value).ok().map(AlternativeName::MailOrUri),
-            0x87 => {
-                let v4 = <[u8; 4]>::try_from(value).map(IpAddr::from);
-                v4.or_else(|_| <[u8; 16]>::try_from(value).map(IpAddr::from)).ok().map(AlternativeName::Address)
-            }
-            _ => None,
-        };
-        self.list(id::ALTERNATIVE_NAMES).into_iter().filter_map(name).collect()
-    }
-
     fn extension(&self, id: &[u8]) -> Option<&'d [u8]> {
         self.extensions.iter().find(|(own, _)| *own == id).map(|(_, value)| *value)
     }
@@ -135,15 +91,6 @@ impl<'d> Fields<'d> {
     /// The entries of an extension that is a sequence.
     fn list(&self, id: &[u8]) -> Vec<Element<'d>> {
         self.extension(id).and_then(sequence).unwrap_or_default()
-    }
-}
-
-impl fmt::Display for AlternativeName<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AlternativeName::Host(text) | AlternativeName::MailOrUri(text) => text.fmt(f),
-            AlternativeName::Address(address) => address.fmt(f),
-        }
     }
 }
 
@@ -196,13 +143,10 @@ mod tests {
     }
 
     #[test]
-    fn names_and_usages_are_read() {
+    fn names_and_constraints_are_read() {
         let der = certificate();
         let fields = Fields::read(&der).unwrap();
-        let names: Vec<String> = fields.alternative_names().iter().map(ToString::to_string).collect();
-        assert_eq!(names, ["host.example", "10.0.0.1", "::1", "a@b.example", "spiffe://x/y"]);
-        assert!(fields.is_version_3 && fields.allows(id::CLIENT_AUTH) && fields.issuer == fields.subject);
-        assert!(!fields.allows(id::SERVER_AUTH) && !fields.is_authority() && !fields.may_sign_certificates());
+        assert!(fields.issuer == fields.subject && !fields.is_authority() && !fields.has(id::NAME_CONSTRAINTS));
     }
 
     #[test]
@@ -221,8 +165,8 @@ mod tests {
                 *at.get_mut(&mut der) = byte;
             }
             if let Some(fields) = Fields::read(&der) {
-                let _ = (fields.alternative_names(), fields.policies(), fields.requires_policy(1));
-                let _ = (fields.is_authority(), fields.may_sign_certificates(), fields.allows(id::SERVER_AUTH));
+                let _ = (fields.is_authority(), fields.policies(), fields.requires_policy(1));
+
                 let _ = fields.is_pss_with_sha2();
             }
         }

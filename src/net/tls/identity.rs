@@ -9,9 +9,9 @@ use openssl::{
     ssl::SslRef,
     x509::X509,
 };
-use rustls_pki_types::{PrivateKeyDer, pem::PemObject as _};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::roots::certificates;
+use super::roots::blocks;
 
 /// The smallest RSA key that Go works with.
 pub const RSA_BITS_MIN: u32 = 1024;
@@ -36,7 +36,8 @@ impl Identity {
     /// # Errors
     /// A block is missing or unusable, or the two do not match. The text holds nothing of the key.
     pub fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, String> {
-        let chain: Result<Vec<X509>, _> = certificates(certificate).map(|der| X509::from_der(&der)).collect();
+        let chain: Result<Vec<X509>, _> =
+            blocks::<CertificateDer<'_>>(certificate).map(|der| X509::from_der(&der)).collect();
         let mut chain = chain.map_err(|_| "malformed certificate")?.into_iter();
         let certificate = chain.next().ok_or("failed to find any PEM data in certificate input")?;
         let key = private_key(key)?;
@@ -56,12 +57,12 @@ impl Identity {
 
 /// OpenSSL's own PEM reader would ask the terminal for the password of an encrypted key.
 fn private_key(pem: &[u8]) -> Result<PKey<Private>, &'static str> {
-    match PrivateKeyDer::from_pem_slice(pem) {
-        Ok(der) => PKey::private_key_from_der(der.secret_der()).map_err(|_| "failed to parse private key"),
-        Err(_) if memchr::memmem::find(pem, b"ENCRYPTED").is_some() => {
+    match blocks::<PrivateKeyDer<'_>>(pem).next() {
+        Some(der) => PKey::private_key_from_der(der.secret_der()).map_err(|_| "failed to parse private key"),
+        None if memchr::memmem::find(pem, b"ENCRYPTED").is_some() => {
             Err("the private key has a password: remove it with `openssl pkey -in OLD -out NEW`")
         }
-        Err(_) => Err("failed to find any PEM data in key input"),
+        None => Err("failed to find any PEM data in key input"),
     }
 }
 

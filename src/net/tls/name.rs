@@ -4,10 +4,38 @@
 
 use std::{fmt, net::IpAddr};
 
-use super::fields::AlternativeName;
+use openssl::x509::GeneralNameRef;
 
 /// The longest name that SNI can carry.
 const HOST_BYTES_MAX: usize = 255;
+
+/// An entry of `subjectAltName`.
+#[derive(Debug)]
+pub(super) enum AlternativeName<'d> {
+    Host(&'d str),
+    Address(IpAddr),
+    MailOrUri(&'d str),
+}
+
+impl<'d> AlternativeName<'d> {
+    /// `None` for a name of another kind, or one that cannot be read.
+    pub fn of(name: &'d GeneralNameRef) -> Option<Self> {
+        if let Some(bytes) = name.ipaddress() {
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            return v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok().map(AlternativeName::Address);
+        }
+        name.dnsname().map(AlternativeName::Host).or(name.email().or(name.uri()).map(AlternativeName::MailOrUri))
+    }
+}
+
+impl fmt::Display for AlternativeName<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            AlternativeName::Host(text) | AlternativeName::MailOrUri(text) => text.fmt(f),
+            AlternativeName::Address(address) => address.fmt(f),
+        }
+    }
+}
 
 /// A host name or an IP address.
 #[derive(Clone, Debug)]

@@ -8,9 +8,10 @@ use std::{
 };
 
 use openssl::x509::X509;
-use rustls_pki_types::{CertificateDer, pem::PemObject as _};
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use super::fields::Fields;
+use crate::net::settings::encoding;
 
 /// Where distributions keep their bundle.
 const SYSTEM_FILES: [&str; 6] = [
@@ -83,11 +84,14 @@ impl Roots {
     }
 }
 
-/// Every certificate in the text; other blocks and broken ones are skipped, as in Go.
-pub(super) fn certificates(pem: &[u8]) -> impl Iterator<Item = CertificateDer<'static>> {
-    CertificateDer::pem_slice_iter(pem).flatten()
+/// Every block of one kind in the text. As in Go, other text and broken blocks are skipped, and white space may end a line.
+pub(super) fn blocks<T: PemObject>(pem: &[u8]) -> impl Iterator<Item = T> {
+    let text = encoding::any_text(pem);
+    let lines: Vec<&str> = text.split(['\r', '\n']).map(str::trim_end).collect();
+    let blocks = lines.chunk_by(|_, next| !next.starts_with("-----BEGIN "));
+    blocks.flat_map(|block| T::from_pem_slice(block.join("\n").as_bytes())).collect::<Vec<_>>().into_iter()
 }
 
 fn with_subjects(pem: &[u8]) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
-    certificates(pem).filter_map(|der| Some((Fields::read(&der)?.subject.to_vec(), der.to_vec())))
+    blocks::<CertificateDer<'_>>(pem).filter_map(|der| Some((Fields::read(&der)?.subject.to_vec(), der.to_vec())))
 }

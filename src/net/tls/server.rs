@@ -37,8 +37,8 @@ pub struct ClientCheck {
     pub is_required: bool,
     /// `None`: any certificate, as long as the client has its key.
     pub roots: Option<Arc<Roots>>,
-    /// If any, the certificate must have one of these alternative names.
-    pub allowed_names: Vec<String>,
+    /// With a list, a client needs a certificate with one of these alternative names.
+    pub allowed_names: Option<Vec<String>>,
 }
 
 /// A server that is ready for handshakes.
@@ -69,7 +69,7 @@ impl Server {
         self.identity.present(&mut ssl).map_err(failed)?;
         let verdict = self.clients.clone().map(|check| {
             let mut mode = SslVerifyMode::PEER;
-            mode.set(SslVerifyMode::FAIL_IF_NO_PEER_CERT, check.is_required);
+            mode.set(SslVerifyMode::FAIL_IF_NO_PEER_CERT, check.is_required || check.allowed_names.is_some());
             Verdict::ask(&mut ssl, mode, move |chain| verify::client(chain, &check))
         });
         ssl.set_accept_state();
@@ -86,8 +86,7 @@ fn builder(options: &ServerOptions<'_>) -> Result<SslContextBuilder, ErrorStack>
     }
     let own = options.alpn;
     if !own.is_empty() {
-        builder
-            .set_alpn_select_callback(move |_, offered| select_next_proto(own, offered).ok_or(AlpnError::ALERT_FATAL));
+        builder.set_alpn_select_callback(move |_, offered| select_next_proto(own, offered).ok_or(AlpnError::NOACK));
     }
     if let Some(check) = &options.clients {
         // A resumed session would skip the check, also after the certificate has expired.
@@ -138,7 +137,7 @@ fn restrict_curves(builder: &mut SslContextBuilder, names: &[String]) -> Result<
         }
     }
     if curves.is_empty() {
-        return Err(format!("curve_preferences: {} has none of these; add X25519", openssl::version::version()));
+        return Err(format!("curve_preferences: {} has none of these; add CurveP256", openssl::version::version()));
     }
     builder.set_groups_list(&curves.join(":")).map_err(|error| library_text(&error))
 }

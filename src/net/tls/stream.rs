@@ -29,15 +29,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         let inner = SslStream::new(ssl, io).map_err(|error| io::Error::other(library_text(&error)))?;
         let mut stream = Stream { inner, is_shut_down: false };
         let done = poll_fn(|context| stream.ready().poll_do_handshake(context)).await;
-        let ssl = stream.inner.ssl();
-        match (done, verdict.as_ref().map(Verdict::get)) {
-            (_, Some(Some(Err(refusal)))) => Err(refused(refusal.to_string())),
-            (Err(failure), _) => Err(error::of_handshake(failure)),
-            // Only a client may do without a certificate.
-            (Ok(()), Some(None)) if !ssl.is_server() || ssl.peer_certificate().is_some() => {
-                Err(refused("tls: the peer's certificate was not verified".to_owned()))
-            }
-            (Ok(()), _) => Ok(stream),
+        let refusal =
+            verdict.and_then(
+                |verdict| if done.is_ok() { verdict.conclude(stream.inner.ssl()).err() } else { verdict.refusal() },
+            );
+        match refusal {
+            Some(refusal) => Err(refused(refusal.to_string())),
+            None => done.map(|()| stream).map_err(error::of_handshake),
         }
     }
 

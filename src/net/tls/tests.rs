@@ -90,7 +90,7 @@ async fn accept(client: &Peer, roots: Option<&str>, version: Version) -> io::Res
     let own_authority = authority("own", None, |_| {});
     let own = peer(&[&own_authority], |_| {});
     let roots = roots.map(|pem| Roots::from_pem(pem.as_bytes()).unwrap());
-    let clients = Some(ClientCheck { is_required: true, roots, allowed_names: Vec::new() });
+    let clients = Some(ClientCheck { is_required: true, roots, allowed_names: None });
     let identity = Identity::from_pem(own.0.as_bytes(), own.1.as_bytes()).unwrap();
     let server = Server::new(identity, ServerOptions { clients, ..options() }).unwrap();
     let mut trusted = rustls::RootCertStore::empty();
@@ -149,6 +149,38 @@ async fn every_link_of_a_chain_is_checked() {
     expect(&forged, Some(&root.pem()), Some("signature failure")).await;
     let no_authority = authority("middle", Some(&root), |params| params.is_ca = IsCa::NoCa);
     expect(&peer(&[&no_authority], |_| {}), Some(&root.pem()), Some("not authorized to sign")).await;
+}
+
+#[tokio::test]
+async fn every_copy_of_a_cross_signed_intermediate_is_tried() {
+    let roots = ["old", "new", "other"].map(|name| authority(name, None, |_| {}));
+    let key = KeyPair::generate().unwrap().serialize_pem();
+    let copy = |root: &Authority, change: fn(&mut CertificateParams)| {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.distinguished_name.push(DnType::CommonName, "middle");
+        change(&mut params);
+        CertifiedIssuer::signed_by(params, KeyPair::from_pem(&key).unwrap(), root).unwrap()
+    };
+    let sent = peer(&[&copy(&roots[0], |_| {}), &copy(&roots[1], expire), &copy(&roots[1], |_| {})], |_| {});
+    for (root, refusal) in roots.iter().zip([None, None, Some(UNKNOWN)]) {
+        expect(&sent, Some(&root.pem()), refusal).await;
+    }
+    // These 30 have all signed each other, so they form more paths than could ever be tried.
+    let first = copy(&roots[0], |_| {});
+    let circle: Vec<Authority> = (0..30).map(|_| copy(&first, |_| {})).collect();
+    expect(&peer(&circle.iter().collect::<Vec<_>>(), |_| {}), Some(&roots[2].pem()), Some("failed to verify")).await;
+}
+
+#[test]
+fn a_ca_file_may_have_anything_around_its_certificate() {
+    let good = authority("root", None, |_| {}).pem();
+    for before in [&b"# Z\xfcrich\n"[..], b"\xef\xbb\xbf", format!("{}\n", &good[..100]).as_bytes()] {
+        for line_end in ["\n", "\r\n", " \t\n"] {
+            let roots = Roots::from_pem(&[before, good.replace('\n', line_end).as_bytes()].concat());
+            assert_eq!(format!("{roots:?}"), "Some(Roots(1))", "{before:?} {line_end:?}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Decides whether a peer's certificates are accepted.
 //!
-//! OpenSSL checks signatures, dates, critical extensions and name constraints. But it tries only one root of a name, and
-//! has its own ideas of who may issue and of key usages. So the root is chosen here, each in turn, and Go's rules apply.
+//! OpenSSL checks signatures, dates, critical extensions and name constraints. But it follows only the first issuer of a name
+//! that a peer sends, and has its own ideas of who may issue and of key usages. So each path is tried here, by Go's rules.
 
 use std::{
     fmt::{self, Write as _},
@@ -12,24 +12,32 @@ use openssl::{
     error::ErrorStack,
     nid::Nid,
     ssl::{SslRef, SslVerifyMode},
-    stack::{Stack, StackRef},
-    x509::{X509, X509Ref, X509StoreContext, X509VerifyResult, store::X509StoreBuilder, verify::X509VerifyFlags},
+    stack::Stack,
+    x509::{
+        GeneralName, X509, X509ExtendedKeyUsage, X509KeyUsage, X509Ref, X509StoreContext, X509VerifyResult,
+        store::X509StoreBuilder,
+        verify::{X509CheckFlags, X509VerifyFlags, X509VerifyParam},
+    },
 };
 
 use super::{
     ClientCheck, Roots, ServerName,
     error::library_text,
-    fields::{AlternativeName, Fields, id},
+    fields::{Fields, id},
     identity::check_key,
+    name::AlternativeName,
 };
 
 /// Limit of what an error quotes from a certificate.
 const QUOTED_CHARS_MAX: usize = 200;
+/// As in Go, the search for a path ends after so many signatures.
+const SIGNATURES_MAX: usize = 100;
+
 /// `X509_V_ERR_CERT_NOT_YET_VALID` and `X509_V_ERR_CERT_HAS_EXPIRED`.
 const OUT_OF_DATE: [i32; 2] = [9, 10];
 
 /// Why a certificate is not accepted.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Refusal {
     text: String,
     /// Chooses the alert that the peer gets. `None`: "unknown certificate authority".
@@ -59,41 +67,70 @@ impl From<ErrorStack> for Refusal {
     }
 }
 
-/// The result of the check in one handshake.
-pub(super) struct Verdict(Arc<OnceLock<Result<(), Refusal>>>);
+/// Gets the peer's own certificate, followed by the others that it sent.
+type Check = dyn Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync;
+
+/// The check of one handshake.
+#[derive(Clone)]
+pub(super) struct Verdict {
+    check: Arc<Check>,
+    /// What the check said during the handshake; `None` inside if it has to be repeated afterwards.
+    early: Arc<OnceLock<Option<Result<(), Refusal>>>>,
+}
 
 impl Verdict {
-    /// Lets `check` decide in the handshake of `ssl`. It gets the peer's certificate, followed by its issuers.
+    /// Lets `check` decide in the handshake of `ssl`, so that a refused peer learns why.
     pub fn ask(
         ssl: &mut SslRef,
         mode: SslVerifyMode,
         check: impl Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync + 'static,
     ) -> Self {
-        let verdict = Arc::new(OnceLock::new());
-        let shared = Arc::clone(&verdict);
-        // The context has no roots, so the first call comes when OpenSSL has put what the peer sent in order.
+        let verdict = Verdict { check: Arc::new(check), early: Arc::default() };
+        let shared = verdict.clone();
         ssl.set_verify_callback(mode, move |_, context| {
-            let verdict = shared.get_or_init(|| {
-                let sent = context.chain().into_iter().flat_map(StackRef::iter);
-                let encoded = sent.map(|x509| Ok((x509, x509.to_der()?))).collect::<Result<Vec<_>, ErrorStack>>()?;
-                let chain = encoded.iter().map(|(x509, der)| Certificate::new((*x509).to_owned(), der));
-                check(&chain.collect::<Result<Vec<_>, _>>()?)
+            let early = shared.early.get_or_init(|| {
+                let ssl = X509StoreContext::ssl_idx().ok().and_then(|index| context.ex_data(index));
+                if let Some(sent) = ssl.filter(|ssl| !ssl.is_server()).and_then(SslRef::peer_cert_chain) {
+                    return Some(shared.judge(sent.iter()));
+                }
+                // Until the handshake is over, a server sees only one of the paths that its client sent.
+                let path = context.chain()?;
+                Some(shared.judge(path.iter())).filter(|verdict| verdict.is_ok() || path.len() == 1)
             });
-            // An error left in the thread's queue would end the handshake.
-            drop(ErrorStack::get());
-            match verdict {
-                Ok(()) => context.set_error(X509VerifyResult::OK),
-                Err(Refusal { code: Some(code), .. }) => context.set_error(*code),
-                Err(_) => {}
+            match early {
+                None | Some(Ok(())) => context.set_error(X509VerifyResult::OK),
+                Some(Err(Refusal { code: Some(code), .. })) => context.set_error(*code),
+                Some(Err(_)) => {}
             }
-            verdict.is_ok()
+            !matches!(early, Some(Err(_)))
         });
-        Verdict(verdict)
+        verdict
     }
 
-    /// `None` if the peer has sent no certificate.
-    pub fn get(&self) -> Option<&Result<(), Refusal>> {
-        self.0.get()
+    /// Why the check has ended the handshake, if it has.
+    pub fn refusal(&self) -> Option<Refusal> {
+        self.early.get()?.clone()?.err()
+    }
+
+    /// The last word, after a handshake that has succeeded.
+    pub fn conclude(&self, ssl: &SslRef) -> Result<(), Refusal> {
+        match (self.early.get().cloned().flatten(), ssl.peer_certificate()) {
+            (Some(verdict), _) => verdict,
+            (None, Some(own)) => self.judge([&*own].into_iter().chain(ssl.peer_cert_chain().into_iter().flatten())),
+            // OpenSSL has refused a client without a certificate if it needs one.
+            (None, None) if ssl.is_server() => Ok(()),
+            (None, None) => Err(no_certificate()),
+        }
+    }
+
+    fn judge<'c>(&self, sent: impl Iterator<Item = &'c X509Ref>) -> Result<(), Refusal> {
+        let encoded = sent.map(|x509| Ok((x509, x509.to_der()?))).collect::<Result<Vec<_>, ErrorStack>>()?;
+        let mut read = encoded.iter().map(|(x509, der)| Certificate::new((*x509).to_owned(), der));
+        let own = read.next().ok_or_else(no_certificate)??;
+        let verdict = (self.check)(&[own].into_iter().chain(read.flatten()).collect::<Vec<_>>());
+        // An error left in the thread's queue would end the handshake.
+        drop(ErrorStack::get());
+        verdict
     }
 }
 
@@ -101,12 +138,17 @@ pub(super) struct Certificate<'d> {
     x509: X509,
     der: &'d [u8],
     fields: Fields<'d>,
+    names: Option<Stack<GeneralName>>,
 }
 
 impl<'d> Certificate<'d> {
     fn new(x509: X509, der: &'d [u8]) -> Result<Self, Refusal> {
         let fields = Fields::read(der).ok_or_else(|| Refusal::new("malformed certificate"))?;
-        Ok(Certificate { x509, der, fields })
+        Ok(Certificate { names: x509.subject_alt_names(), x509, der, fields })
+    }
+
+    fn alternative_names(&self) -> Vec<AlternativeName<'_>> {
+        self.names.iter().flatten().filter_map(AlternativeName::of).collect()
     }
 
     fn name(&self) -> String {
@@ -116,7 +158,7 @@ impl<'d> Certificate<'d> {
 
 /// The check of a server's certificate.
 pub(super) fn server(chain: &[Certificate<'_>], roots: &Roots, name: &ServerName) -> Result<(), Refusal> {
-    let names = first(chain)?.fields.alternative_names();
+    let names = first(chain)?.alternative_names();
     if names.is_empty() {
         return Err(Refusal::of_use(format!(
             "certificate has no subject alternative names, and its Common Name does not count: reissue it with \
@@ -127,23 +169,23 @@ pub(super) fn server(chain: &[Certificate<'_>], roots: &Roots, name: &ServerName
     if !names.iter().any(|own| name.matches(own)) {
         return Err(Refusal::of_use(format!("certificate is valid for {}, not {name}", listed(&names))));
     }
-    trusted(chain, roots, (id::SERVER_AUTH, "serverAuth"))
+    trusted(chain, roots, (X509ExtendedKeyUsage::SSL_SERVER, "serverAuth"))
 }
 
 /// The check of a client's certificate.
 pub(super) fn client(chain: &[Certificate<'_>], check: &ClientCheck) -> Result<(), Refusal> {
     if let Some(roots) = &check.roots {
-        trusted(chain, roots, (id::CLIENT_AUTH, "clientAuth"))?;
+        trusted(chain, roots, (X509ExtendedKeyUsage::SSL_CLIENT, "clientAuth"))?;
     }
-    let names = first(chain)?.fields.alternative_names();
-    if check.allowed_names.is_empty() || names.iter().any(|name| check.allowed_names.contains(&name.to_string())) {
+    let names = first(chain)?.alternative_names();
+    if check.allowed_names.as_ref().is_none_or(|allowed| names.iter().any(|name| allowed.contains(&name.to_string()))) {
         return Ok(());
     }
     Err(Refusal::of_use(format!("could not find allowed SANs in client cert, found: [{}]", listed(&names))))
 }
 
-/// An extended key usage: identifier and name.
-type Usage = (&'static [u8], &'static str);
+/// An extended key usage, and its name.
+type Usage = (X509ExtendedKeyUsage, &'static str);
 
 /// Whether the first certificate is a root, or some part of the chain leads to one.
 fn trusted(chain: &[Certificate<'_>], roots: &Roots, usage: Usage) -> Result<(), Refusal> {
@@ -152,37 +194,65 @@ fn trusted(chain: &[Certificate<'_>], roots: &Roots, usage: Usage) -> Result<(),
     if roots.named(own.fields.subject).any(|root| root == own.der) {
         return validate(&[own]).and_then(|()| check_usage(own, usage));
     }
-    let mut first_refusal = None;
-    for (at, top) in chain.iter().enumerate() {
-        for der in roots.named(top.fields.issuer) {
-            let Ok(x509) = X509::from_der(der) else { continue };
-            if !x509.public_key().and_then(|key| top.x509.verify(&key)).unwrap_or(false) {
-                continue;
-            }
-            match check_path(&chain[..=at], &Certificate::new(x509, der)?, usage) {
-                Ok(()) => return Ok(()),
-                Err(refusal) => first_refusal.get_or_insert(refusal),
-            };
-        }
+    let mut search = Search { sent: chain, roots, usage, signatures: 0, first_refusal: None };
+    if search.reaches_root(&[own]) {
+        return Ok(());
     }
-    Err(first_refusal.unwrap_or_else(|| Refusal::new("certificate signed by unknown authority")))
+    Err(search.first_refusal.unwrap_or_else(|| Refusal::new("certificate signed by unknown authority")))
 }
 
-/// `root` has signed the last certificate of `path`.
-fn check_path(path: &[Certificate<'_>], root: &Certificate<'_>, usage: Usage) -> Result<(), Refusal> {
-    let whole: Vec<&Certificate<'_>> = path.iter().chain([root]).collect();
-    path.iter().try_for_each(check_algorithm)?;
+/// A depth-first search for a valid path from the peer's certificate to a root.
+struct Search<'a> {
+    sent: &'a [Certificate<'a>],
+    roots: &'a Roots,
+    usage: Usage,
+    signatures: usize,
+    first_refusal: Option<Refusal>,
+}
+
+impl<'a> Search<'a> {
+    fn reaches_root(&mut self, path: &[&'a Certificate<'a>]) -> bool {
+        let Some(&top) = path.last() else { return false };
+        let roots = self.roots.named(top.fields.issuer);
+        for root in roots.flat_map(|der| Certificate::new(X509::from_der(der)?, der)) {
+            if self.has_signed(&root, top) {
+                let Err(refusal) = check_path(path, &root, self.usage) else { return true };
+                self.first_refusal.get_or_insert(refusal);
+            }
+        }
+        let is_named = |other: &&Certificate<'_>| {
+            other.x509.subject_name().try_cmp(top.x509.issuer_name()).is_ok_and(|order| order.is_eq())
+        };
+        let named: Vec<_> =
+            self.sent.iter().filter(is_named).filter(|other| path.iter().all(|used| used.der != other.der)).collect();
+        let issuers: Vec<_> = named.iter().filter(|other| self.has_signed(other, top)).collect();
+        if issuers.is_empty() && !named.is_empty() {
+            self.first_refusal.get_or_insert_with(|| {
+                Refusal::new(format!("certificate {}: certificate signature failure", top.name()))
+            });
+        }
+        issuers.into_iter().any(|issuer| self.reaches_root(&[path, &[*issuer]].concat()))
+    }
+
+    fn has_signed(&mut self, issuer: &Certificate<'_>, subject: &Certificate<'_>) -> bool {
+        self.signatures += 1;
+        self.signatures <= SIGNATURES_MAX
+            && issuer.x509.public_key().and_then(|key| subject.x509.verify(&key)).unwrap_or(false)
+    }
+}
+
+/// Each certificate of `path` is signed by the next, and the last one by `root`.
+fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -> Result<(), Refusal> {
+    let whole = [path, &[root]].concat();
+    path.iter().copied().try_for_each(check_algorithm)?;
     for (between, issuer) in whole.iter().skip(1).enumerate() {
         check_issuer(issuer, between, between + 1 == path.len())?;
     }
-    if root.fields.has(id::NAME_CONSTRAINTS) {
-        validate(&whole)?;
-    } else {
-        // Apart, because OpenSSL would refuse a root that was renewed under another serial number, or has version 1 and
-        // an issuer of its own.
-        validate(&whole[..path.len()])?;
-        validate(&[root])?;
-    }
+    // OpenSSL sees together only what name constraints cover. It would refuse an authority that was renewed under another serial
+    // number, or that has version 1 and an issuer of its own.
+    let constrained = whole.iter().rposition(|certificate| certificate.fields.has(id::NAME_CONSTRAINTS)).unwrap_or(0);
+    let (together, apart) = whole.split_at(constrained + 1);
+    [together].into_iter().chain(apart.chunks(1)).try_for_each(validate)?;
     whole.iter().try_for_each(|certificate| check_usage(certificate, usage))?;
     check_policy(path)
 }
@@ -192,7 +262,11 @@ fn validate(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     let (Some(own), Some((top, below))) = (path.first(), path.split_last()) else { return Err(no_certificate()) };
     let mut store = X509StoreBuilder::new()?;
     store.add_cert(top.x509.clone())?;
-    store.set_flags(X509VerifyFlags::PARTIAL_CHAIN)?;
+    let mut settings = X509VerifyParam::new()?;
+    settings.set_flags(X509VerifyFlags::PARTIAL_CHAIN)?;
+    // Name constraints do not apply to the Common Name, which never counts as a host.
+    settings.set_hostflags(X509CheckFlags::NEVER_CHECK_SUBJECT);
+    store.set_param(&settings)?;
     let mut between = Stack::new()?;
     below.iter().skip(1).try_for_each(|certificate| between.push(certificate.x509.clone()))?;
     X509StoreContext::new()?.init(&store.build(), &own.x509, &between, |context| {
@@ -237,11 +311,11 @@ fn check_algorithm(certificate: &Certificate<'_>) -> Result<(), Refusal> {
 fn check_issuer(issuer: &Certificate<'_>, between: usize, is_root: bool) -> Result<(), Refusal> {
     let refuse = |why: &str| Err(Refusal::new(format!("certificate {} {why}", issuer.name())));
     // A certificate before version 3 cannot say that it is an authority. Only trust makes it one.
-    let is_authority = if issuer.fields.is_version_3 { issuer.fields.is_authority() } else { is_root };
+    let is_authority = if issuer.x509.version() == 2 { issuer.fields.is_authority() } else { is_root };
     if !is_authority {
         return refuse("is not authorized to sign other certificates: reissue it with basicConstraints=CA:TRUE");
     }
-    if !issuer.fields.may_sign_certificates() {
+    if issuer.x509.key_usage().is_some_and(|usage| !usage.contains(X509KeyUsage::KEY_CERT_SIGN)) {
         return refuse("is not authorized to sign other certificates: reissue it with keyUsage=keyCertSign");
     }
     if issuer.x509.pathlen().is_some_and(|max| usize::try_from(max).is_ok_and(|max| between > max)) {
@@ -256,7 +330,7 @@ fn check_strength(certificate: &Certificate<'_>) -> Result<(), Refusal> {
 }
 
 fn check_usage(certificate: &Certificate<'_>, (usage, name): Usage) -> Result<(), Refusal> {
-    if certificate.fields.allows(usage) {
+    if certificate.x509.extended_key_usage().is_none_or(|own| own.intersects(usage | X509ExtendedKeyUsage::ANYEKU)) {
         return Ok(());
     }
     Err(Refusal::of_use(format!(
@@ -266,7 +340,7 @@ fn check_usage(certificate: &Certificate<'_>, (usage, name): Usage) -> Result<()
 }
 
 /// Where an authority demands a policy, all certificates must share one. Unlike Go, this follows no policy mappings.
-fn check_policy(path: &[Certificate<'_>]) -> Result<(), Refusal> {
+fn check_policy(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     if !path.iter().enumerate().any(|(below, certificate)| certificate.fields.requires_policy(below)) {
         return Ok(());
     }

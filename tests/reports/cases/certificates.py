@@ -80,7 +80,7 @@ row("a missing intermediate", alone, both=UNKNOWN)
 old = issue(root, CA, name="renewed")
 by_serial = issue(old, NAMES, "authorityKeyIdentifier=keyid,issuer:always")
 by_serial.chain = bundle(by_serial, issue(root, CA, key=old.key, name="renewed"))
-row("a renewed intermediate, named by its old serial number", by_serial, both=Differs(UNKNOWN))
+row("a renewed intermediate, named by its old serial number", by_serial, client=Differs(UNKNOWN))
 row("trusted itself", plain, [plain])
 for what, own in (("self-signed", issue(None, NAMES)), ("self-signed as an authority", issue(None, NAMES, CA))):
     row(f"{what} and trusted", own, [own])
