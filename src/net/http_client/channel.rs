@@ -120,7 +120,7 @@ impl Channel {
             // HTTP proxies do not forward cleartext HTTP/2.
             let via = self.proxies.route(&self.target)?;
             let via = via.filter(|proxy| self.target.https || proxy.kind == ProxyKind::Socks5);
-            let mut connection = self.connector.connect(&self.target, via.map(AsRef::as_ref), tls.as_ref()).await?;
+            let mut connection = self.connector.connect(&self.target, via, tls.as_ref()).await?;
             if self.target.https && !connection.http2 {
                 return Err(Failure::new(ErrorKind::Tls, "the server does not speak HTTP/2"));
             }

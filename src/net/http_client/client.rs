@@ -30,12 +30,13 @@ use super::{
     ClientOptions, Request, Response,
     auth::{Auth, CustomHeaders, is_sensitive},
     connect::{Connector, Dials},
-    dial::{CONNECT_MAX, Dialer},
+    dial::Dialer,
     dry_run::{self, DryRun},
     error::{ErrorKind, Failure, HttpConfigError, HttpError, io_text},
     pool::{InFlight, Key, Lease, Pool, Sender},
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
     target::Target,
+    time_limits::{self, CONNECT_FIRST, Doubling},
     tls::{CurrentTls, TlsSetup},
 };
 use crate::{
@@ -62,6 +63,7 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 /// request.
 const READY_TIME_MAX: Duration = Duration::from_millis(50);
 /// Time limit of a response body. The status usually decides the outcome, so a stalled body must not delay it for long.
+/// It grows for a body that is needed, such as a token.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A client for one `http_config`. Cloning shares its connections.
@@ -76,6 +78,7 @@ struct Inner {
     connector: Connector,
     pool: Arc<Pool>,
     drains: Arc<Semaphore>,
+    body_time: Doubling,
     follow_redirects: bool,
     dry_run: Option<DryRun>,
 }
@@ -148,6 +151,7 @@ impl Client {
             connector,
             pool: Pool::new(options.clock.clone()),
             drains: Arc::new(Semaphore::new(DRAINS_MAX)),
+            body_time: Doubling::default(),
             follow_redirects: config.follow_redirects,
             dry_run: options.dry_run.clone(),
         })))
@@ -160,25 +164,14 @@ impl Client {
     /// # Errors
     /// See [`ErrorKind`].
     pub async fn send(&self, request: Request) -> Result<Response, HttpError> {
-        self.send_within(request, BODY_BYTES_MAX, BODY_TIME_MAX).await
+        self.fetch(request, BODY_BYTES_MAX).await
     }
 
-    /// As [`Client::send`], for large responses: up to `body_bytes_max` of the body are kept, and it may take
-    /// as long as the request.
+    /// As [`Client::send`], for large responses: up to `body_bytes_max` of the body are kept.
     ///
     /// # Errors
     /// See [`ErrorKind`].
     pub async fn fetch(&self, request: Request, body_bytes_max: usize) -> Result<Response, HttpError> {
-        let body_time_max = request.timeout.unwrap_or(BODY_TIME_MAX);
-        self.send_within(request, body_bytes_max, body_time_max).await
-    }
-
-    async fn send_within(
-        &self,
-        request: Request,
-        body_bytes_max: usize,
-        body_time_max: Duration,
-    ) -> Result<Response, HttpError> {
         if let Some(dry_run) = &self.0.dry_run {
             return Err(self.0.describe(&request, dry_run));
         }
@@ -186,7 +179,7 @@ impl Client {
         let span = trace::outgoing(&method, &url, &mut headers);
         let sent = AtomicBool::new(false);
         let deadline = limit.map(|limit| self.0.clock.monotonic() + limit);
-        let exchange = self.0.exchange(&method, &url, headers, body, &sent);
+        let exchange = time_limits::with_timeout(limit, self.0.exchange(&method, &url, headers, body, &sent));
         let outcome = match deadline {
             Some(deadline) => timeout_at(deadline, exchange).await.unwrap_or_else(|_| Err(timed_out())),
             None => exchange.await,
@@ -194,6 +187,13 @@ impl Client {
         match outcome {
             Ok(unread) => {
                 span.answered(unread.response.status());
+                let is_needed = body_wanted && unread.response.status().is_success();
+                let needed_time = || {
+                    limit
+                        .or_else(time_limits::configured_timeout)
+                        .unwrap_or_else(|| self.0.body_time.limit(BODY_TIME_MAX))
+                };
+                let body_time_max = if is_needed { needed_time() } else { BODY_TIME_MAX };
                 let latest = self.0.clock.monotonic() + body_time_max;
                 let until = deadline.map_or(latest, |deadline| deadline.min(latest));
                 Ok(self.0.finish(unread, body_wanted, body_bytes_max, until).await)
@@ -348,7 +348,7 @@ impl Inner {
     async fn lease(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
         while let Some(mut lease) = self.pool.checkout(&transport.key) {
             // An HTTP/2 connection may just be busy with other requests.
-            let limit = if lease.sender.is_http2() { CONNECT_MAX } else { READY_TIME_MAX };
+            let limit = if lease.sender.is_http2() { CONNECT_FIRST } else { READY_TIME_MAX };
             if let Ok(Ok(())) = timeout(limit, lease.sender.ready()).await {
                 return Ok(lease);
             }
@@ -358,8 +358,7 @@ impl Inner {
 
     async fn dial(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
         // Boxed because it is rarely needed and would make every request's future several times larger.
-        let connecting =
-            Box::pin(self.connector.connect(target, transport.via.map(AsRef::as_ref), transport.tls.as_ref()));
+        let connecting = Box::pin(self.connector.connect(target, transport.via, transport.tls.as_ref()));
         let connection = connecting.await?;
         if let Some(tls) = &transport.tls {
             self.pool.forget_before(tls.generation);
@@ -414,6 +413,9 @@ impl Inner {
         let (parts, mut incoming) = response.into_parts();
         let mut body = BytesMut::new();
         let whole = timeout_at(until, read_up_to(&mut incoming, bytes_max, &mut body)).await;
+        if whole.is_err() && status.is_success() {
+            self.body_time.hit();
+        }
         let has_length = [CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|name| parts.headers.contains_key(name));
         let body_complete = match whole {
             Ok(BodyEnd::Complete) => true,

@@ -1,8 +1,7 @@
 //! Opens a connection: TCP, proxy tunnel, TLS handshake.
 //!
 //! The result is a byte stream to the server (or to a forwarding proxy) and the negotiated HTTP version. No request has
-//! been written yet, so after a failure here the message is certainly unsent. All steps share the [`Dialer`]'s
-//! deadline.
+//! been written yet, so after a failure here the message is certainly unsent. All steps share one time limit.
 
 use std::{
     io,
@@ -16,16 +15,16 @@ use prometheus::IntCounter;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
     net::TcpStream,
-    time::{Instant, timeout_at},
 };
 
 use super::{
     DialMetrics,
-    dial::{DialFailure, Dialer, not_connected},
+    dial::{DialFailure, Dialer},
     error::{ErrorKind, Failure, io_text},
     proxy::{ProxyKind, ProxyServer},
     socks,
     target::{Target, join_host_port},
+    time_limits::{Progress, Step},
     tls::{CurrentTls, TlsSetup},
 };
 use crate::net::tls::{self, ServerName, alpn};
@@ -43,7 +42,7 @@ pub(super) struct Connection {
 }
 
 /// Opens the connections of one client.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Connector {
     pub dialer: Dialer,
     pub dials: Dials,
@@ -58,21 +57,39 @@ impl Connector {
     pub(super) async fn connect(
         &self,
         target: &Target,
-        proxy: Option<&ProxyServer>,
+        proxy: Option<&Arc<ProxyServer>>,
         tls: Option<&CurrentTls>,
     ) -> Result<Connection, Failure> {
-        let deadline = self.dialer.limit();
+        let to = destination(target, proxy.map(AsRef::as_ref));
+        let (connector, target, proxy, tls) = (self.clone(), target.clone(), proxy.cloned(), tls.cloned());
+        let open = |progress| async move { connector.open(&target, proxy.as_deref(), tls.as_ref(), &progress).await };
+        self.dialer.limits.run(&to, open).await.unwrap_or_else(|late| {
+            let (kind, reason) = match late.step {
+                Step::Lookup => (ErrorKind::Resolve, Some(DialFailure::Resolution)),
+                Step::Tcp(_) => (ErrorKind::Connect, Some(DialFailure::Timeout)),
+                Step::Proxy => (ErrorKind::Proxy, None),
+                Step::Handshake => (ErrorKind::Tls, None),
+            };
+            reason.inspect(|reason| self.dials.failed(*reason).inc());
+            Err(Failure::new(kind, late.text))
+        })
+    }
+
+    async fn open(
+        &self,
+        target: &Target,
+        proxy: Option<&ProxyServer>,
+        tls: Option<&CurrentTls>,
+        progress: &Progress,
+    ) -> Result<Connection, Failure> {
         let io = match proxy {
-            None => self.dial(&target.host, target.port, deadline).await?,
-            Some(proxy) => self.connect_via_proxy(proxy, target, tls, deadline).await?,
+            None => self.dial(&target.host, target.port, progress).await?,
+            Some(proxy) => self.connect_via_proxy(proxy, target, tls, progress).await?,
         };
         if !target.https {
             return Ok(Connection { io, http2: false });
         }
-        handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, deadline, || {
-            destination(target, proxy)
-        })
-        .await
+        handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, progress).await
     }
 
     async fn connect_via_proxy(
@@ -80,39 +97,30 @@ impl Connector {
         proxy: &ProxyServer,
         target: &Target,
         tls: Option<&CurrentTls>,
-        deadline: Instant,
+        progress: &Progress,
     ) -> Result<Box<dyn Io>, Failure> {
         let as_proxy_failure =
             |failure: Failure| Failure { text: format!("proxyconnect tcp: {}", failure.text), ..failure };
-        let mut io = self.dial(&proxy.host, proxy.port, deadline).await.map_err(as_proxy_failure)?;
+        let mut io = self.dial(&proxy.host, proxy.port, progress).await.map_err(as_proxy_failure)?;
         if proxy.kind == ProxyKind::Https {
             let config = tls::Client { alpn: alpn::NONE, ..required(tls)?.config.as_ref().clone() };
             let name = self.tls.name_for(&proxy.host)?;
-            let secured = handshake(&config, &name, io, deadline, || join_host_port(&proxy.host, proxy.port)).await;
+            let secured = handshake(&config, &name, io, progress).await;
             io = secured.map_err(as_proxy_failure)?.io;
         }
+        *progress.lock() = Step::Proxy;
         let opened = match proxy.kind {
-            ProxyKind::Socks5 => {
-                let dialogue = socks::connect(&mut io, proxy.user_info.as_ref(), &target.host, target.port);
-                timeout_at(deadline, dialogue).await
-            }
-            _ if target.https => timeout_at(deadline, self.tunnel(&mut io, proxy, target)).await,
+            ProxyKind::Socks5 => socks::connect(&mut io, proxy.user_info.as_ref(), &target.host, target.port).await,
+            _ if target.https => self.tunnel(&mut io, proxy, target).await,
             // A plain request goes to the proxy as it is.
-            _ => return Ok(io),
+            _ => Ok(()),
         };
-        match opened {
-            Ok(Ok(())) => Ok(io),
-            Ok(Err(text)) => Err(Failure::new(ErrorKind::Proxy, text)),
-            Err(_) => {
-                let text = not_connected(&destination(target, Some(proxy)), "no answer from the proxy");
-                Err(Failure::new(ErrorKind::Proxy, text))
-            }
-        }
+        opened.map(|()| io).map_err(|text| Failure::new(ErrorKind::Proxy, text))
     }
 
-    async fn dial(&self, host: &str, port: u16, deadline: Instant) -> Result<Box<dyn Io>, Failure> {
+    async fn dial(&self, host: &str, port: u16, progress: &Progress) -> Result<Box<dyn Io>, Failure> {
         self.dials.attempted.inc();
-        match self.dialer.dial(host, port, deadline).await {
+        match self.dialer.dial(host, port, progress).await {
             Ok(stream) => {
                 self.dials.established.inc();
                 Ok(Box::new(Counted { stream, closed: self.dials.closed.clone() }))
@@ -157,7 +165,12 @@ impl Connector {
         if !is_set("user-agent") {
             header("User-Agent", &self.user_agent);
         }
-        for (name, value) in &self.tunnel_headers {
+        // The login in the proxy's address wins.
+        for (name, value) in self
+            .tunnel_headers
+            .iter()
+            .filter(|(name, _)| proxy.authorization.is_none() || name != "proxy-authorization")
+        {
             header(name.as_str(), value);
         }
         if let Some(value) = &proxy.authorization {
@@ -185,17 +198,11 @@ async fn handshake(
     config: &tls::Client,
     name: &ServerName,
     io: Box<dyn Io>,
-    deadline: Instant,
-    to: impl FnOnce() -> String,
+    progress: &Progress,
 ) -> Result<Connection, Failure> {
-    match timeout_at(deadline, config.connect(name, io)).await {
-        Ok(Ok(stream)) => {
-            let http2 = stream.is_http2();
-            Ok(Connection { io: Box::new(stream), http2 })
-        }
-        Ok(Err(error)) => Err(Failure::new(ErrorKind::Tls, io_text(&error))),
-        Err(_) => Err(Failure::new(ErrorKind::Tls, not_connected(&to(), "no answer to the TLS handshake"))),
-    }
+    *progress.lock() = Step::Handshake;
+    let stream = config.connect(name, io).await.map_err(|error| Failure::new(ErrorKind::Tls, io_text(&error)))?;
+    Ok(Connection { http2: stream.is_http2(), io: Box::new(stream) })
 }
 
 /// Reads up to the empty line and no further, since later bytes belong to the tunnel.
@@ -211,7 +218,7 @@ async fn read_head(io: &mut Box<dyn Io>) -> io::Result<Vec<u8>> {
 }
 
 /// This client's series of the dialer counters, all present from the start.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Dials {
     attempted: IntCounter,
     established: IntCounter,

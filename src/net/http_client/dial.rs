@@ -1,6 +1,6 @@
 //! Opens a TCP connection to a host, trying its addresses with staggered starts (happy eyeballs).
 
-use std::{collections::HashMap, io, net::SocketAddr, time::Duration};
+use std::{collections::HashMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures_util::{
     FutureExt, StreamExt,
@@ -10,15 +10,15 @@ use futures_util::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     net::{TcpSocket, TcpStream, lookup_host},
-    time::{Instant, timeout_at},
+    time::Instant,
 };
 
-use super::{error::io_text, target::join_host_port};
+use super::{
+    error::io_text,
+    time_limits::{ConnectLimits, Progress, Step},
+};
 use crate::base::clock::Clock;
 
-/// Time limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
-/// at once.
-pub(super) const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How long after its start a lookup's result may be used.
 const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
 /// Delay before the next address is tried in parallel.
@@ -60,11 +60,12 @@ impl DialFailure {
 }
 
 /// Resolves hosts and connects to them.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Dialer {
+    pub limits: ConnectLimits,
     clock: Clock,
     /// Lookups that are running or outlasted their connection attempt, by host and port.
-    lookups: Mutex<HashMap<(String, u16), Lookup>>,
+    lookups: Arc<Mutex<HashMap<(String, u16), Lookup>>>,
 }
 
 #[derive(Clone, Debug)]
@@ -75,30 +76,24 @@ struct Lookup {
 
 impl Dialer {
     pub(crate) fn new(clock: Clock) -> Self {
-        Dialer { clock, lookups: Mutex::default() }
+        Dialer { limits: ConnectLimits::new(clock.clone()), clock, lookups: Arc::default() }
     }
 
-    /// The deadline of a connection attempt that starts now.
-    pub(crate) fn limit(&self) -> Instant {
-        self.clock.monotonic() + CONNECT_MAX
-    }
-
-    /// Connects to `host:port`, or gives up at `limit`.
-    pub(crate) async fn dial(&self, host: &str, port: u16, limit: Instant) -> Result<TcpStream, (DialFailure, String)> {
-        let unresolved = |text| (DialFailure::Resolution, text);
-        let to = join_host_port(host, port);
-        let found = timeout_at(limit, self.look_up(host, port, resolve(host.to_owned(), port))).await;
-        let found = found.unwrap_or_else(|_| Err(not_connected(&to, "no answer from the name server")));
-        let addresses = found.map_err(unresolved)?;
-        let (address, error) = match race(&addresses, limit).await {
-            Ok(stream) => return Ok(stream),
-            Err(failed) => failed,
-        };
-        let text = match error.kind() {
-            io::ErrorKind::TimedOut => not_connected(&to, &format!("no answer from {}", address.ip())),
-            _ => format!("dial tcp {address}: connect: {}", io_text(&error)),
-        };
-        Err((DialFailure::of(&error), text))
+    /// Connects to `host:port`. The caller runs this within [`Dialer::limits`].
+    pub(crate) async fn dial(
+        &self,
+        host: &str,
+        port: u16,
+        progress: &Progress,
+    ) -> Result<TcpStream, (DialFailure, String)> {
+        let found = self.look_up(host, port, resolve(host.to_owned(), port)).await;
+        let addresses = found.map_err(|text| (DialFailure::Resolution, text))?;
+        if let Some(first) = addresses.first() {
+            *progress.lock() = Step::Tcp(first.ip());
+        }
+        let failed =
+            |(address, error)| (DialFailure::of(&error), format!("dial tcp {address}: connect: {}", io_text(&error)));
+        race(&addresses).await.map_err(failed)
     }
 
     /// Joins an earlier lookup of the host, or else runs `resolving`. If the first name server is down, the system asks
@@ -127,11 +122,6 @@ impl Dialer {
     }
 }
 
-/// The message for a connect timeout.
-pub(crate) fn not_connected(to: &str, why: &str) -> String {
-    format!("not connected to {to} within {} s: {why}", CONNECT_MAX.as_secs())
-}
-
 async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     let addresses: Vec<SocketAddr> = match lookup_host((host.as_str(), port)).await {
         Ok(found) => interleave_families(found.collect()),
@@ -153,8 +143,7 @@ fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
 }
 
 /// The first address that answers; else the first error.
-async fn race(addresses: &[SocketAddr], limit: Instant) -> Result<TcpStream, (SocketAddr, io::Error)> {
-    let connect = |address| connect(address, limit);
+async fn race(addresses: &[SocketAddr]) -> Result<TcpStream, (SocketAddr, io::Error)> {
     let mut waiting = addresses.iter().copied();
     let mut running = FuturesUnordered::new();
     let mut first_error = None;
@@ -178,13 +167,12 @@ async fn race(addresses: &[SocketAddr], limit: Instant) -> Result<TcpStream, (So
     Err(first_error.unwrap_or_else(|| (unspecified, io::ErrorKind::AddrNotAvailable.into())))
 }
 
-async fn connect(address: SocketAddr, limit: Instant) -> Result<TcpStream, (SocketAddr, io::Error)> {
+async fn connect(address: SocketAddr) -> Result<TcpStream, (SocketAddr, io::Error)> {
     let attempt = async {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         socket.connect(address).await
     };
-    let timed = timeout_at(limit, attempt).await;
-    let stream = timed.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| (address, error))?;
+    let stream = attempt.await.map_err(|error| (address, error))?;
     // The connection also works without these options.
     let _ = stream.set_nodelay(true);
     let keepalive = socket2::TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
@@ -249,10 +237,13 @@ mod tests {
             sleep(Duration::from_secs(6)).await;
             answer
         };
-        timeout(CONNECT_MAX, dialer.look_up("a", 80, slow)).await.unwrap_err();
-        assert_eq!(timeout(CONNECT_MAX, dialer.look_up("a", 80, pending())).await.unwrap(), found);
+        timeout(super::super::time_limits::CONNECT_FIRST, dialer.look_up("a", 80, slow)).await.unwrap_err();
+        assert_eq!(
+            timeout(super::super::time_limits::CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap(),
+            found
+        );
         // A result is used once, and an abandoned lookup expires.
-        timeout(CONNECT_MAX, dialer.look_up("a", 80, pending())).await.unwrap_err();
+        timeout(super::super::time_limits::CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap_err();
         sleep(LOOKUP_AGE_MAX).await;
         assert_eq!(dialer.look_up("a", 80, async { Err("new".to_owned()) }).await, Err("new".to_owned()));
     }

@@ -24,6 +24,7 @@ mod proxy;
 mod secret;
 mod socks;
 mod target;
+mod time_limits;
 mod tls;
 
 #[cfg(test)]
@@ -37,12 +38,13 @@ use prometheus::{IntCounterVec, Opts};
 
 pub use channel::Channel;
 pub use client::Client;
-pub(crate) use dial::{Dialer, not_connected};
+pub(crate) use dial::Dialer;
 pub use dry_run::DryRun;
 pub use error::{ErrorKind, HttpConfigError, HttpError};
 pub(crate) use oauth2::TokenSource;
 pub use proxy::ProxyEnvironment;
-pub use secret::{SecretError, read_secret, read_secret_now, read_text_file};
+pub use secret::{SecretError, read_pem_file, read_secret, read_secret_now, read_text_file};
+pub(crate) use time_limits::{Doubling, Step};
 pub use tls::client_config;
 
 use crate::base::{clock::Clock, random::Random};

@@ -7,7 +7,6 @@
 use std::{fmt, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use bytes::Bytes;
 use http::{
     HeaderMap, HeaderValue, Method,
     header::{AUTHORIZATION, CONTENT_TYPE},
@@ -22,7 +21,10 @@ use super::{
     jwt,
     secret::read_secret,
 };
-use crate::net::settings::{HttpConfig, OAuth2, OAuth2Jwt};
+use crate::{
+    go::url::query_escape,
+    net::settings::{HttpConfig, OAuth2, OAuth2Jwt},
+};
 
 /// A token is replaced this long before it expires.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
@@ -98,11 +100,10 @@ impl TokenSource {
         {
             return Ok(token.header.clone());
         }
-        let answer = match &self.config.jwt {
+        let token = match &self.config.jwt {
             Some(jwt) => self.fetch(self.jwt_form(jwt, &secret)?, &secret, false).await?,
             None => self.fetch_with_secret(&mut state, &secret).await?,
         };
-        let token = parse_token(&answer, &secret, self.options.clock.monotonic())?;
         let header = token.header.clone();
         state.token = Some(token);
         Ok(header)
@@ -124,7 +125,7 @@ impl TokenSource {
         read_secret(source).await.map_err(unreadable)
     }
 
-    async fn fetch_with_secret(&self, state: &mut State, secret: &str) -> Result<Bytes, Failure> {
+    async fn fetch_with_secret(&self, state: &mut State, secret: &str) -> Result<Token, Failure> {
         let in_header = state.secret_in_header.unwrap_or(true);
         let outcome = self.fetch(self.credentials_form(secret, in_header)?, secret, in_header).await;
         let (outcome, in_header) = match (outcome, state.secret_in_header) {
@@ -161,7 +162,8 @@ impl TokenSource {
             }
         }
         fields.sort_by_key(|(name, _)| *name);
-        Ok(form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
+        let pairs = fields.iter().map(|(name, value)| format!("{}={}", query_escape(name), query_escape(value)));
+        Ok(pairs.collect::<Vec<_>>().join("&"))
     }
 
     fn jwt_form(&self, jwt: &OAuth2Jwt, key: &str) -> Result<String, Failure> {
@@ -173,8 +175,8 @@ impl TokenSource {
             .finish())
     }
 
-    /// Requests a token and returns the body of a 2xx response.
-    async fn fetch(&self, form: String, secret: &str, secret_in_header: bool) -> Result<Bytes, Failure> {
+    /// Requests a token. Some servers refuse with status 200.
+    async fn fetch(&self, form: String, secret: &str, secret_in_header: bool) -> Result<Token, Failure> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
         if secret_in_header {
@@ -192,16 +194,17 @@ impl TokenSource {
         let sent = Box::pin(self.client.send(request)).await;
         let response =
             sent.map_err(|error| Failure::new(error.kind, format!("oauth2: cannot fetch token: {error}")))?;
-        if (200..300).contains(&response.status) {
-            return Ok(response.body);
+        let answer = Answer::read(&response.body);
+        let is_refusal = answer.get("access_token").is_empty() && !answer.get("error").is_empty();
+        if is_refusal || !(200..300).contains(&response.status) {
+            return Err(token_failure(refusal_text(&response, &answer, secret)));
         }
-        Err(token_failure(refusal_text(&response, secret)))
+        parse_token(&answer, secret, self.options.clock.monotonic())
     }
 
     /// Both parts are escaped as in a form before they are joined (RFC 6749 2.3.1).
     fn basic_header(&self, secret: &str) -> Result<HeaderValue, Failure> {
-        let escape = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-        let pair = format!("{}:{}", escape(&self.config.client_id), escape(secret));
+        let pair = format!("{}:{}", query_escape(&self.config.client_id), query_escape(secret));
         sensitive(&format!("Basic {}", STANDARD.encode(pair)))
     }
 }
@@ -210,11 +213,32 @@ fn token_failure(text: impl Into<String>) -> Failure {
     Failure::new(ErrorKind::Token, text)
 }
 
+/// The fields of a token server's answer: JSON, or the form encoding of some old servers.
+struct Answer(Vec<(String, String)>);
+
+impl Answer {
+    fn read(body: &[u8]) -> Self {
+        let text = |(name, value)| match value {
+            serde_json::Value::String(text) => Some((name, text)),
+            serde_json::Value::Number(number) => Some((name, number.to_string())),
+            _ => None,
+        };
+        Answer(match serde_json::from_slice::<serde_json::Map<_, _>>(body) {
+            Ok(fields) => fields.into_iter().filter_map(text).collect(),
+            Err(_) => form_urlencoded::parse(body).into_owned().collect(),
+        })
+    }
+
+    /// As in Go, the case of a name does not matter.
+    fn get(&self, name: &str) -> &str {
+        self.0.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map_or("", |(_, value)| value)
+    }
+}
+
 /// The token server's error, with the secret redacted.
-fn refusal_text(response: &Response, secret: &str) -> String {
+fn refusal_text(response: &Response, answer: &Answer, secret: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
-    let parsed: Option<serde_json::Value> = serde_json::from_str(&body).ok();
-    let field = |name: &str| parsed.as_ref().and_then(|v| v.get(name)).and_then(|v| v.as_str());
+    let field = |name: &str| Some(answer.get(name)).filter(|text| !text.is_empty());
     let text = match (field("error"), field("error_description")) {
         (Some(error), Some(description)) => format!("oauth2: {error:?} {description:?}"),
         (Some(error), None) => format!("oauth2: {error:?}"),
@@ -226,23 +250,9 @@ fn refusal_text(response: &Response, secret: &str) -> String {
     if secret.is_empty() { text } else { text.replace(secret, "<redacted>") }
 }
 
-/// Accepts JSON, or the form encoding of some old servers.
-fn parse_token(body: &[u8], secret: &str, now: Instant) -> Result<Token, Failure> {
-    let (access_token, token_type, expires_in) = match serde_json::from_slice::<serde_json::Value>(body) {
-        Ok(answer) => {
-            let text = |name: &str| answer.get(name).and_then(|v| v.as_str()).unwrap_or("").to_owned();
-            let seconds = answer.get("expires_in").and_then(|v| match v {
-                serde_json::Value::String(text) => text.parse::<f64>().ok(),
-                other => other.as_f64(),
-            });
-            (text("access_token"), text("token_type"), seconds)
-        }
-        Err(_) => {
-            let form: Vec<(String, String)> = form_urlencoded::parse(body).into_owned().collect();
-            let text = |name: &str| form.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value).to_owned();
-            (text("access_token"), text("token_type"), text("expires_in").parse().ok())
-        }
-    };
+fn parse_token(answer: &Answer, secret: &str, now: Instant) -> Result<Token, Failure> {
+    let (access_token, token_type) = (answer.get("access_token"), answer.get("token_type"));
+    let expires_in = answer.get("expires_in").parse::<f64>().ok();
     if access_token.is_empty() {
         return Err(token_failure("oauth2: server response missing access_token"));
     }
@@ -250,7 +260,7 @@ fn parse_token(body: &[u8], secret: &str, now: Instant) -> Result<Token, Failure
         "" | "bearer" => "Bearer",
         "mac" => "MAC",
         "basic" => "Basic",
-        _ => token_type.as_str(),
+        _ => token_type,
     };
     let lifetime = expires_in.filter(|s| *s > 0.0).and_then(|s| Duration::try_from_secs_f64(s).ok());
     Ok(Token {

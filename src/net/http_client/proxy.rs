@@ -109,8 +109,9 @@ pub(super) fn basic(user: &str, password: &str) -> Option<HeaderValue> {
 /// The rules of one `http_config`.
 #[derive(Debug, Default)]
 pub(super) struct Proxies {
-    http: Option<Arc<ProxyServer>>,
-    https: Option<Arc<ProxyServer>>,
+    /// A malformed variable fails only the requests that would use it.
+    http: Option<Result<Arc<ProxyServer>, String>>,
+    https: Option<Result<Arc<ProxyServer>, String>>,
     /// `None`: everything is proxied, loopback too.
     bypass: Option<NoProxy>,
     cgi: bool,
@@ -123,14 +124,22 @@ impl Proxies {
             text => ProxyServer::parse(text).map(|server| Some(Arc::new(server))),
         };
         if config.from_environment {
+            let variable = |name: &str, text: &str| {
+                // An env file passes its quotes on.
+                let parsed = parse(text.trim().trim_matches(['"', '\'']))
+                    .map_err(|error| format!("the environment variable {name} has an {error}"));
+                parsed
+                    .inspect_err(|error| tracing::warn!("{error}; requests that need this proxy will fail"))
+                    .transpose()
+            };
             return Ok(Proxies {
-                http: parse(&environment.http_proxy)?,
-                https: parse(&environment.https_proxy)?,
+                http: variable("HTTP_PROXY", &environment.http_proxy),
+                https: variable("HTTPS_PROXY", &environment.https_proxy),
                 bypass: Some(NoProxy::parse(&environment.no_proxy)),
                 cgi: environment.cgi,
             });
         }
-        let server = parse(config.url.as_ref().map_or("", |url| url.0.as_ref()))?;
+        let server = parse(config.url.as_ref().map_or("", |url| url.0.as_ref()))?.map(Ok);
         let bypass = (!config.no_proxy.is_empty()).then(|| NoProxy::parse(&config.no_proxy));
         Ok(Proxies { http: server.clone(), https: server, bypass, cgi: false })
     }
@@ -146,7 +155,7 @@ impl Proxies {
             ));
         }
         let direct = self.bypass.as_ref().is_some_and(|rules| rules.matches(&target.host, target.port));
-        Ok((!direct).then_some(server))
+        (!direct).then_some(server.as_ref()).transpose().map_err(|text| Failure::new(ErrorKind::Proxy, text))
     }
 }
 

@@ -55,6 +55,21 @@ pub async fn read_text_file(path: &Path) -> Result<String, SecretError> {
 
 /// The same for code that may block.
 pub(super) fn read_blocking(path: &Path) -> Result<String, SecretError> {
+    let invalid = |_| SecretError { path: path.to_owned(), reason: "not valid UTF-8".to_owned() };
+    let text = encoding::text_of(read_bytes(path)?).map_err(invalid)?;
+    // Some editors add a byte order mark.
+    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+}
+
+/// A PEM file, whose comments may have any encoding.
+///
+/// # Errors
+/// The file cannot be read, or is too large.
+pub fn read_pem_file(path: &Path) -> Result<String, SecretError> {
+    read_bytes(path).map(|bytes| encoding::any_text(&bytes))
+}
+
+fn read_bytes(path: &Path) -> Result<Vec<u8>, SecretError> {
     let fail = |reason: String| SecretError { path: path.to_owned(), reason };
     let opened = std::fs::File::open(path);
     let file = opened.map_err(|e| fail(format!("open {}: {}", path.display(), io_text(&e))))?;
@@ -65,16 +80,14 @@ pub(super) fn read_blocking(path: &Path) -> Result<String, SecretError> {
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(fail(format!("larger than {FILE_BYTES_MAX} bytes")));
     }
-    let text = encoding::text_of(bytes).map_err(|_| fail("not valid UTF-8".to_owned()))?;
-    // Some editors add a byte order mark.
-    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+    Ok(bytes)
 }
 
 /// PEM text and where it came from, for error messages: `inline` or `file PATH`.
 pub(super) fn read_pem(source: &TextSource) -> (Result<String, SecretError>, String) {
     match source {
         TextSource::Inline(text) => (Ok(text.clone()), "inline".to_owned()),
-        TextSource::File(path) => (read_blocking(path), format!("file {}", path.display())),
+        TextSource::File(path) => (read_pem_file(path), format!("file {}", path.display())),
     }
 }
 
@@ -82,7 +95,7 @@ pub(super) fn read_pem(source: &TextSource) -> (Result<String, SecretError>, Str
 pub(super) fn read_key(source: &SecretSource) -> (Result<String, SecretError>, String) {
     match source {
         SecretSource::Inline(text) => (Ok(text.0.as_ref().to_owned()), "inline".to_owned()),
-        SecretSource::File(path) => (read_blocking(path), format!("file {}", path.display())),
+        SecretSource::File(path) => (read_pem_file(path), format!("file {}", path.display())),
     }
 }
 

@@ -43,7 +43,14 @@ pub struct Connection {
 
 impl Connector {
     pub async fn connect(&self, broker: &HostPort) -> Result<Connection, Error> {
-        let tcp = self.dialer.dial(&broker.host, broker.port, self.dialer.limit()).await;
+        let (dialer, host, port) = (self.dialer.clone(), broker.host.clone(), broker.port);
+        let dial = |progress| async move { dialer.dial(&host, port, &progress).await };
+        let tcp = self
+            .dialer
+            .limits
+            .run(&format!("{}:{port}", broker.host), dial)
+            .await
+            .map_err(|late| io::Error::other(late.text))?;
         let tcp = tcp.map_err(|(_, reason)| io::Error::other(reason))?;
         let stream: Box<dyn Stream> = match self.tls.clone() {
             None => Box::new(tcp),

@@ -17,10 +17,7 @@ use lettre::transport::smtp::{
     extension::{ClientId, MailBodyParameter, MailParameter},
     response::Response,
 };
-use tokio::{
-    task::spawn_blocking,
-    time::{timeout, timeout_at},
-};
+use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
     auth::{AuthError, Mechanism},
@@ -31,13 +28,11 @@ use super::{
 use crate::{
     integrations::{FailureReason, HandedOver, NotifyError, Progress, services::email::EmailConfig},
     net::{
-        http_client::{self, Dialer, TokenSource},
+        http_client::{self, Dialer, Step, TokenSource},
         tls::ServerName,
     },
 };
 
-/// For the TLS handshake in the middle of a dialogue.
-const STARTTLS_MAX: Duration = Duration::from_secs(30);
 /// For each reply before the message (RFC 5321 4.5.3.2): some servers delay replies for minutes. The pipeline's own
 /// limit applies first, and grows if needed.
 const REPLY_MAX: Duration = Duration::from_mins(5);
@@ -171,6 +166,15 @@ pub(super) struct Mailer<'a> {
 }
 
 impl Mailer<'_> {
+    /// Asks the server for the largest mail that it takes.
+    pub(super) async fn size_limit(&self) -> Result<Option<usize>, Failure> {
+        let mut session = Session::open(self, &HandedOver::default()).await?;
+        session.introduce().await?;
+        let limit = session.server.bytes_max;
+        session.say_goodbye();
+        Ok(limit)
+    }
+
     /// Hands `message` to the configured server. `handed_over` is set when only the last reply is missing.
     pub(super) async fn deliver(&self, message: &Message, handed_over: &HandedOver) -> Result<(), Failure> {
         let mut session = Session::open(self, handed_over).await?;
@@ -236,26 +240,35 @@ impl<'a> Session<'a> {
         let Mailer { config, dialer, tokens } = *mailer;
         let implicit = implicit_tls(config);
         let step = if implicit { "establish TLS connection to server" } else { "establish connection to server" };
-        let failed = |text| Failure::new(step, Cause::Broken(text));
+        let failed = move |text| Failure::new(step, Cause::Broken(text));
         let (host, port) = server(config).map_err(failed)?;
-        let limit = dialer.limit();
-        let stream = dialer.dial(host, port, limit).await.map_err(|(_, text)| failed(text))?;
-        let line = Line::new(stream, handed_over);
-        if implicit {
-            let late = || http_client::not_connected(&format!("{host}:{port}"), "no answer to the TLS handshake");
-            let encrypted = timeout_at(limit, encrypt(&line, config, step)).await;
-            encrypted.unwrap_or_else(|_| Err(failed(late())))?;
-        }
+        let (own_dialer, own_host, handed_over) = (dialer.clone(), host.to_owned(), handed_over.clone());
+        let implicit = implicit.then(|| config.clone());
+        let connect = |progress| async move {
+            let stream = own_dialer.dial(&own_host, port, &progress).await.map_err(|(_, text)| failed(text))?;
+            let line = Line::new(stream, &handed_over);
+            if let Some(config) = implicit {
+                *progress.lock() = Step::Handshake;
+                encrypt(&line, &config, step).await?;
+            }
+            Ok::<_, Failure>(line)
+        };
+        let line = dialer.limits.run(&format!("{host}:{port}"), connect).await.map_err(|late| failed(late.text))??;
         let connection = line.connection().await.map_err(|error| Failure::new(step, error.into()))?;
         Ok(Session { config, tokens, line, connection, server: Extensions::default() })
     }
 
-    async fn exchange(&mut self, message: &Message) -> Result<(), Failure> {
+    async fn introduce(&mut self) -> Result<(), Failure> {
         self.greeting().await?;
         self.hello().await?;
         if self.config.requires_tls() && !implicit_tls(self.config) {
             self.starttls().await?;
         }
+        Ok(())
+    }
+
+    async fn exchange(&mut self, message: &Message) -> Result<(), Failure> {
+        self.introduce().await?;
         if let Some(bytes_max) = self.server.bytes_max.filter(|bytes_max| message.text.len() > *bytes_max) {
             return Err(Failure::permanent("send MAIL command", Cause::TooLarge(bytes_max)));
         }
@@ -481,7 +494,7 @@ async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Fa
         .map_err(|_| Failure::new("parse TLS configuration", Cause::Ours("interrupted".to_owned())))?
         .map_err(|error| unusable(error.to_string()))?;
     let handshake = async { line.encrypt(&client, &name).await.map_err(Cause::broken) };
-    within(STARTTLS_MAX, handshake).await.map_err(|cause| Failure::new(step, cause))
+    within(REPLY_MAX, handshake).await.map_err(|cause| Failure::new(step, cause))
 }
 
 #[cfg(test)]

@@ -30,7 +30,6 @@ use crate::{
 const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
 /// The longest chain of source profiles.
 const PROFILES_MAX: usize = 8;
-const PROCESS_TIME_MAX: Duration = Duration::from_secs(60);
 const PROCESS_OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const DEFAULT_PROFILE: &str = "default";
 
@@ -266,7 +265,7 @@ impl Drop for ProcessGroup {
     }
 }
 
-/// Runs `credential_process`.
+/// Runs `credential_process`. The attempt's own time limit ends one that hangs.
 async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
     let mut shell = Command::new("sh");
     shell.arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).process_group(0);
@@ -279,11 +278,8 @@ async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
         }
         child.wait().await
     };
-    let status = match tokio::time::timeout(PROCESS_TIME_MAX, run).await {
-        Ok(Ok(status)) => status,
-        Ok(Err(error)) => return Err(unavailable(&format!("credential_process failed ({error})"))),
-        Err(_) => return Err(unavailable("credential_process took too long")),
-    };
+    let status: std::io::Result<_> = run.await;
+    let status = status.map_err(|error| unavailable(&format!("credential_process failed ({error})")))?;
     // The number of a process that was waited for may be given to another.
     group.0 = None;
     if !status.success() {

@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, header::AUTHORIZATION};
 use super::credentials::{Credentials, Provider, unavailable};
 use crate::{
     integrations::NotifyError,
-    net::http_client::{Request, read_text_file},
+    net::http_client::{Doubling, Request, read_text_file},
 };
 
 /// Metadata services respond at once if they exist.
@@ -74,7 +74,13 @@ impl Provider<'_> {
     }
 
     async fn ask(&self, what: &str, request: Request) -> Result<bytes::Bytes, NotifyError> {
-        let answer = self.local.exchange(Request { timeout: Some(TIME_MAX), ..request }).await;
+        // A machine has one such service.
+        static GROWTH: std::sync::LazyLock<Doubling> = std::sync::LazyLock::new(Doubling::default);
+        let (limit, began) = (GROWTH.limit(TIME_MAX), self.local.now());
+        let answer = self.local.exchange(Request { timeout: Some(limit), ..request }).await;
+        if answer.is_err() && self.local.now() - began >= crate::base::clock::delta(limit) {
+            GROWTH.hit();
+        }
         let response = answer.map_err(|error| unavailable(&format!("{what}: {}", error.message)))?;
         match response.status {
             200 => Ok(response.body),

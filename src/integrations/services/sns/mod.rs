@@ -332,7 +332,7 @@ fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
     let ca = match (&config.tls.ca, bundle) {
         (None, Some(bundle)) => Some(TextSource::File(bundle)),
         (Some(TextSource::Inline(ca)), Some(bundle)) => Some(joined(ca, &bundle)),
-        (Some(TextSource::File(ca)), Some(bundle)) => match std::fs::read_to_string(ca) {
+        (Some(TextSource::File(ca)), Some(bundle)) => match crate::net::http_client::read_pem_file(ca) {
             Ok(ca) => Some(joined(&ca, &bundle)),
             Err(_) => config.tls.ca.clone(),
         },
@@ -343,7 +343,7 @@ fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
 
 fn joined(ca: &str, bundle: &std::path::Path) -> TextSource {
     // An unreadable bundle is passed on as a file, so that building the client reports it.
-    match std::fs::read_to_string(bundle) {
+    match crate::net::http_client::read_pem_file(bundle) {
         Ok(bundle) => TextSource::Inline(format!("{ca}\n{bundle}")),
         Err(_) => TextSource::File(bundle.to_owned()),
     }

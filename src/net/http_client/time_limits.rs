@@ -1,0 +1,180 @@
+//! Time limits that grow, so that none of them prevents a delivery for ever.
+
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::{
+    sync::Semaphore,
+    time::{timeout, timeout_at},
+};
+
+use crate::base::clock::Clock;
+
+/// The first limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
+/// at once.
+pub(super) const CONNECT_FIRST: Duration = Duration::from_secs(5);
+/// How long a late connection is watched, and how many of one client are.
+const WATCHED_FOR: Duration = Duration::from_mins(5);
+const WATCHED_MAX: usize = 4;
+/// The host of a webhook may be a template.
+const DESTINATIONS_MAX: usize = 1024;
+const DOUBLINGS_MAX: u32 = 7;
+
+tokio::task_local! {
+    /// The `timeout` of the request that this task makes. It also covers the request for a token on the way.
+    static TIMEOUT: Option<Duration>;
+}
+
+/// Runs a request, whose steps may then each take as long as `timeout`.
+pub(super) fn with_timeout<F: Future>(timeout: Option<Duration>, request: F) -> impl Future<Output = F::Output> {
+    TIMEOUT.scope(timeout.or_else(configured_timeout), request)
+}
+
+pub(super) fn configured_timeout() -> Option<Duration> {
+    TIMEOUT.try_with(|timeout| *timeout).ok().flatten()
+}
+
+/// What a connection that is being made waits for.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Step {
+    #[default]
+    Lookup,
+    Tcp(std::net::IpAddr),
+    Proxy,
+    Handshake,
+}
+
+/// The connection says here which step it has reached.
+pub(crate) type Progress = Arc<Mutex<Step>>;
+
+/// A connection was not made in time.
+#[derive(Debug)]
+pub(crate) struct Late {
+    pub step: Step,
+    pub text: String,
+}
+
+/// The time that connecting may take, for each destination.
+///
+/// A connection that misses its limit is watched in the background. If it succeeds after 6 s, the limit becomes 12 s. If it never
+/// does, the limit stays short, so that a node without a route to the receiver hands each page over as quickly as the first.
+#[derive(Clone, Debug)]
+pub(crate) struct ConnectLimits {
+    clock: Clock,
+    raised: Arc<Mutex<HashMap<String, Duration>>>,
+    watchers: Arc<Semaphore>,
+}
+
+impl ConnectLimits {
+    pub fn new(clock: Clock) -> Self {
+        ConnectLimits { clock, raised: Arc::default(), watchers: Arc::new(Semaphore::new(WATCHED_MAX)) }
+    }
+
+    /// Runs `connect` within the limit of the destination `to`.
+    pub async fn run<T: Send, E: Send, F>(
+        &self,
+        to: &str,
+        connect: impl FnOnce(Progress) -> F,
+    ) -> Result<Result<T, E>, Late>
+    where
+        F: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        let (began, progress, limits, key) = (self.clock.monotonic(), Progress::default(), self.clone(), to.to_owned());
+        let connecting = connect(progress.clone());
+        let mut connecting =
+            Box::pin(async move { connecting.await.inspect(|_| limits.learn(key, limits.clock.monotonic() - began)) });
+        let mut limit = Duration::ZERO;
+        // An earlier connection may raise the limit while this one waits.
+        while limit < self.limit(to) {
+            limit = self.limit(to);
+            if let Ok(outcome) = timeout_at(began + limit, &mut connecting).await {
+                return Ok(outcome);
+            }
+        }
+        let step = progress.lock().clone();
+        if let Ok(permit) = self.watchers.clone().try_acquire_owned() {
+            tokio::spawn(async move { drop((timeout(WATCHED_FOR, connecting).await, permit)) });
+        }
+        let silent = match step {
+            Step::Lookup => "from the name server".to_owned(),
+            Step::Tcp(address) => format!("from {address}"),
+            Step::Proxy => "from the proxy".to_owned(),
+            Step::Handshake => "to the TLS handshake".to_owned(),
+        };
+        Err(Late { step, text: format!("not connected to {to} within {} s: no answer {silent}", limit.as_secs()) })
+    }
+
+    fn limit(&self, to: &str) -> Duration {
+        self.raised.lock().get(to).copied().max(configured_timeout()).unwrap_or_default().max(CONNECT_FIRST)
+    }
+
+    fn learn(&self, to: String, took: Duration) {
+        let mut raised = self.raised.lock();
+        if took * 2 <= CONNECT_FIRST {
+            raised.remove(&to);
+            return;
+        }
+        if raised.len() >= DESTINATIONS_MAX {
+            raised.clear();
+        }
+        raised.insert(to, took * 2);
+    }
+}
+
+/// A limit that doubles each time that it is hit.
+#[derive(Debug, Default)]
+pub(crate) struct Doubling(AtomicU32);
+
+impl Doubling {
+    pub fn limit(&self, first: Duration) -> Duration {
+        first * (1 << self.0.load(Ordering::Relaxed).min(DOUBLINGS_MAX))
+    }
+
+    pub fn hit(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn connect(limits: &ConnectLimits, to: &str, seconds: u64) -> Result<(), String> {
+        let connecting = |_| async move {
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            Ok::<(), ()>(())
+        };
+        limits.run(to, connecting).await.map(drop).map_err(|late| late.text)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_destination_is_reached_and_a_dead_one_is_given_up_as_soon_as_ever() {
+        for seconds in [6, 31, 200] {
+            let (limits, mut failures) = (ConnectLimits::new(Clock::system()), 0);
+            while connect(&limits, "slow", seconds).await.is_err() {
+                failures += 1;
+                assert!(failures <= seconds / 5, "{seconds}");
+            }
+            for _ in 0..10 {
+                assert!(connect(&limits, "dead", 9999).await.unwrap_err().contains("within 5 s"));
+            }
+            connect(&limits, "slow", seconds).await.unwrap();
+            connect(&limits, "slow", 0).await.unwrap();
+            connect(&limits, "slow", seconds).await.unwrap_err();
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_configured_timeout_counts_from_the_first_attempt_and_for_a_token() {
+        let limits = ConnectLimits::new(Clock::system());
+        let token = async { with_timeout(None, connect(&limits, "tokens", 20)).await };
+        with_timeout(Some(Duration::from_secs(30)), token).await.unwrap();
+    }
+}
