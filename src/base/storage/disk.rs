@@ -4,7 +4,7 @@
 use std::{
     fs::{self, File, TryLockError},
     io::{self, BufWriter, ErrorKind, Seek, SeekFrom, Write},
-    os::unix::fs::FileExt as _,
+    os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -129,7 +129,7 @@ impl FailedSync {
 #[derive(Clone, Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// Keeps other processes out until the server stops. The database's own lock is buffered only while the database is
+    /// Keeps other processes out until the server stops. The database's own lock is held only while the database is
     /// open.
     lock: Arc<Mutex<Option<File>>>,
 }
@@ -186,6 +186,50 @@ impl Directory {
         self.path.join(name)
     }
 
+    /// Runs `change`. If it is denied because the file or its folder belongs to an earlier user id, replaces that by a copy
+    /// and runs it again. Alertmanager replaces its files anyway, so it needs only a writable directory.
+    fn as_owner<T>(&self, name: &str, change: impl Fn(&Path) -> io::Result<T>) -> io::Result<T> {
+        let path = self.file(name);
+        let is_denied =
+            |outcome: &io::Result<T>| outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+        let mut outcome = change(&path);
+        if is_denied(&outcome)
+            && other_owner(&path).is_some()
+            && self.replace(name, &mut |out| io::copy(&mut File::open(&path)?, out).map(drop)).is_ok()
+        {
+            outcome = change(&path);
+        }
+        if is_denied(&outcome)
+            && let Some((folder, _)) = name.split_once('/')
+            && let Some(owner) = other_owner(&self.file(folder))
+        {
+            self.copy_folder(folder, owner)?;
+            outcome = change(&path);
+        }
+        outcome
+    }
+
+    fn copy_folder(&self, folder: &str, owner: u32) -> io::Result<()> {
+        let (new, old) = (self.file(&format!("{folder}.tmp")), self.file(&format!("{folder}.of-user-{owner}")));
+        optional(fs::remove_dir_all(&new))?;
+        self.create_folder(&new)?;
+        for (name, _) in self.list(folder)? {
+            fs::copy(self.file(folder).join(&name), new.join(name))?;
+        }
+        fs::rename(self.file(folder), &old)?;
+        tracing::warn!(component = "store", folder = %old.display(), "copied a folder of another user; that user may delete it");
+        fs::rename(new, self.file(folder))
+    }
+
+    /// A folder gets the permissions of the data directory, so that the next user id can replace its files.
+    fn create_folder(&self, folder: &Path) -> io::Result<()> {
+        fs::create_dir_all(folder)?;
+        let mode = self.path.metadata()?.mode() | 0o700;
+        // Some volumes have no permissions.
+        let _ = fs::set_permissions(folder, std::os::unix::fs::PermissionsExt::from_mode(mode));
+        Ok(())
+    }
+
     /// A rename is durable only when its directory is synced. Some file systems cannot do that; it is no error there.
     fn sync_names(&self) {
         if let Ok(directory) = File::open(&self.path) {
@@ -198,6 +242,10 @@ impl Directory {
 fn may_recover(error: &io::Error) -> bool {
     use ErrorKind::{AlreadyExists, InvalidFilename, InvalidInput, NotADirectory};
     !matches!(error.kind(), AlreadyExists | NotADirectory | InvalidFilename | InvalidInput)
+}
+
+fn other_owner(path: &Path) -> Option<u32> {
+    Some(path.metadata().ok()?.uid()).filter(|owner| *owner != rustix::process::geteuid().as_raw())
 }
 
 fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
@@ -244,7 +292,7 @@ impl Disk for Directory {
             fs::rename(self.file(NEW_DATABASE), &path)?;
             self.sync_names();
         }
-        let file = File::options().read(true).write(true).open(&path)?;
+        let file = self.as_owner(DATABASE, |path| File::options().read(true).write(true).open(path))?;
         if file.metadata()?.len() == 0 {
             // `create_with_backend` would turn an empty file into a new database instead of reporting it.
             return builder.open(&path);
@@ -266,7 +314,7 @@ impl Disk for Directory {
     fn new_database(&self, builder: &Builder) -> Result<Database, DatabaseError> {
         let path = self.file(NEW_DATABASE);
         optional(fs::remove_file(&path))?;
-        builder.create(&path)?.close()?;
+        builder.create_with_backend(WriteBuffer::new(File::create_new(&path)?)?)?.close()?;
         let file = File::options().read(true).write(true).open(&path)?;
         builder.create_with_backend(WriteBuffer::new(file)?)
     }
@@ -280,7 +328,8 @@ impl Disk for Directory {
     }
 
     fn open_journal(&self) -> io::Result<Box<dyn StorageBackend>> {
-        let mut file = File::options().read(true).write(true).create(true).truncate(false).open(self.file(JOURNAL))?;
+        let mut file = self
+            .as_owner(JOURNAL, |path| File::options().read(true).write(true).create(true).truncate(false).open(path))?;
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         if length < JOURNAL_BYTES {
             // Written, not just extended: then later writes change no metadata, and succeed on a full disk.
@@ -298,10 +347,10 @@ impl Disk for Directory {
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let path = self.file(name);
-        let open = || File::options().append(true).create(true).open(&path);
+        let open = || self.as_owner(name, |path| File::options().append(true).create(true).open(path));
         let mut file = match open() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                path.parent().map_or(Ok(()), fs::create_dir_all)?;
+                path.parent().map_or(Ok(()), |folder| self.create_folder(folder))?;
                 open()?
             }
             other => other?,
@@ -310,7 +359,7 @@ impl Disk for Directory {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        optional(fs::remove_file(self.file(name))).map(drop)
+        optional(self.as_owner(name, |path| fs::remove_file(path))).map(drop)
     }
 
     fn list(&self, directory: &str) -> io::Result<Vec<(String, u64)>> {
@@ -335,6 +384,9 @@ fn is_empty(path: &Path) -> bool {
 }
 
 fn write_synced(path: &Path, fill: Fill<'_>) -> io::Result<u64> {
+    if other_owner(path).is_some() {
+        fs::remove_file(path)?;
+    }
     let mut out = BufWriter::new(File::create(path)?);
     fill(&mut out)?;
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;

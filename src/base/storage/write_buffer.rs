@@ -142,27 +142,45 @@ impl StorageBackend for WriteBuffer {
     }
 
     fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.file.try_lock_range(start, end)
+        without_locks(self.file.try_lock_range(start, end), true)
     }
 
     fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.file.try_lock_shared_range(start, end)
+        without_locks(self.file.try_lock_shared_range(start, end), true)
     }
 
     fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.lock_range(start, end)
+        without_locks(self.file.lock_range(start, end), ())
     }
 
     fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.lock_shared_range(start, end)
+        without_locks(self.file.lock_shared_range(start, end), ())
     }
 
     fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.unlock_range(start, end)
+        without_locks(self.file.unlock_range(start, end), ())
     }
 
     fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.file.query_lock_range(start, end)
+        without_locks(self.file.query_lock_range(start, end), false)
+    }
+}
+
+/// Returns `free` on a volume that has no locks, such as NFS without its lock service. Alertmanager takes none.
+fn without_locks<T>(locking: Result<T, BackendError>, free: T) -> Result<T, BackendError> {
+    use rustix::io::Errno;
+    static WARNING: std::sync::Once = std::sync::Once::new();
+    match locking {
+        Err(BackendError::Io(error))
+            if matches!(
+                Errno::from_io_error(&error),
+                Some(Errno::NOLCK | Errno::NOSYS | Errno::NOTSUP | Errno::INVAL)
+            ) =>
+        {
+            WARNING.call_once(|| tracing::warn!(component = "store", err = %error, "the data directory has no file locks: make sure that only one process uses it"));
+            Ok(free)
+        }
+        other => other,
     }
 }
 
