@@ -7,9 +7,11 @@
 use std::{convert::Infallible, future::ready, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures_util::future::Either;
+use http_body_util::BodyExt as _;
 use hyper::{
-    Request,
-    body::Incoming,
+    Request, Version,
+    body::{Body as _, Incoming},
+    header,
     server::conn::{http1, http2},
     service::{Service as _, service_fn},
 };
@@ -37,6 +39,8 @@ pub(super) fn connections_max(open_files_max: Option<u64>) -> usize {
 const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
 /// From the end of one request to the end of the next one's head. Prometheus keeps idle connections for 5 minutes.
 const HEAD_TIME: Duration = Duration::from_secs(15 * 60);
+const SKIPPED_BYTES_MAX: usize = 256 << 10;
+const SKIP_TIME: Duration = Duration::from_millis(500);
 const HEAD_BYTES_MAX: usize = 512 << 10;
 /// hyper's default of 100 is too low behind proxies that add many.
 const HEADERS_MAX: usize = 1000;
@@ -195,16 +199,39 @@ impl Server {
     > + Send
     + 'static {
         let service = Arc::clone(&self.service);
-        service_fn(move |mut request| {
-            if let Some(answer) = service.at_once(&request) {
+        service_fn(move |mut request: Request<Incoming>| {
+            if request.body().is_end_stream()
+                && let Some(answer) = service.at_once(&request)
+            {
                 return Either::Left(ready(Ok(answer)));
             }
             service.note_sender(&mut request, from.ip());
             let service = Arc::clone(&service);
             // Boxed, because the future is large and moved several times before it runs.
-            Either::Right(Box::pin(async move { Ok(service.answer(request).await) }))
+            Either::Right(Box::pin(async move {
+                let (head, mut body) = request.into_parts();
+                let (is_http1, waits) = (head.version < Version::HTTP_2, head.headers.contains_key(header::EXPECT));
+                let mut answer = service.answer(Request::from_parts(head, &mut body)).await;
+                // hyper closes a connection with an unread body. Unless it is told, a proxy sends its next request into that.
+                if is_http1 && !body.is_end_stream() && (waits || !skip(&mut body).await) {
+                    answer.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
+                }
+                Ok(answer)
+            }))
         })
     }
+}
+
+/// Reads the rest of a body that nobody wanted. Returns `false` if it is too long or too slow.
+async fn skip(body: &mut Incoming) -> bool {
+    let read = async {
+        let mut left = SKIPPED_BYTES_MAX;
+        while let Some(frame) = body.frame().await {
+            left = left.checked_sub(frame.ok()?.data_ref().map_or(0, bytes::Bytes::len))?;
+        }
+        Some(())
+    };
+    tokio::time::timeout(SKIP_TIME, read).await == Ok(Some(()))
 }
 
 /// Waits until `stop` is true or its sender is dropped.
