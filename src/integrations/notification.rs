@@ -85,6 +85,8 @@ pub struct Notification {
     /// When the last of them was.
     pub logged_at: Option<Time>,
     pub form: Form,
+    /// `--alerts.max-memory`, which bounds the size of a mail.
+    pub memory_budget: usize,
     pub handed_over: HandedOver,
     pub faults: Faults,
 }
@@ -277,6 +279,15 @@ pub struct NotifyError {
     pub counts_at_once: bool,
     /// The receiver may have refused the text, so that a plainer [`Form`] could get through.
     pub may_be_content: bool,
+}
+
+impl NotifyError {
+    /// For a request that did not carry the message's text, or that followed one whose text was accepted. A plainer form would
+    /// not help, and could overwrite that text.
+    #[must_use]
+    pub fn not_of_text(self) -> Self {
+        NotifyError { may_be_content: false, ..self }
+    }
 }
 
 pub type NotifyFuture<'a> = Pin<Box<dyn Future<Output = Result<Receipt, NotifyError>> + Send + 'a>>;

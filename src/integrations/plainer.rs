@@ -2,31 +2,27 @@
 //!
 //! If the content was not the cause, that costs two more requests, and the attempt fails as it would have.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{Form, NAMES, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
+use super::{Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
 
 struct Plainer {
     notifier: Box<dyn Notifier>,
     integration: &'static str,
-    /// The first refusal at one of Alertmanager's integrations is handled as Alertmanager does: it may be an accident.
-    is_first_refusal: AtomicBool,
 }
 
 pub(super) fn around(notifier: Box<dyn Notifier>, integration: &'static str) -> Box<dyn Notifier> {
     if !notifier.has_forms() {
         return notifier;
     }
-    Box::new(Plainer { notifier, integration, is_first_refusal: NAMES.contains(&integration).into() })
+    Box::new(Plainer { notifier, integration })
 }
 
 impl Plainer {
     async fn deliver(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let refusal = match self.notifier.notify(notification).await {
-            Err(error) if error.may_be_content && !self.is_first_refusal.swap(false, Ordering::Relaxed) => error,
+            Err(error) if error.may_be_content => error,
             outcome => return outcome,
         };
         for form in [Form::Plain, Form::Subject] {

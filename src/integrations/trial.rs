@@ -58,6 +58,7 @@ impl Trial<'_> {
             logged_at: None,
             form: Default::default(),
             handed_over: Default::default(),
+            memory_budget: usize::MAX,
             faults: Default::default(),
         }
     }

@@ -71,7 +71,7 @@ impl Data {
     /// The data of a notification.
     #[must_use]
     pub fn new(source: &DataSource<'_>) -> Self {
-        let alerts: Vec<AlertData> = source.alerts.iter().map(|alert| AlertData::new(alert, source.now)).collect();
+        let alerts = source.alerts.iter().map(|alert| AlertData::new(alert, source.now));
         Data {
             receiver: Arc::from(regex_quoted(source.receiver)),
             status: Arc::from(source.status),
@@ -91,6 +91,9 @@ impl Data {
     #[must_use]
     pub fn with_first(&self, count: usize) -> Self {
         let Value::List(list) = &self.alerts else { return self.clone() };
+        if count >= list.items.len() {
+            return self.clone();
+        }
         let fires = |value: &Value| matches!(value, Value::Alert(alert) if &*alert.status == "firing");
         let firing = list.items.iter().filter(|value| fires(value)).count();
         let (mut firing_left, mut others_left) = (count.min(firing), count.saturating_sub(firing));
@@ -116,7 +119,7 @@ impl Data {
             route_labels: data.route_labels.into_labels(),
             external_url: data.external_url.into(),
             at_mobiles: None,
-            alerts: alert_list(data.alerts.unwrap_or_default().into_iter().map(JsonAlert::into_alert).collect()),
+            alerts: alert_list(data.alerts.unwrap_or_default().into_iter().map(JsonAlert::into_alert)),
         })
     }
 
@@ -193,7 +196,7 @@ impl AlertData {
     }
 }
 
-fn alert_list(alerts: Vec<AlertData>) -> Value {
+fn alert_list(alerts: impl IntoIterator<Item = AlertData>) -> Value {
     Value::flat_list(ListKind::Alerts, alerts.into_iter().map(|alert| Value::Alert(Arc::new(alert))).collect())
 }
 

@@ -84,6 +84,11 @@ pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Re
         "toDate" => Value::Time(layout::parse(text(0), text(1)).unwrap_or_else(|_| Moment::utc(gotime::zero_time()))),
         "mustToDate" => Value::Time(layout::parse(text(0), text(1))?),
         "humanizeDuration" => Value::text(humanize_duration(args.first().unwrap_or(&Value::Nil))?),
+        "toJson" if environment.wanted_bytes < TEXT_BYTES_MAX => {
+            let (text, is_cut) = json::beginning(args.first().unwrap_or(&Value::Nil), environment.wanted_bytes)?;
+            environment.is_cut |= is_cut;
+            Value::text(text)
+        }
         "toJson" => Value::text(json::to_json(args.first().unwrap_or(&Value::Nil), TEXT_BYTES_MAX)?),
         "list" => Value::List(Arc::new(List::new(ListKind::Any, args.to_vec())?)),
         "append" => append(args)?,

@@ -16,6 +16,13 @@ pub fn to_json(value: &Value, max: usize) -> Result<String, String> {
     Ok(out.text)
 }
 
+/// `toJson` for a text of which only about `wanted_bytes` are needed. Also returns whether the JSON is cut off.
+pub fn beginning(value: &Value, wanted_bytes: usize) -> Result<(String, bool), String> {
+    let mut out = Out::new(wanted_bytes);
+    write(&mut out, value)?;
+    Ok((out.text, out.overflowed))
+}
+
 fn write(out: &mut Out, value: &Value) -> Result<(), String> {
     if out.overflowed {
         return Ok(());

@@ -59,6 +59,20 @@ impl TemplateError {
     }
 }
 
+/// A rendered text, or its beginning.
+#[derive(Clone, Debug)]
+pub struct Rendered {
+    pub text: String,
+    pub is_whole: bool,
+}
+
+impl Rendered {
+    #[must_use]
+    pub fn whole(text: String) -> Self {
+        Rendered { text, is_whole: true }
+    }
+}
+
 /// The loaded template set: the shipped definitions, then those of the user's files, later ones winning.
 ///
 /// Configured strings are rendered against it. Their parsed form is kept by their text, since the same few
@@ -145,24 +159,31 @@ impl Templates {
 
     /// Renders `source` as plain text. An empty source gives the empty string.
     pub fn text(&self, source: &str, data: &Data) -> Result<String, TemplateError> {
-        if source.is_empty() {
-            return Ok(String::new());
-        }
+        Ok(self.text_within(source, data, usize::MAX)?.text)
+    }
+
+    /// As [`Templates::text`], but stops once the text has more than `bytes`, so that a large group costs no more than that.
+    pub fn text_within(&self, source: &str, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
         // Most configured strings have no action at all.
         if !source.contains("{{") {
-            return Ok(source.to_owned());
+            return Ok(Rendered::whole(source.to_owned()));
         }
         let program = self.program(source)?;
-        exec::render_text(&self.set, &program, data, &self.clock, &exec::FinishedLabels(&data.route_labels))
+        exec::render_text(&self.set, &program, data, &self.clock, &exec::FinishedLabels(&data.route_labels), bytes)
     }
 
     /// Renders `source` as HTML: every printed value is escaped for its context.
     pub fn html(&self, source: &str, data: &Data) -> Result<String, TemplateError> {
+        Ok(self.html_within(source, data, usize::MAX)?.text)
+    }
+
+    /// As [`Templates::text_within`], for HTML.
+    pub fn html_within(&self, source: &str, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
         if source.is_empty() {
-            return Ok(String::new());
+            return Ok(Rendered::whole(String::new()));
         }
         let program = self.program(source)?;
-        html::render(&self.set, &program, data, &self.clock)
+        html::render(&self.set, &program, data, &self.clock, bytes)
     }
 
     /// Renders a route's configured labels against the group's data. They may name each other through

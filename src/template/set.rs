@@ -201,7 +201,8 @@ impl Rendering<'_> {
 
     fn evaluate(&self, source: &str) -> Result<String, TemplateError> {
         let program = self.templates.program(source)?;
-        exec::render_text(&self.templates.set, &program, self.data, &self.templates.clock, self)
+        exec::render_text(&self.templates.set, &program, self.data, &self.templates.clock, self, usize::MAX)
+            .map(|rendered| rendered.text)
     }
 }
 

@@ -55,6 +55,7 @@ fn notification() -> Notification {
         logged_at: None,
         form: Default::default(),
         handed_over: Default::default(),
+        memory_budget: usize::MAX,
         faults: Default::default(),
     }
 }

@@ -86,6 +86,7 @@ fn notification(reason: Reason, alerts: Vec<Alert>) -> Notification {
         logged_at: None,
         form: Default::default(),
         handed_over: Default::default(),
+        memory_budget: usize::MAX,
         faults: Default::default(),
     }
 }

@@ -42,7 +42,7 @@ fn group(name: &str, summary: &str) -> Notification {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_the_first_refusal_every_group_gets_through() {
+async fn every_group_gets_through_in_its_first_attempt() {
     for (list, success) in LISTS {
         let vendor = Vendor::start(move |seen| match seen.body.contains("forbidden") {
             true => Answer::status(400).json(json!({"ok": false, "error_code": 400})),
@@ -50,8 +50,7 @@ async fn after_the_first_refusal_every_group_gets_through() {
         })
         .await;
         let notifier = build(&list.replace("URL", &format!("http://{}/", vendor.address)).replace("TEXT", TEXT));
-        assert!(notifier.notify(&group("First", "s")).await.is_err() && vendor.seen().len() == 1, "{list}");
-        for name in ["Second", "Third", "First"] {
+        for name in ["First", "Second"] {
             let notification = group(name, "s");
             notifier.notify(&notification).await.unwrap_or_else(|error| panic!("{list}: {error}"));
             assert!(vendor.last().body.contains(name), "{list}");

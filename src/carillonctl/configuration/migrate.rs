@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use super::template_check;
 use crate::{
     app::{self, Rehearsal, StartError, State},
     base::{
@@ -21,9 +22,11 @@ use crate::{
         server_flags::{self, ClusterOptions, Options, ShownFlag},
     },
     history::decision_log,
+    template::Templates,
 };
 
 const WAY_BACK: &str = "way back";
+const TEMPLATE: &str = "a template will fail";
 const SAME: &str = "as in Alertmanager";
 
 /// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
@@ -106,7 +109,7 @@ pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> 
     report.print(out)?;
     if let Some(options) = &options {
         match app::rehearse(Options::clone(options)).await {
-            Ok(rehearsal) => report.started(&rehearsal, options, out)?,
+            Ok(rehearsal) => report.started(&rehearsal, options, out).await?,
             Err(error) => {
                 writeln!(out, "\nStart")?;
                 report.add(Severity::Bad, part_of(&error), error.to_string());
@@ -117,6 +120,12 @@ pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> 
     if report.is_bad() {
         writeln!(out, "\n{}", Paint::of_output().bad("Carillon would not start with these flags and files."))?;
         return Err(CtlError::AlreadyPrinted);
+    }
+    if report.findings.iter().any(|(_, finding)| finding.about == TEMPLATE) {
+        writeln!(
+            out,
+            "\nFirst mend the templates named above. Their receivers would get a fallback text, or nothing."
+        )?;
     }
     let has_own_keys = report.findings.iter().any(|(_, finding)| finding.about == WAY_BACK);
     let back = if has_own_keys { "To go back, first remove what is named above." } else { "The way back is the same." };
@@ -205,10 +214,16 @@ impl Report {
         }
     }
 
-    fn started(&mut self, rehearsal: &Rehearsal, options: &Options, out: &mut dyn Write) -> Result<(), CtlError> {
+    async fn started(&mut self, rehearsal: &Rehearsal, options: &Options, out: &mut dyn Write) -> Result<(), CtlError> {
         let Rehearsal { node, advertised } = rehearsal;
         writeln!(out, "\nConfiguration {}", options.config_file.display())?;
-        self.configuration(&node.api.config.load(), options);
+        let loaded = node.api.config.load_full();
+        self.configuration(&loaded, options);
+        if let Ok(templates) = Templates::load(&loaded.config.templates) {
+            for note in template_check::faults(&loaded.config, &templates.into(), &self.clock, &[]).await {
+                self.add(Severity::Note, TEMPLATE, format!("{}: {} ({})", note.path, note.what, note.allowed));
+            }
+        }
         self.print(out)?;
         writeln!(out, "\nData in {}", options.storage_path.display())?;
         self.data(&options.storage_path, &node.opened.state);

@@ -12,7 +12,7 @@ use crate::{
         common::{
             fallback::{self, Fallback},
             limit::{Limit, largest},
-            sender::ALERTS_URL,
+            sender::{ALERTS_URL, FIELD_BYTES_MAX},
             text::{key_hash, truncate_bytes},
         },
     },
@@ -188,16 +188,19 @@ impl<'a> Composer<'a> {
             return markup.escape(&plain);
         }
         let rendered = if self.templates.is_default(source) {
-            self.templates.text(source, &self.data.with_first(count))
+            self.templates.text_within(source, &self.data.with_first(count), FIELD_BYTES_MAX)
         } else if markup == Markup::Matrix {
-            self.templates.html(source, &self.data.with_first(count))
+            self.templates.html_within(source, &self.data.with_first(count), FIELD_BYTES_MAX)
         } else {
             let data = self.data_without_mentions.get_or_init(|| without_mentions(self.notification).template_data());
             let mut data = data.with_first(count);
             data.at_mobiles.clone_from(&self.data.at_mobiles);
-            self.templates.text(source, &data)
+            self.templates.text_within(source, &data, FIELD_BYTES_MAX)
         };
-        rendered.unwrap_or_else(|error| markup.escape(&self.fallback("text", &error))).trim().to_owned()
+        rendered
+            .map_or_else(|error| markup.escape(&self.fallback("text", &error)), |rendered| rendered.text)
+            .trim()
+            .to_owned()
     }
 
     fn more(&self, count: usize) -> String {
@@ -214,8 +217,11 @@ impl<'a> Composer<'a> {
     }
 
     fn field(&self, field: &str, source: &str) -> String {
-        let configured =
-            || self.templates.text(source, &self.data).unwrap_or_else(|error| self.fallback(field, &error));
+        let configured = || {
+            self.templates
+                .text_within(source, &self.data, FIELD_BYTES_MAX)
+                .map_or_else(|error| self.fallback(field, &error), |rendered| rendered.text)
+        };
         // The configured title has the robot's keyword, if it needs one.
         let is_replaced = self.notification.form == Form::Subject;
         Fallback::of(field).in_form(self.notification).filter(|_| is_replaced).unwrap_or_else(configured)

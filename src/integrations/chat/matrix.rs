@@ -154,7 +154,7 @@ impl Account<'_> {
         let mut response = self.exchange(request.clone()).await?;
         if response.status == 403 {
             let joined = self.exchange(post(self.url("join", &self.to.room, ""), &json!({}))).await?;
-            self.field(&joined, "room_id")?;
+            self.field(&joined, "room_id").map_err(NotifyError::not_of_text)?;
             response = self.exchange(request).await?;
         }
         // The thread's first event may have been purged.
@@ -169,7 +169,7 @@ impl Account<'_> {
             return Ok(self.to.room.clone());
         }
         let response = self.exchange(Request::get(self.url("directory/room", &self.to.room, ""))).await?;
-        self.field(&response, "room_id")
+        self.field(&response, "room_id").map_err(NotifyError::not_of_text)
     }
 
     fn url(&self, before: &str, room: &str, after: &str) -> String {

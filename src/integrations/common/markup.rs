@@ -34,6 +34,9 @@ pub fn escaped(notification: &Notification) -> Option<Notification> {
 }
 
 fn escape_labels(labels: &Labels) -> Labels {
+    if labels.iter().all(|(_, value)| places(value).next().is_none()) {
+        return labels.clone();
+    }
     Labels::from_pairs(labels.iter().map(|(name, value)| (name, escape_text(value))))
 }
 

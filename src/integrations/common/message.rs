@@ -274,6 +274,7 @@ mod tests {
             logged_at: None,
             form: Default::default(),
             handed_over: Default::default(),
+            memory_budget: usize::MAX,
             faults: Default::default(),
         };
         let message: Value = serde_json::from_str(&generic(&notification, 0, "4")).unwrap();

@@ -41,11 +41,14 @@ use crate::{
         http_client::{Client, DryRun, ErrorKind, Request, Response, read_secret, read_secret_now},
         settings::{HttpConfig, SecretSource, client::http_config, http::Http},
     },
-    template::{Data, TemplateError, Templates, html_escaped},
+    template::{Data, Rendered, TemplateError, Templates, html_escaped},
 };
 
 /// For integrations in which Alertmanager sends its HTTP library's `User-Agent`.
 pub const LIBRARY_USER_AGENT: &str = concat!("Carillon/", env!("CARGO_PKG_VERSION"));
+/// No service but a webhook takes a longer text, so rendering stops here.
+pub const FIELD_BYTES_MAX: usize = 1 << 20;
+
 const HIDDEN: &str = "<redacted>";
 /// Shorter texts are no secrets, and hiding them would garble messages.
 const HIDDEN_BYTES_MIN: usize = 4;
@@ -298,27 +301,28 @@ impl Render<'_> {
     /// # Errors
     /// The template of a field in [`Sender::requiring`] fails. Not retried.
     pub fn text(&self, field: &str, source: &str) -> Result<String, NotifyError> {
-        if let Some(text) = self.plainer(field, source) {
-            return Ok(text);
-        }
-        if !source.contains("{{") {
-            return Ok(source.to_owned());
-        }
-        self.or_fallback(field, self.templates.text(source, self.data_for(source)))
+        Ok(self.rendered(field, source, false, FIELD_BYTES_MAX)?.text)
     }
 
-    /// As [`Render::text`], with the values escaped for HTML.
-    ///
-    /// # Errors
-    /// As those of [`Render::text`].
-    pub fn html(&self, field: &str, source: &str) -> Result<String, NotifyError> {
-        if let Some(text) = self.plainer(field, source) {
-            return Ok(html_escaped(&text));
+    fn rendered(&self, field: &str, source: &str, is_html: bool, bytes: usize) -> Result<Rendered, NotifyError> {
+        let text = match self.plainer(field, source) {
+            Some(text) => text,
+            None if !is_html && !source.contains("{{") => source.to_owned(),
+            None => match self.listing(source, is_html, usize::MAX, bytes) {
+                Ok(rendered) => return Ok(rendered),
+                Err(error) => self.instead(field, &error)?,
+            },
+        };
+        Ok(Rendered::whole(if is_html { html_escaped(&text) } else { text }))
+    }
+
+    /// The text for at most `count` alerts.
+    fn listing(&self, source: &str, is_html: bool, count: usize, bytes: usize) -> Result<Rendered, TemplateError> {
+        if is_html {
+            self.templates.html_within(source, &self.data().with_first(count), bytes)
+        } else {
+            self.templates.text_within(source, &self.data_for(source).with_first(count), bytes)
         }
-        let rendered = self.templates.html(source, self.data());
-        let is_fallback = rendered.is_err();
-        let text = self.or_fallback(field, rendered)?;
-        Ok(if is_fallback { html_escaped(&text) } else { text })
     }
 
     /// The text if it fits; else the text for as many alerts as fit, followed by the number of the others.
@@ -326,13 +330,7 @@ impl Render<'_> {
     /// # Errors
     /// As those of [`Render::text`].
     pub fn fitted(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
-        let whole = self.text(field, source)?;
-        if room.holds(&whole) {
-            return Ok(whole);
-        }
-        let data = self.data_for(source);
-        Ok(self
-            .fit(field, &whole, room, &self.alerts_url(), |count| self.templates.text(source, &data.with_first(count))))
+        self.fit(field, source, false, room)
     }
 
     /// As [`Render::fitted`], with the values escaped for HTML.
@@ -340,12 +338,7 @@ impl Render<'_> {
     /// # Errors
     /// As those of [`Render::text`].
     pub fn fitted_html(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
-        let whole = self.html(field, source)?;
-        if room.holds(&whole) {
-            return Ok(whole);
-        }
-        let (data, alerts_url) = (self.data(), html_escaped(&self.alerts_url()));
-        Ok(self.fit(field, &whole, room, &alerts_url, |count| self.templates.html(source, &data.with_first(count))))
+        self.fit(field, source, true, room)
     }
 
     /// The text for as many alerts as fit, with nothing appended: for JSON documents, which cannot be truncated.
@@ -353,56 +346,58 @@ impl Render<'_> {
     /// # Errors
     /// As those of [`Render::text`], and if there is no room even for one alert.
     pub fn fewer(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
-        let whole = self.text(field, source)?;
-        if room.holds(&whole) {
-            return Ok(whole);
+        let all = self.rendered(field, source, false, FIELD_BYTES_MAX)?;
+        if all.is_whole && room.holds(&all.text) {
+            return Ok(all.text);
         }
-        let data = self.data_for(source);
-        let found = self.most_alerts(room, |count| self.templates.text(source, &data.with_first(count)));
-        let (text, listed) = found.ok_or_else(|| {
+        self.most_alerts(field, source, false, room, |text, _| text).ok_or_else(|| {
             let limit = room.limit();
             http_status::unsendable(format!("{} {field} is longer than {limit} even with one alert", self.integration))
-        })?;
-        self.note_fewer(field, room, listed);
-        Ok(text)
+        })
     }
 
-    /// `whole` is too long.
-    fn fit(
-        &self,
-        field: &str,
-        whole: &str,
-        room: Limit,
-        alerts_url: &str,
-        render: impl Fn(usize) -> Result<String, TemplateError>,
-    ) -> String {
+    fn fit(&self, field: &str, source: &str, is_html: bool, room: Limit) -> Result<String, NotifyError> {
+        let all = self.rendered(field, source, is_html, FIELD_BYTES_MAX)?;
+        if all.is_whole && room.holds(&all.text) {
+            return Ok(all.text);
+        }
         if self.replaces_texts() {
-            return room.cut(whole);
+            return Ok(room.cut(&all.text));
         }
         let alerts = self.notification.alerts.len();
+        let alerts_url = if is_html { html_escaped(&self.alerts_url()) } else { self.alerts_url() };
         let more = |count: usize| format!("\n… and {} more: {alerts_url}", alerts - count);
-        let with_more = |count| Ok(render(count)?.trim_end().to_owned() + &more(count));
-        if let Some((text, listed)) = self.most_alerts(room, with_more) {
-            self.note_fewer(field, room, listed);
-            return text;
+        if let Some(text) =
+            self.most_alerts(field, source, is_html, room, |text, count| text.trim_end().to_owned() + &more(count))
+        {
+            return Ok(text);
         }
         tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
-        match render(1) {
-            Ok(first) if alerts > 1 && first != whole && room.holds(&more(1)) => {
-                room.beside(&more(1)).cut(first.trim_end()) + &more(1)
+        Ok(match self.listing(source, is_html, 1, FIELD_BYTES_MAX) {
+            Ok(first) if alerts > 1 && (first.text != all.text || !first.is_whole) && room.holds(&more(1)) => {
+                room.beside(&more(1)).cut(first.text.trim_end()) + &more(1)
             }
-            _ => room.cut(whole),
-        }
+            _ => room.cut(&all.text),
+        })
     }
 
-    /// The text for the largest number of alerts, short of all, that fits; and that number.
+    /// The text for the largest number of alerts, short of all, that fits after `finish`.
     fn most_alerts(
         &self,
+        field: &str,
+        source: &str,
+        is_html: bool,
         room: Limit,
-        render: impl Fn(usize) -> Result<String, TemplateError>,
-    ) -> Option<(String, usize)> {
-        let fits = |count| render(count).ok().filter(|text| room.holds(text));
-        largest(self.notification.alerts.len().saturating_sub(1), fits)
+        finish: impl Fn(String, usize) -> String,
+    ) -> Option<String> {
+        let fits = |count| {
+            let listing =
+                self.listing(source, is_html, count, FIELD_BYTES_MAX).ok().filter(|listing| listing.is_whole)?;
+            Some(finish(listing.text, count)).filter(|text| room.holds(text))
+        };
+        let (text, listed) = largest(self.notification.alerts.len().saturating_sub(1), fits)?;
+        self.note_fewer(field, room, listed);
+        Some(text)
     }
 
     fn note_fewer(&self, field: &str, room: Limit, listed: usize) {
@@ -441,7 +436,21 @@ impl Render<'_> {
     /// # Errors
     /// A template fails.
     pub fn payload(&self, field: &str, value: &Doc) -> Result<Payload, NotifyError> {
-        payload::render(value, &mut |source: &str| self.text(field, source))
+        payload::render(value, &mut |source: &str| Ok(self.rendered(field, source, false, usize::MAX)?.text))
+    }
+
+    /// As [`Render::payload`]; `None` if one of its texts has more than [`FIELD_BYTES_MAX`].
+    ///
+    /// # Errors
+    /// A template fails.
+    pub fn bounded_payload(&self, field: &str, value: &Doc) -> Result<Option<Payload>, NotifyError> {
+        let mut is_whole = true;
+        let payload = payload::render(value, &mut |source: &str| {
+            let rendered = self.rendered(field, source, false, FIELD_BYTES_MAX)?;
+            is_whole &= rendered.is_whole;
+            Ok::<_, NotifyError>(if is_whole { rendered.text } else { String::new() })
+        })?;
+        Ok(is_whole.then_some(payload))
     }
 
     /// The receiver's name.
@@ -527,17 +536,13 @@ impl Render<'_> {
         self.escaped_data.get_or_init(escaped).as_ref().unwrap_or_else(|| self.data())
     }
 
-    fn or_fallback(&self, field: &str, rendered: Result<String, TemplateError>) -> Result<String, NotifyError> {
-        let error = match rendered {
-            Ok(text) => return Ok(text),
-            Err(error) => error,
-        };
+    fn instead(&self, field: &str, error: &TemplateError) -> Result<String, NotifyError> {
         if self.rules.required.contains(&field) {
-            return Err(self.failed(field, &error));
+            return Err(self.failed(field, error));
         }
         let fallback = self.fallback(field);
-        fallback.note(self.notification, self.integration, field, &error);
-        Ok(fallback.text(&self.for_fallback(), field, &error))
+        fallback.note(self.notification, self.integration, field, error);
+        Ok(fallback.text(&self.for_fallback(), field, error))
     }
 
     /// Whether the notification's form has fallback texts in place of the configured ones.

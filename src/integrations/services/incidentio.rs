@@ -131,7 +131,19 @@ impl IncidentIo {
     /// A message that is too large keeps only its first alert.
     fn message(&self, notification: &Notification, metadata: &[(&str, String)]) -> String {
         let max_alerts = self.config.max_alerts;
-        let whole = message::generic_listing(notification, max_alerts, usize::MAX, MESSAGE_VERSION, metadata);
+        // The list ends with the alert that is certain to make it too long.
+        let mut bytes = 0;
+        let beyond = notification.alerts.iter().position(|alert| {
+            bytes += 100 + alert.labels.joined_values().len() + alert.annotations.joined_values().len();
+            bytes > MESSAGE_BYTES_MAX
+        });
+        let whole = message::generic_listing(
+            notification,
+            max_alerts,
+            beyond.map_or(usize::MAX, |last| last + 1),
+            MESSAGE_VERSION,
+            metadata,
+        );
         if whole.len() <= MESSAGE_BYTES_MAX {
             return whole;
         }

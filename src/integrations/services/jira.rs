@@ -31,8 +31,8 @@ use crate::{
         },
     },
     integrations::{
-        BuildContext, BuildError, FailureReason, GlobalKeys, Memory, MemoryValue, Notification, Notifier, NotifyError,
-        NotifyFuture, Progress, Receipt, Settings, Shared,
+        BuildContext, BuildError, FailureReason, Form, GlobalKeys, Memory, MemoryValue, Notification, Notifier,
+        NotifyError, NotifyFuture, Progress, Receipt, Settings, Shared,
         common::{
             address, http_status,
             inherit::inherit_url,
@@ -238,7 +238,7 @@ impl Jira {
             label: format!("ALERT{{{}}}", key_hash(&notification.group_key)),
             firing: notification.is_firing(),
         };
-        let found = match self.search(&group).await? {
+        let found = match self.search(&group).await.map_err(NotifyError::not_of_text)? {
             None => self.remembered(&notification.memory).await,
             found => found,
         };
@@ -247,8 +247,9 @@ impl Jira {
             let memory = Memory::from([(ISSUE.to_owned(), MemoryValue::Text(key.clone()))]);
             return Ok(Receipt { memory: (!key.is_empty()).then_some(memory) });
         };
-        self.update(render, &group, &issue).await?;
-        self.transition(&group, &issue).await?;
+        // The issue has a text that was accepted, and a plainer form would overwrite it.
+        self.update(render, &group, &issue, notification.form == Form::Configured).await?;
+        self.transition(&group, &issue).await.map_err(NotifyError::not_of_text)?;
         Ok(Receipt::default())
     }
 
@@ -306,15 +307,27 @@ impl Jira {
     /// Returns the key of the issue, if Jira says it.
     async fn create(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
         let url = address::join(&self.api_url, "issue");
-        let body = self.issue(render, group, true)?;
+        let body = self.issue(render, group, |_| true)?;
         let response = self.call("failed to create the issue", Method::POST, url, Some(body)).await?;
         Ok(serde_json::from_slice::<Issue>(&response.body).unwrap_or_default().key)
     }
 
-    async fn update(&self, render: &Render<'_>, group: &Group, issue: &Issue) -> Result<(), NotifyError> {
-        let body = self.issue(render, group, false)?;
+    async fn update(
+        &self,
+        render: &Render<'_>,
+        group: &Group,
+        issue: &Issue,
+        with_texts: bool,
+    ) -> Result<(), NotifyError> {
+        let written = |field: &JiraField| with_texts && field.0.enable_update.unwrap_or(true);
+        let body = self.issue(render, group, written)?;
         let what = format!("failed to update issue {}", issue.key);
-        self.call(&what, Method::PUT, self.issue_url(issue, ""), Some(body)).await.map(drop)
+        let updated = self.call(&what, Method::PUT, self.issue_url(issue, ""), Some(body)).await.map(drop);
+        if written(&self.config.summary) || written(&self.config.description) {
+            updated
+        } else {
+            updated.map_err(NotifyError::not_of_text)
+        }
     }
 
     async fn transition(&self, group: &Group, issue: &Issue) -> Result<(), NotifyError> {
@@ -343,10 +356,14 @@ impl Jira {
     }
 
     /// The request body of an issue; configured `fields` override the generated ones.
-    fn issue(&self, render: &Render<'_>, group: &Group, is_new: bool) -> Result<String, NotifyError> {
+    fn issue(
+        &self,
+        render: &Render<'_>,
+        group: &Group,
+        written: impl Fn(&JiraField) -> bool,
+    ) -> Result<String, NotifyError> {
         let config = &self.config;
         let mut fields: BTreeMap<&str, String> = BTreeMap::new();
-        let written = |field: &JiraField| is_new || field.0.enable_update.unwrap_or(true);
         fields.insert("project", named("key", &group.project));
         fields.insert("issuetype", named("name", &render.text("issue_type", &config.issue_type)?));
         fields.insert("labels", self.labels(render, group)?);

@@ -172,7 +172,9 @@ impl OpsGenie {
         let key = render.secret("api_key", &self.config.api_key.source(&self.config.api_key_file)).await?;
         let mut progress = Progress::NotSent;
         for call in calls {
+            let is_creation = !call.by_alias;
             let delivered = self.sender.deliver(self.request(call, &key)?, &[429]).await;
+            let delivered = if is_creation { delivered } else { delivered.map_err(NotifyError::not_of_text) };
             delivered.map_err(|error| after(progress, error))?;
             progress = Progress::Ambiguous;
         }
@@ -195,7 +197,8 @@ impl OpsGenie {
         let description = render.fitted("description", &config.description, Limit::Runes(DESCRIPTION_RUNES_MAX))?;
         let body = self.creation(render, &alias, &message, &description)?;
         let mut calls = vec![Call { method: Method::POST, path: "v2/alerts".to_owned(), by_alias: false, body }];
-        if config.update_alerts {
+        // A plainer form must not overwrite the text of an alert that exists.
+        if config.update_alerts && !render.replaces_texts() {
             for (name, text) in [("message", &message), ("description", &description)] {
                 let body = json::body(text.len() + 64, |out| json::object(out).text_unless_empty(name, text));
                 calls.push(by_alias(Method::PUT, name, body));

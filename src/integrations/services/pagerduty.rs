@@ -205,7 +205,10 @@ impl PagerDuty {
 
     fn event(&self, render: &Render<'_>, key: String, notification: &Notification) -> Result<Event, NotifyError> {
         let config = &self.config;
-        let details = config.details.iter().map(|(name, value)| Ok((name.clone(), render.payload("details", value)?)));
+        let details = config
+            .details
+            .iter()
+            .map(|(name, value)| Ok(render.bounded_payload("details", value)?.map(|value| (name.clone(), value))));
         Ok(Event {
             key,
             incident: key_hash(&notification.group_key),
@@ -217,7 +220,7 @@ impl PagerDuty {
             },
             client: render.text("client", &config.client)?,
             client_url: render.text("client_url", &config.client_url)?,
-            details: Payload::Map(details.collect::<Result<_, NotifyError>>()?),
+            details: details.collect::<Result<Option<_>, NotifyError>>()?.map_or_else(dropped_details, Payload::Map),
         })
     }
 
@@ -299,6 +302,15 @@ impl Notifier for PagerDuty {
     }
 }
 
+fn dropped_details() -> Payload {
+    tracing::warn!(
+        integration = "pagerduty",
+        limit = EVENT_BYTES_MAX,
+        "Truncated Details because the event exceeds the size limit"
+    );
+    Payload::Map(vec![("error".to_owned(), Payload::Text(DETAILS_DROPPED.to_owned()))])
+}
+
 impl Event {
     /// The event as `write` writes it; if that is too large, without its details.
     fn within_limit(mut self, write: impl Fn(&Event) -> Result<String, NotifyError>) -> Result<String, NotifyError> {
@@ -306,13 +318,7 @@ impl Event {
         if body.len() <= EVENT_BYTES_MAX {
             return Ok(body);
         }
-        tracing::warn!(
-            integration = "pagerduty",
-            bytes = body.len(),
-            limit = EVENT_BYTES_MAX,
-            "Truncated Details because the event exceeds the size limit"
-        );
-        self.details = Payload::Map(vec![("error".to_owned(), Payload::Text(DETAILS_DROPPED.to_owned()))]);
+        self.details = dropped_details();
         write(&self)
     }
 

@@ -346,7 +346,12 @@ impl Slack {
             self.post_or_shorten(render, Target::Edit(first)).await?;
         }
         if self.config.post_updates_to_thread {
-            self.post_or_shorten(render, Target::Thread(first)).await?;
+            match self.post_or_shorten(render, Target::Thread(first)).await {
+                Err(Refusal::Final(error)) if self.config.update_message => {
+                    return Err(Refusal::Final(error.not_of_text()));
+                }
+                outcome => outcome?,
+            };
         }
         Ok(())
     }

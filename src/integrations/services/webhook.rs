@@ -175,6 +175,7 @@ mod tests {
             logged_at: None,
             form: Default::default(),
             handed_over: Default::default(),
+            memory_budget: usize::MAX,
             faults: Default::default(),
         }
     }

@@ -19,6 +19,7 @@ use crate::{
         due::{Dedup, Fact, Standing, Terms, Told},
     },
     state::{
+        alert_store::Alerts,
         nflog::{AlertHash, Delivered, End, LogEntry},
         silence::{SilenceId, Silences},
     },
@@ -48,6 +49,7 @@ pub(super) struct Content {
 
 pub(super) struct Composer {
     pub silences: Arc<Silences>,
+    alerts: Arc<Alerts>,
     external_url: Arc<str>,
 }
 
@@ -62,7 +64,11 @@ pub(super) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
 
 impl Composer {
     pub fn new(parts: &DispatcherParts) -> Self {
-        Composer { silences: parts.silences.clone(), external_url: parts.external_url.clone() }
+        Composer {
+            alerts: parts.alerts.clone(),
+            silences: parts.silences.clone(),
+            external_url: parts.external_url.clone(),
+        }
     }
 
     /// Why a message is due, with the silence whose end is the cause.
@@ -153,6 +159,7 @@ impl Composer {
             logged_at: seen.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
             form: Default::default(),
             handed_over: HandedOver::default(),
+            memory_budget: self.alerts.memory_max(),
             faults: Default::default(),
         }
     }

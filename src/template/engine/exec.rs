@@ -23,7 +23,7 @@ use crate::{
     },
     go::re2,
     template::{
-        TemplateError,
+        Rendered, TemplateError,
         data::Data,
         set::{Program, Set},
     },
@@ -50,11 +50,30 @@ pub struct Environment<'a> {
     regexes: HashMap<String, Regex>,
     steps: u64,
     bytes: u64,
+    /// The walk stops when it has printed more. `usize::MAX`: the caller needs the whole text.
+    pub wanted_bytes: usize,
+    printed_bytes: usize,
+    /// The walk has stopped for that reason.
+    pub is_cut: bool,
 }
 
 impl<'a> Environment<'a> {
-    pub fn new(clock: &'a Clock, route_labels: &'a dyn RouteLabels) -> Self {
-        Environment { clock, route_labels, regexes: HashMap::new(), steps: 0, bytes: 0 }
+    pub fn new(clock: &'a Clock, route_labels: &'a dyn RouteLabels, wanted_bytes: usize) -> Self {
+        Environment {
+            clock,
+            route_labels,
+            regexes: HashMap::new(),
+            steps: 0,
+            bytes: 0,
+            wanted_bytes,
+            printed_bytes: 0,
+            is_cut: false,
+        }
+    }
+
+    fn count_printed(&mut self, bytes: usize) {
+        self.printed_bytes = self.printed_bytes.saturating_add(bytes);
+        self.is_cut |= self.printed_bytes > self.wanted_bytes;
     }
 
     pub fn now(&self) -> Time {
@@ -116,21 +135,25 @@ pub fn render_text(
     data: &Data,
     clock: &Clock,
     labels: &dyn RouteLabels,
-) -> Result<String, TemplateError> {
-    match walk(set, program, data, Environment::new(clock, labels), Sink::Text(String::new()), limits::DEPTH_MAX)? {
-        Sink::Text(text) => Ok(text),
-        Sink::Record(_) => Ok(String::new()),
-    }
+    wanted_bytes: usize,
+) -> Result<Rendered, TemplateError> {
+    let environment = Environment::new(clock, labels, wanted_bytes);
+    let (sink, is_whole) = walk(set, program, data, environment, Sink::Text(String::new()), limits::DEPTH_MAX)?;
+    Ok(Rendered { text: if let Sink::Text(text) = sink { text } else { String::new() }, is_whole })
 }
 
-/// Walks and records instead of printing.
-pub fn record(set: &Set, program: &Program, data: &Data, clock: &Clock) -> Result<Vec<Event>, TemplateError> {
+/// Walks and records instead of printing. Also returns whether the walk has reached the end.
+pub fn record(
+    set: &Set,
+    program: &Program,
+    data: &Data,
+    clock: &Clock,
+    wanted_bytes: usize,
+) -> Result<(Vec<Event>, bool), TemplateError> {
     let labels = FinishedLabels(&data.route_labels);
-    let environment = Environment::new(clock, &labels);
-    match walk(set, program, data, environment, Sink::Record(Vec::new()), limits::HTML_DEPTH_MAX)? {
-        Sink::Record(events) => Ok(events),
-        Sink::Text(_) => Ok(Vec::new()),
-    }
+    let environment = Environment::new(clock, &labels, wanted_bytes);
+    let (sink, is_whole) = walk(set, program, data, environment, Sink::Record(Vec::new()), limits::HTML_DEPTH_MAX)?;
+    Ok((if let Sink::Record(events) = sink { events } else { Vec::new() }, is_whole))
 }
 
 fn walk(
@@ -140,7 +163,7 @@ fn walk(
     environment: Environment<'_>,
     sink: Sink,
     depth_max: usize,
-) -> Result<Sink, TemplateError> {
+) -> Result<(Sink, bool), TemplateError> {
     let data = Value::Data(Arc::new(data.clone()));
     let tree = program.main();
     let mut walker = Walker {
@@ -159,7 +182,7 @@ fn walk(
     if !walker.run(limits::QUICK_STEPS)? {
         blocking::run(|| walker.run(u64::MAX))?;
     }
-    Ok(walker.sink)
+    Ok((walker.sink, !walker.environment.is_cut))
 }
 
 pub struct Walker<'t> {
@@ -274,7 +297,7 @@ impl<'t> Walker<'t> {
 
     /// Continues until the given number of steps is exceeded or the template ends. Returns whether it ended.
     fn run(&mut self, steps: u64) -> Walked<bool> {
-        while let Some(frame) = self.frames.last_mut() {
+        while let Some(frame) = self.frames.last_mut().filter(|_| !self.environment.is_cut) {
             if self.environment.steps > steps {
                 return Ok(false);
             }
@@ -347,6 +370,7 @@ impl<'t> Walker<'t> {
 
     fn print_text(&mut self, text: &str) -> Walked<()> {
         self.spend(0, text.len())?;
+        self.environment.count_printed(text.len());
         let full = match &mut self.sink {
             Sink::Text(out) if out.len() + text.len() <= limits::TEXT_BYTES_MAX => {
                 out.push_str(text);
@@ -361,7 +385,9 @@ impl<'t> Walker<'t> {
     fn print(&mut self, pipe: &'t Pipe, value: Value) -> Walked<()> {
         self.at = At::Pipe(pipe);
         if self.records() {
-            self.spend(1, value.as_text().map_or(0, |text| text.len()))?;
+            let bytes = value.as_text().map_or(0, |text| text.len());
+            self.spend(1, bytes)?;
+            self.environment.count_printed(bytes);
             self.record(Event::Print(value));
             return Ok(());
         }

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     base::{blocking, clock::Clock},
     template::{
-        TemplateError,
+        Rendered, TemplateError,
         data::Data,
         json,
         set::{Program, Set},
@@ -42,12 +42,19 @@ pub struct Plan {
 }
 
 /// Renders a program as HTML.
-pub fn render(set: &Set, program: &Program, data: &Data, clock: &Clock) -> Result<String, TemplateError> {
+pub fn render(
+    set: &Set,
+    program: &Program,
+    data: &Data,
+    clock: &Clock,
+    wanted_bytes: usize,
+) -> Result<Rendered, TemplateError> {
     let plan = Plan::of(set, program, limits::HTML_ANALYSIS_STACK_BYTES)?;
-    let events = exec::record(set, program, data, clock)?;
+    let (events, is_whole) = exec::record(set, program, data, clock, wanted_bytes)?;
+    let events = Arc::new(events);
     let escape = || {
         let in_script = if events.iter().any(is_composite) { plan.probe(&events)? } else { BTreeSet::new() };
-        plan.replay(&events, &in_script)
+        Ok(Rendered { text: plan.replay(&events, &in_script)?, is_whole })
     };
     if events.len() as u64 > limits::QUICK_STEPS { blocking::run(escape) } else { escape() }
 }
@@ -75,33 +82,45 @@ impl Plan {
         })
     }
 
-    fn analyse(trees: BTreeMap<String, mirror::ListNode>, places: &[Place]) -> Result<Self, TemplateError> {
+    /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body for the second round. There a call of "ink" has
+    /// become one of "ink$htmltemplate_stateCSS", which it cannot find. So each such name gets a copy of the template.
+    fn analyse(mut trees: BTreeMap<String, mirror::ListNode>, places: &[Place]) -> Result<Self, TemplateError> {
         let failed = |error: EngineError| TemplateError::new(error.to_string());
-        let mut template =
-            gotmpl::html::Template::new("").max_range_iters(limits::STEPS_MAX).parse("").map_err(failed)?;
-        for (name, tree) in trees {
-            template = template.add_parse_tree(&name, tree).map_err(failed)?;
-        }
-        // Asking for a template that cannot exist runs the analysis and nothing else.
-        let absent = "\u{0}";
-        match template.execute_template_fmt(&mut String::new(), absent, &EngineValue::Nil) {
-            Err(EngineError::Escape { name, line, description, .. }) => {
-                Err(escape_error(name.as_deref().unwrap_or(""), line, &description, places))
+        let trees_max = trees.len() + limits::HTML_COPIES_MAX;
+        loop {
+            let mut template =
+                gotmpl::html::Template::new("").max_range_iters(limits::STEPS_MAX).parse("").map_err(failed)?;
+            for (name, tree) in &trees {
+                template = template.add_parse_tree(name, tree.clone()).map_err(failed)?;
             }
-            _ => Ok(Plan { template }),
+            // Asking for a template that cannot exist runs the analysis and nothing else.
+            let analysed = template.execute_template_fmt(&mut String::new(), "\u{0}", &EngineValue::Nil);
+            let Err(EngineError::Escape { name, line, description, .. }) = analysed else {
+                return Ok(Plan { template });
+            };
+            let copy = description.rfind("$htmltemplate_").and_then(|at| {
+                let context = description.get(at..)?.strip_suffix('"')?;
+                let mut copies = trees.iter().map(|(name, tree)| (format!("{name}{context}"), tree));
+                let (name, tree) =
+                    copies.find(|(name, _)| description.ends_with(&format!("no such template {name:?}")))?;
+                (trees.len() < trees_max && !trees.contains_key(&name)).then(|| (name, tree.clone()))
+            });
+            let (name, tree) =
+                copy.ok_or_else(|| escape_error(name.as_deref().unwrap_or(""), line, &description, places))?;
+            trees.insert(name, tree);
         }
     }
 
     /// Finds the values that are printed as JavaScript expressions, where lists and structs become JSON.
     /// Only in that context is a number padded with spaces.
-    fn probe(&self, events: &[Event]) -> Result<BTreeSet<usize>, TemplateError> {
+    fn probe(&self, events: &Arc<Vec<Event>>) -> Result<BTreeSet<usize>, TemplateError> {
         let replay = Arc::new(Mutex::new(Replay { probing: true, ..Replay::new(events, &BTreeSet::new()) }));
         self.execute(&replay)?;
         let replay = replay.lock();
         Ok(replay.in_script.clone())
     }
 
-    fn replay(&self, events: &[Event], in_script: &BTreeSet<usize>) -> Result<String, TemplateError> {
+    fn replay(&self, events: &Arc<Vec<Event>>, in_script: &BTreeSet<usize>) -> Result<String, TemplateError> {
         self.execute(&Arc::new(Mutex::new(Replay::new(events, in_script))))
     }
 
@@ -189,7 +208,17 @@ impl Builder<'_> {
             Node::Action(pipe) if !pipe.declared.is_empty() => return Ok(None),
             Node::Action(pipe) => {
                 let pos = self.place(tree, pipe.pos, pipe.to_string());
-                mirror::Node::Action(mirror::ActionNode { pos, pipe: action_pipe(pos, pipe) })
+                let pipe = action_pipe(pos, pipe);
+                let has_escaper = pipe.commands.len() > 1;
+                let action = mirror::Node::Action(mirror::ActionNode { pos, pipe });
+                if !has_escaper || ranges == 0 {
+                    return Ok(Some(action));
+                }
+                // Once rewritten, `urlquery` is no longer last, which the second round of a range would refuse. A called
+                // template is always analysed as it was written.
+                let name = format!("\u{0}{}", self.places.len());
+                self.trees.insert(name.clone(), mirror::ListNode { pos, nodes: vec![action] });
+                call(pos, &name)
             }
             Node::If(branch) => mirror::Node::If(self.branch(tree, branch, ranges)?),
             Node::With(branch) => mirror::Node::With(self.branch(tree, branch, ranges)?),
@@ -203,14 +232,7 @@ impl Builder<'_> {
                 }
                 mirror::Node::Range(self.branch(tree, branch, ranges + 1)?)
             }
-            Node::Template { pos, name, .. } => {
-                let pos = self.place(tree, *pos, String::new());
-                mirror::Node::Template(mirror::TemplateNode {
-                    pos,
-                    name: SmolStr::from(&**name),
-                    pipe: Some(pipe_of(pos, vec![mirror::CommandNode { pos, args: vec![top(pos)] }])),
-                })
-            }
+            Node::Template { pos, name, .. } => call(self.place(tree, *pos, String::new()), name),
             Node::Break(pos) => mirror::Node::Break(self.place(tree, *pos, String::new())),
             Node::Continue(pos) => mirror::Node::Continue(self.place(tree, *pos, String::new())),
         }))
@@ -229,6 +251,11 @@ impl Builder<'_> {
             else_body: otherwise,
         })
     }
+}
+
+fn call(pos: mirror::Pos, name: &str) -> mirror::Node {
+    let pipe = Some(pipe_of(pos, vec![mirror::CommandNode { pos, args: vec![top(pos)] }]));
+    mirror::Node::Template(mirror::TemplateNode { pos, name: SmolStr::from(name), pipe })
 }
 
 /// `$`, which is the record everywhere in the mirror.
@@ -268,7 +295,7 @@ fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
 
 /// The state of a replay.
 struct Replay {
-    events: Vec<Event>,
+    events: Arc<Vec<Event>>,
     next: usize,
     /// The values that are printed inside a script.
     in_script: BTreeSet<usize>,
@@ -281,8 +308,8 @@ struct Replay {
 const PROBE: i64 = 7;
 
 impl Replay {
-    fn new(events: &[Event], in_script: &BTreeSet<usize>) -> Self {
-        Replay { events: events.to_vec(), next: 0, in_script: in_script.clone(), probing: false, awaited: None }
+    fn new(events: &Arc<Vec<Event>>, in_script: &BTreeSet<usize>) -> Self {
+        Replay { events: Arc::clone(events), next: 0, in_script: in_script.clone(), probing: false, awaited: None }
     }
 
     fn next_event(&mut self) -> EngineValue {

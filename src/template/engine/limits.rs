@@ -7,6 +7,8 @@ pub const PARSED_MAX: usize = 16_384;
 pub const NESTING_MAX: usize = 100;
 /// Nesting of ranges in HTML templates: the escaper visits a range's body twice.
 pub const HTML_RANGE_NESTING_MAX: usize = 10;
+/// Calls and escapers within both a range and a tag. Each costs one more analysis.
+pub const HTML_COPIES_MAX: usize = 500;
 /// Depth of template calls, counting the blocks around them.
 pub const DEPTH_MAX: usize = 10_000;
 /// The same for HTML, where `gotmpl` recurses and stops at 200.

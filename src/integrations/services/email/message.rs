@@ -3,7 +3,7 @@
 //! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
 //! filters may depend on it. Template and address errors are found here, before connecting.
 
-use std::{borrow::Cow, fmt::Write};
+use std::{borrow::Cow, cell::Cell, fmt::Write};
 
 use chrono::{DateTime, FixedOffset, Offset as _, Utc};
 use sha2::{Digest, Sha256};
@@ -16,10 +16,14 @@ use crate::{
     base::{clock::Time, random::Random, time_zones},
     integrations::{
         Form, Notification,
-        common::{fallback::Fallback, limit::largest, sender::ALERTS_URL},
+        common::{
+            fallback::Fallback,
+            limit::largest,
+            sender::{ALERTS_URL, FIELD_BYTES_MAX},
+        },
         services::email::EmailConfig,
     },
-    template::{Data, TemplateError, Templates, html_escaped},
+    template::{Data, Rendered, TemplateError, Templates, html_escaped},
 };
 
 /// A mail, ready to be handed over.
@@ -29,6 +33,8 @@ pub(super) struct Message {
     pub to: Vec<Address>,
     /// Headers and body, lines ending in `\r\n`, without the last line break: the transfer adds it.
     pub text: String,
+    /// No part was cut off.
+    pub is_whole: bool,
 }
 
 /// Why a mail cannot be written. Trying again would not help.
@@ -51,16 +57,19 @@ pub(super) struct Inputs<'a> {
     pub hostname: &'a str,
 }
 
-/// Writes the mail. If it exceeds `bytes_max`, its parts list as many alerts as fit.
+/// Writes the mail. If it exceeds `bytes_max`, its parts list as many alerts as fit. Without that limit, a large mail is only
+/// begun: it is not worth its memory before the server has said what it takes.
 pub(super) fn compose(
     config: &EmailConfig,
     inputs: &Inputs<'_>,
     bytes_max: Option<usize>,
 ) -> Result<Message, MessageError> {
     let alerts = inputs.notification.alerts.len();
-    let whole = compose_of(config, inputs, alerts)?;
-    let Some(limit) = bytes_max.filter(|limit| whole.text.len() > *limit) else { return Ok(whole) };
-    let fits = |count| compose_of(config, inputs, count).ok().filter(|message| message.text.len() <= limit);
+    let (data, part_bytes) = (inputs.notification.template_data(), bytes_max.unwrap_or(0).max(FIELD_BYTES_MAX));
+    let listing = |count| compose_of(config, inputs, &data, count, part_bytes);
+    let whole = listing(alerts)?;
+    let Some(limit) = bytes_max.filter(|limit| !whole.is_whole || whole.text.len() > *limit) else { return Ok(whole) };
+    let fits = |count| listing(count).ok().filter(|message| message.is_whole && message.text.len() <= limit);
     let found = largest(alerts.saturating_sub(1), fits);
     let Some((message, listed)) = found else { return Ok(whole) };
     tracing::warn!(
@@ -68,16 +77,28 @@ pub(super) fn compose(
         limit,
         alerts,
         listed,
-        "the mail was too large for the server: it names fewer alerts"
+        "the mail was too large for the server or for the memory: it names fewer alerts"
     );
     Ok(message)
 }
 
-fn compose_of(config: &EmailConfig, inputs: &Inputs<'_>, alerts: usize) -> Result<Message, MessageError> {
-    let data = inputs.notification.template_data();
+fn compose_of(
+    config: &EmailConfig,
+    inputs: &Inputs<'_>,
+    data: &Data,
+    alerts: usize,
+    part_bytes: usize,
+) -> Result<Message, MessageError> {
     let left_out = inputs.notification.alerts.len() - alerts;
-    let shown = if left_out == 0 { data.clone() } else { data.with_first(alerts) };
-    let writer = Writer { config, inputs, data, shown, left_out };
+    let writer = Writer {
+        config,
+        inputs,
+        data: data.clone(),
+        shown: data.with_first(alerts),
+        left_out,
+        part_bytes,
+        is_whole: Cell::new(true),
+    };
     let from = writer.addresses("from", &config.from)?;
     let to = writer.addresses("to", &config.to)?;
     let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
@@ -85,7 +106,7 @@ fn compose_of(config: &EmailConfig, inputs: &Inputs<'_>, alerts: usize) -> Resul
     let mut text = String::new();
     writer.headers(&mut text)?;
     writer.parts(&mut text);
-    Ok(Message { from, to, text })
+    Ok(Message { from, to, text, is_whole: writer.is_whole.get() })
 }
 
 struct Writer<'a> {
@@ -95,6 +116,9 @@ struct Writer<'a> {
     /// For the parts: with fewer alerts where there is no room for all.
     shown: Data,
     left_out: usize,
+    /// Rendering of a part stops here.
+    part_bytes: usize,
+    is_whole: Cell<bool>,
 }
 
 /// Headers that hold addresses: of these only the names may be encoded.
@@ -108,9 +132,16 @@ impl Writer<'_> {
 
     /// The text, or the fallback if its template fails.
     fn text_or(&self, fallback: Fallback, field: &str, template: &str, data: &Data) -> String {
-        let text =
-            fallback.in_form(self.inputs.notification).map_or_else(|| self.inputs.templates.text(template, data), Ok);
+        let text = fallback.in_form(self.inputs.notification).map_or_else(
+            || self.inputs.templates.text_within(template, data, self.part_bytes).map(|text| self.taken(text)),
+            Ok,
+        );
         text.unwrap_or_else(|error| self.instead(fallback, field, &error))
+    }
+
+    fn taken(&self, rendered: Rendered) -> String {
+        self.is_whole.set(self.is_whole.get() && rendered.is_whole);
+        rendered.text
     }
 
     fn instead(&self, fallback: Fallback, field: &str, error: &TemplateError) -> String {
@@ -193,7 +224,11 @@ impl Writer<'_> {
             opening = format!("\r\n--{boundary}\r\n");
         }
         if !is_plain && !self.config.html.is_empty() {
-            let html = self.inputs.templates.html(&self.config.html, &self.shown);
+            let html = self
+                .inputs
+                .templates
+                .html_within(&self.config.html, &self.shown, self.part_bytes)
+                .map(|html| self.taken(html));
             let mut body = html.unwrap_or_else(|error| {
                 html_escaped(&self.instead(Fallback::Alerts, "html", &error)).replace('\n', "<br>\n")
             });

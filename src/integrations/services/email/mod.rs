@@ -28,7 +28,10 @@ use crate::{
     integrations::{
         BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
         Progress, Receipt, Settings, Shared,
-        common::inherit::{inherit_secret, inherit_text},
+        common::{
+            inherit::{inherit_secret, inherit_text},
+            sender::FIELD_BYTES_MAX,
+        },
         registry::default_template,
     },
     net::{
@@ -255,6 +258,10 @@ struct Email {
 
 /// How often a mail that the server finds too large is written anew, with fewer alerts.
 const SHORTENED_MAX: usize = 4;
+/// While a mail is written, it takes about ten times its size.
+const BUDGET_PER_BYTE: usize = 32;
+/// Few mailboxes take more.
+const MAIL_BYTES_MAX: usize = 25 << 20;
 
 impl Email {
     /// `bytes_max`: the server's size limit, if known.
@@ -279,9 +286,12 @@ impl Email {
 }
 
 impl Email {
+    fn mailer(&self) -> smtp::Mailer<'_> {
+        smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
+    }
+
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
-        let mailer = smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() };
-        mailer.deliver(message, &notification.handed_over).await
+        self.mailer().deliver(message, &notification.handed_over).await
     }
 
     /// The result of a dry run: envelope and mail as an error, as the HTTP client reports its request.
@@ -310,6 +320,11 @@ impl Notifier for Email {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         Box::pin(async move {
             let mut message = self.compose(notification, None)?;
+            if !message.is_whole {
+                let taken = if self.dry_run.is_some() { None } else { self.mailer().size_limit().await? };
+                let affordable = (notification.memory_budget / BUDGET_PER_BYTE).clamp(FIELD_BYTES_MAX, MAIL_BYTES_MAX);
+                message = self.compose(notification, Some(taken.unwrap_or(usize::MAX).min(affordable)))?;
+            }
             if let Some(dry_run) = &self.dry_run {
                 dry_run.note();
                 return Err(self.script(&message));

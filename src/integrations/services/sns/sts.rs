@@ -69,6 +69,7 @@ impl Provider<'_> {
     async fn fetch_role(&self, action: &str, request: Request) -> Result<Credentials, NotifyError> {
         let response = self.sender.exchange(request).await?;
         http_status::check_with(&response, &[], self.sender.now(), super::response::error_detail)
+            .map_err(NotifyError::not_of_text)
             .map_err(|error| NotifyError { message: format!("STS {action}: {}", error.message), ..error })?;
         let body = String::from_utf8_lossy(&response.body);
         read(&body).ok_or_else(|| unavailable(&format!("STS {action}: the answer holds no credentials")))

@@ -68,6 +68,7 @@ fn notification() -> Notification {
         logged_at: None,
         form: Default::default(),
         handed_over: Default::default(),
+        memory_budget: usize::MAX,
         faults: Default::default(),
     }
 }

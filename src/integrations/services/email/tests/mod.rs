@@ -85,6 +85,7 @@ fn notification(job: &str) -> Notification {
         logged_at: None,
         form: Default::default(),
         handed_over: HandedOver::default(),
+        memory_budget: usize::MAX,
         faults: Default::default(),
     }
 }
