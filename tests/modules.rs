@@ -13,7 +13,7 @@ const FILES_MAX: usize = 21;
 
 /// The parts of a folder, each importing only from those before it.
 const PARTS: [(&str, &str); 6] = [
-    ("base", "clock pauses random host_port sockets blocking shrink time_zones metrics logging storage"),
+    ("base", "clock tasks pauses random host_port sockets blocking shrink time_zones metrics logging storage"),
     ("go", "text json url re2 yaml"),
     ("net", "settings trace tls http_client otlp web_file"),
     ("state", "alert_store outbox nflog silence replication"),

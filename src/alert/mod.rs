@@ -14,7 +14,7 @@ use std::{
     borrow::Cow,
     sync::{
         Arc,
-        atomic::{AtomicI64, AtomicU8, AtomicU32, Ordering},
+        atomic::{AtomicI64, AtomicU8, AtomicU16, AtomicU32, Ordering},
     },
 };
 
@@ -160,6 +160,7 @@ pub struct Entry {
     was_restored: bool,
     /// See [`Entry::weight`].
     weight: AtomicU32,
+    destination: AtomicU16,
 }
 
 impl Entry {
@@ -179,6 +180,7 @@ impl Entry {
             source: AtomicU8::new(Source::Sender as u8),
             was_restored: false,
             weight: AtomicU32::new(0),
+            destination: AtomicU16::new(0),
         }
     }
 
@@ -241,6 +243,16 @@ impl Entry {
     #[must_use]
     pub fn weight(&self) -> usize {
         self.weight.load(Ordering::Relaxed) as usize
+    }
+
+    /// The share of the memory budget that it counts for.
+    #[must_use]
+    pub fn destination(&self) -> u16 {
+        self.destination.load(Ordering::Relaxed)
+    }
+
+    pub fn set_destination(&self, destination: u16) {
+        self.destination.store(destination, Ordering::Relaxed);
     }
 
     pub fn set_weight(&self, bytes: usize) {

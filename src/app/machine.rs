@@ -1,6 +1,6 @@
 //! What a node takes from the world around it. The server has the system's; tests and the simulation replace parts.
 
-use std::{path::Path, sync::Arc};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use crate::{
     base::{
@@ -41,6 +41,8 @@ pub struct Machine {
     pub open_files_max: Option<u64>,
     /// The bytes that the process may use; `None`: not known.
     pub memory: Option<u64>,
+    /// The node is unhealthy when one flush or reload has blocked all others for so long.
+    pub stall_limit: Duration,
     pub config: ConfigSource,
     pub notifiers: Notifiers,
     pub peer: PeerSource,
@@ -80,6 +82,7 @@ impl Machine {
             network: Arc::new(network::System),
             open_files_max: None,
             memory: None,
+            stall_limit: Duration::from_secs(120),
             config: Arc::new(config::load),
             notifiers: Arc::new(|_, config, context| integrations::build(config, context).map(Arc::from)),
             peer: Arc::new(|coordinator| coordinator.map_or_else(Peer::alone, Coordinator::peer)),

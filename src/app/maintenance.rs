@@ -10,7 +10,11 @@ use super::{
 };
 use crate::{
     alert::Entry,
-    base::{clock::Clock, storage::WriterMode},
+    base::{
+        clock::Clock,
+        storage::WriterMode,
+        tasks::{Vital, lasting},
+    },
     pipeline::{
         intake::Intake,
         notify::Peer,
@@ -28,6 +32,8 @@ use crate::{
 /// Time between collections of resolved alerts while room is short.
 const CROWDED_GC_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Time between two looks at the memory limit, which a resize of the container changes.
+const LIMIT_INTERVAL: Duration = Duration::from_secs(20);
 /// When alerts have grown or shrunk by so much, a lot of memory is free.
 const RELEASE_AFTER_BYTES: usize = 8 << 20;
 
@@ -80,14 +86,23 @@ impl Maintenance {
     pub fn start(&self, opened: &Opened) {
         let (options, janitor, mut tasks) = (&opened.env.options, &self.janitor, self.tasks.lock());
         if opened.coordinator.is_none() {
-            tasks.spawn(janitor.alerts.pauses().clone().keep_beating());
+            tasks.spawn(lasting("pauses", janitor.alerts.pauses().clone().keep_beating()));
         }
-        tasks.spawn(Arc::clone(&janitor.sweeper).run());
+        tasks.spawn(lasting("on-call sweep", Arc::clone(&janitor.sweeper).run()));
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.alerts_gc_interval, move || {
             worker.collect_alerts();
             std::future::ready(())
         }));
+        if opened.env.machine.memory.is_some() && options.alerts_memory_max.is_none() {
+            let (worker, options) = (Arc::clone(janitor), options.clone());
+            tasks.spawn(every(LIMIT_INTERVAL, move || {
+                if let Some(bytes) = memory::available("/".as_ref()) {
+                    worker.follow_limit(Memory::of(&options, Some(bytes)));
+                }
+                std::future::ready(())
+            }));
+        }
         if janitor.alerts.memory_max() < usize::MAX {
             let (worker, mut used) = (Arc::clone(janitor), [0; 4]);
             tasks.spawn(every(CROWDED_GC_INTERVAL, move || {
@@ -132,6 +147,7 @@ impl Maintenance {
 }
 
 async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut() -> F) {
+    let _vital = Vital("maintenance");
     let mut ticks = tokio::time::interval(interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.tick().await; // the first is at once
@@ -142,6 +158,15 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 }
 
 impl Janitor {
+    fn follow_limit(&self, memory: Memory) {
+        if memory.alerts != self.alerts.memory_max() {
+            tracing::info!(bytes = memory.alerts, "the memory limit has changed, and so has the memory for alerts");
+            self.alerts.set_memory_max(memory.alerts);
+            self.intake.metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.alerts).unwrap_or(0));
+            self.intake.keep_budget(self.clock.now());
+        }
+    }
+
     /// Drops resolved alerts that neither a notification, nor the sweep, nor a peer needs.
     fn collect_alerts(&self) {
         let now = self.clock.now();
@@ -157,7 +182,8 @@ impl Janitor {
         let gone = self.alerts.gc(now, &is_needed);
         self.intake.removed(&gone);
         self.intake.keep_budget(now);
-        let bytes_max = self.memory.past_log_entries(self.alerts.is_crowded(now));
+        let bytes_max =
+            Memory { alerts: self.alerts.memory_max(), ..self.memory }.past_log_entries(self.alerts.is_crowded(now));
         if self.nflog.bytes() > bytes_max {
             let alive = self.alive();
             self.nflog.shed(bytes_max, &|alert| alive.contains(&alert));

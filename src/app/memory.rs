@@ -62,6 +62,15 @@ pub(super) fn available(root: &Path) -> Option<u64> {
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
             let limit = |file: &&str| read(&Path::new(mount).join(group).join(file)).trim().parse::<u64>().ok();
             limits.extend(files.iter().filter_map(limit));
+            if !controllers.is_empty() {
+                // Version 1 also names the limit of a parent that the container cannot see.
+                let figures = read(&Path::new(mount).join(group).join("memory.stat"));
+                limits.extend(
+                    figures
+                        .lines()
+                        .find_map(|line| line.strip_prefix("hierarchical_memory_limit ")?.parse::<u64>().ok()),
+                );
+            }
         }
     }
     limits.into_iter().min()

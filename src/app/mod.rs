@@ -33,6 +33,7 @@ use crate::{
     base::{
         metrics::BuildInfo,
         storage::{OpenError, Untouched, WriterMode},
+        tasks::{self, lasting},
     },
     cluster::ClusterError,
     config::{ConfigError, server_flags::Options},
@@ -75,7 +76,7 @@ pub const BUILD: BuildInfo = BuildInfo {
 /// How long shutdown waits for requests in flight.
 const WEB_GRACE: Duration = Duration::from_secs(2);
 
-/// Why the server does not start.
+/// Why the server does not start, or cannot go on.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error(transparent)]
@@ -98,6 +99,8 @@ pub enum StartError {
     Signals(std::io::Error),
     #[error(transparent)]
     ClusterSetup(#[from] cluster_setup::SetupError),
+    #[error(transparent)]
+    Died(#[from] tasks::Death),
     #[error("cluster: {0}")]
     Cluster(#[from] ClusterError),
 }
@@ -123,15 +126,15 @@ pub fn version_text() -> String {
 /// Runs the server until SIGTERM or SIGINT.
 ///
 /// # Errors
-/// Why it could not start.
-pub async fn run(options: Options) -> Result<(), StartError> {
+/// Why it could not start, or which task has died.
+pub async fn run(options: Options, machine: Machine) -> Result<(), StartError> {
     tracing::info!(version = BUILD.version, branch = BUILD.branch, revision = BUILD.revision, "Starting Alertmanager");
     for feature in &options.features.enabled {
         tracing::warn!(feature, "experimental feature enabled");
     }
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();
-    let machine = Machine { open_files_max: descriptors::raise(), ..Machine::system() };
+    let machine = Machine { open_files_max: descriptors::raise(), ..machine };
     let Prepared { node, web, external_url, place } = prepare(options, machine, false).await?;
     let node = node.start().await?;
     let handover = handover::start(&node, place);
@@ -145,10 +148,16 @@ pub async fn run(options: Options) -> Result<(), StartError> {
     });
     let (reload_sender, mut reload_requests) = mpsc::channel(16);
     let (stop, stopped) = watch::channel(false);
-    let server = tokio::spawn(web.serve(api, ui, reload_sender, stopped, WEB_GRACE));
+    let server = tokio::spawn(lasting("web server", web.serve(api, ui, reload_sender, stopped, WEB_GRACE)));
+    let health = tokio::spawn(lasting("health", node.api.dispatcher.watch(env.machine.stall_limit)));
+    supervisor.watch(node.api.dispatcher.clone());
     supervisor.ready("Serving");
 
-    reload_until_stopped(&node, &supervisor, &mut signals, &mut reload_requests).await;
+    tokio::select! {
+        () = reload_until_stopped(&node, &supervisor, &mut signals, &mut reload_requests) => health.abort(),
+        // A clean stop might wait for the dead task. The data directory survives this as it does a kill.
+        death = tasks::death() => return Err(death.into()),
+    }
 
     tracing::info!("Received SIGTERM, exiting gracefully...");
     supervisor.stopping();

@@ -245,8 +245,8 @@ pub(super) struct Reloader {
     dispatcher: Dispatcher,
     /// One reload at a time.
     reloading: Mutex<()>,
-    /// The last reload failed at a receiver. The cause may be a file that is not watched, such as a Secret that comes late.
-    lacks_receiver: AtomicBool,
+    /// The last reload failed. The cause may be a file that is not watched, such as a Secret that comes late.
+    has_failed: AtomicBool,
 }
 
 impl Reloader {
@@ -259,7 +259,7 @@ impl Reloader {
             config_hash: Arc::clone(&state.config_hash),
             dispatcher: dispatcher.clone(),
             reloading: Mutex::default(),
-            lacks_receiver: AtomicBool::new(false),
+            has_failed: AtomicBool::new(false),
         }
     }
 
@@ -278,8 +278,15 @@ impl Reloader {
         let planner = &self.planner;
         let Some(watch) = &planner.watch else { return std::future::pending().await };
         let is_mended = || {
-            self.lacks_receiver.load(Ordering::Relaxed)
-                && planner.read().is_ok_and(|loaded| planner.receivers(&loaded).is_ok())
+            self.has_failed.load(Ordering::Relaxed)
+                && planner.read().is_ok_and(|loaded| {
+                    planner.receivers(&loaded).is_ok()
+                        && loaded
+                            .config
+                            .tracing
+                            .as_ref()
+                            .is_none_or(|config| otlp::is_usable(config, &planner.client_options()))
+                })
         };
         watch.changed(is_mended).await;
         tracing::info!(component = "configuration", "Configuration file change detected, reloading the configuration.");
@@ -291,8 +298,7 @@ impl Reloader {
         let file = self.planner.path.display().to_string();
         tracing::info!(component = "configuration", file, "Loading configuration file");
         let outcome = self.replace();
-        let lacks_receiver = matches!(outcome, Err(ReloadError::Apply(ApplyError::Receiver { .. })));
-        self.lacks_receiver.store(lacks_receiver, Ordering::Relaxed);
+        self.has_failed.store(outcome.is_err(), Ordering::Relaxed);
         if outcome.is_ok() {
             self.planner.apply_events(&self.current.load_full()).await;
         }

@@ -7,15 +7,18 @@ use std::{
     ffi::OsStr,
     io,
     os::unix::net::{SocketAddr, UnixDatagram},
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use tokio::task::JoinHandle;
 
+use crate::pipeline::dispatch::Dispatcher;
+
 /// The connection to the service manager, if there is one.
-#[derive(Debug)]
+#[derive(Default)]
 pub(super) struct Supervisor {
+    dispatcher: Arc<OnceLock<Dispatcher>>,
     socket: Option<Arc<UnixDatagram>>,
     /// Feeds the watchdog until this value is dropped.
     heartbeat: Option<JoinHandle<()>>,
@@ -24,12 +27,14 @@ pub(super) struct Supervisor {
 impl Supervisor {
     /// Connects to `NOTIFY_SOCKET` if it is set.
     pub fn from_environment() -> Self {
-        let Some(name) = std::env::var_os("NOTIFY_SOCKET").filter(|name| !name.is_empty()) else { return Self::none() };
+        let Some(name) = std::env::var_os("NOTIFY_SOCKET").filter(|name| !name.is_empty()) else {
+            return Self::default();
+        };
         let socket = match connect(&name) {
             Ok(socket) => Arc::new(socket),
             Err(error) => {
                 tracing::warn!(socket = %name.display(), err = %error, "Cannot connect to the service manager");
-                return Self::none();
+                return Self::default();
             }
         };
         let variable = |name| std::env::var(name).ok();
@@ -38,12 +43,15 @@ impl Supervisor {
             variable("WATCHDOG_PID").as_deref(),
             std::process::id(),
         );
-        let heartbeat = interval.map(|interval| tokio::spawn(feed_watchdog(Arc::clone(&socket), interval)));
-        Supervisor { socket: Some(socket), heartbeat }
+        let dispatcher = Arc::default();
+        let heartbeat = interval
+            .map(|interval| tokio::spawn(feed_watchdog(Arc::clone(&socket), interval, Arc::clone(&dispatcher))));
+        Supervisor { socket: Some(socket), heartbeat, dispatcher }
     }
 
-    fn none() -> Self {
-        Supervisor { socket: None, heartbeat: None }
+    /// From now on, the watchdog is fed only while flushes move.
+    pub fn watch(&self, dispatcher: Dispatcher) {
+        self.dispatcher.get_or_init(|| dispatcher);
     }
 
     /// Reports readiness, after the start or a reload.
@@ -84,11 +92,13 @@ fn send(socket: &UnixDatagram, message: &str) {
     }
 }
 
-async fn feed_watchdog(socket: Arc<UnixDatagram>, interval: Duration) {
+async fn feed_watchdog(socket: Arc<UnixDatagram>, interval: Duration, dispatcher: Arc<OnceLock<Dispatcher>>) {
     let mut ticks = tokio::time::interval(interval);
     loop {
         ticks.tick().await;
-        send(&socket, "WATCHDOG=1");
+        if !dispatcher.get().is_some_and(Dispatcher::is_stalled) {
+            send(&socket, "WATCHDOG=1");
+        }
     }
 }
 
@@ -163,6 +173,6 @@ mod tests {
     #[test]
     fn a_missing_manager_is_not_fatal() {
         assert!(connect(OsStr::new("/nonexistent/notify")).is_err());
-        Supervisor::none().ready("Serving");
+        Supervisor::default().ready("Serving");
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! [`clock`] and [`random`] are the only sources of time and chance, so that a simulation replays. [`pauses`] notices that
 //! the process did not run. [`storage`] keeps tables of bytes durable. `blocking` runs long calculations away from the
-//! threads that serve.
+//! threads that serve, and [`tasks`] notices a task that has died.
 
 pub(crate) mod blocking;
 pub mod clock;
@@ -14,4 +14,5 @@ pub mod random;
 pub(crate) mod shrink;
 pub(crate) mod sockets;
 pub mod storage;
+pub mod tasks;
 pub mod time_zones;

@@ -32,7 +32,7 @@ use super::{
     node::{Change, Command, Node, Question},
     streams::link,
 };
-use crate::base::sockets;
+use crate::base::{sockets, tasks::lasting};
 
 /// How often a port is asked for that is free for both TCP and UDP, as in Alertmanager.
 const PORT_TRIES_MAX: usize = 10;
@@ -98,7 +98,10 @@ impl Cluster {
         metrics.create_series(&name, &*state);
         let (env, events) = Env::new(config, parts, identity, state, handler);
         let (node, running) = Node::new(&env, events, discovery, udp);
-        let tasks = vec![tokio::spawn(link::serve(env, listener)), tokio::spawn(node.run())];
+        let tasks = vec![
+            tokio::spawn(lasting("cluster listener", link::serve(env, listener))),
+            tokio::spawn(lasting("cluster", node.run())),
+        ];
         let inner = Inner {
             name,
             address: advertised,

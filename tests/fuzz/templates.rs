@@ -575,6 +575,7 @@ pub fn notification() -> Notification {
         logged_at: None,
         form: Default::default(),
         handed_over: Default::default(),
+        memory_budget: usize::MAX,
         faults: Default::default(),
     }
 }

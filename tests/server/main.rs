@@ -13,6 +13,7 @@ mod docs;
 mod events;
 mod examples;
 mod failures;
+mod health;
 mod kill;
 mod limits;
 mod lives;

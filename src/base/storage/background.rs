@@ -92,7 +92,10 @@ impl Background {
     pub fn start(disk: Arc<dyn SmallFiles>) -> io::Result<Self> {
         let files = Arc::<Files>::default();
         let (of_thread, its_disk) = (Arc::clone(&files), Arc::clone(&disk));
-        std::thread::Builder::new().name("files".to_owned()).spawn(move || of_thread.run(&*its_disk))?;
+        std::thread::Builder::new().name("files".to_owned()).spawn(move || {
+            let _vital = crate::base::tasks::Vital("files");
+            of_thread.run(&*its_disk);
+        })?;
         Ok(Background { disk, files })
     }
 

@@ -13,6 +13,7 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{WriteError, queue::Waiter};
+use crate::base::tasks::vital;
 
 type Answer = (Vec<Waiter>, Result<(), WriteError>);
 
@@ -33,7 +34,7 @@ impl Replies {
         receiver.set_nonblocking(true)?;
         let receiver = tokio::net::UnixStream::from_std(receiver)?;
         let answers = Arc::new(Mutex::default());
-        tokio::spawn(run(receiver, Arc::clone(&answers)));
+        tokio::spawn(vital("store replies", run(receiver, Arc::clone(&answers))));
         Ok(Replies { sender, answers })
     }
 

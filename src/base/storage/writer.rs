@@ -13,7 +13,11 @@ use super::{
     queue::{Batch, Queue, Waiter},
     replies::{Replies, reply},
 };
-use crate::base::{clock::Clock, metrics::Metrics};
+use crate::base::{
+    clock::Clock,
+    metrics::Metrics,
+    tasks::{Vital, vital},
+};
 
 /// How long alerts wait for others, to share a transaction.
 const ALERTS_DELAY: Duration = Duration::from_millis(100);
@@ -122,7 +126,7 @@ impl Shared {
     }
 
     fn spawn(self: &Arc<Self>) -> Result<(), OpenError> {
-        tokio::spawn(Arc::clone(self).run_timer());
+        tokio::spawn(vital("store timer", Arc::clone(self).run_timer()));
         if self.mode == WriterMode::Thread {
             let shared = Arc::clone(self);
             let spawned = std::thread::Builder::new().name("store".to_owned()).spawn(move || shared.run());
@@ -136,6 +140,7 @@ impl Shared {
 
     /// The writer's thread.
     fn run(&self) {
+        let _vital = Vital("store");
         loop {
             let mut state = self.state.lock();
             while !state.is_ready() {

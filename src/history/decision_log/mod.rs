@@ -66,6 +66,7 @@ use crate::{
         clock::{Clock, Time, delta},
         metrics::Metrics,
         storage::{Disk, WriterMode},
+        tasks::vital,
     },
 };
 
@@ -229,7 +230,7 @@ impl Decisions {
         match mode {
             WriterMode::Task => inner.read_indexes(),
             WriterMode::Thread => {
-                tokio::spawn(write_in_batches(Arc::downgrade(&inner), Arc::clone(&inner.wake)));
+                tokio::spawn(vital("decision log", write_in_batches(Arc::downgrade(&inner), Arc::clone(&inner.wake))));
                 tokio::spawn(Arc::clone(&inner).run_blocking(Inner::read_indexes));
             }
         }

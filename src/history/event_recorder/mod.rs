@@ -37,7 +37,11 @@ pub use self::{
     outputs::OutputError,
 };
 use self::{outputs::Outputs, schema::Record};
-use crate::{base::clock::Clock, config::model::EventRecorderConfig, net::http_client::ClientOptions};
+use crate::{
+    base::{clock::Clock, tasks::vital},
+    config::model::EventRecorderConfig,
+    net::http_client::ClientOptions,
+};
 
 /// Length of the queue; further events are dropped.
 const QUEUE_MAX: usize = 8192;
@@ -147,7 +151,7 @@ impl Events {
             position: OnceLock::new(),
             writer: Mutex::default(),
         });
-        let handle = tokio::spawn(write_events(items, instance.to_owned(), metrics));
+        let handle = tokio::spawn(vital("event recorder", write_events(items, instance.to_owned(), metrics)));
         if let Ok(mut slot) = inner.writer.try_lock() {
             *slot = Some(handle);
         }

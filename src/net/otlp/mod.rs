@@ -181,6 +181,12 @@ impl TraceExport {
     }
 }
 
+/// Whether [`TraceExport::apply`] would take these settings, with their files as they are now.
+#[must_use]
+pub fn is_usable(config: &TracingConfig, options: &ClientOptions) -> bool {
+    Collector::new(config, options).is_ok()
+}
+
 fn resource(service: Service<'_>) -> Resource {
     Resource {
         attributes: vec![

@@ -67,6 +67,7 @@ use crate::{
         clock::{Clock, Correction},
         metrics::Metrics,
         storage::SmallFiles,
+        tasks::lasting,
     },
     cluster::{Cluster, ClusterConfig, ClusterError, ClusterParts, View},
     history::decision_log::{AskPeers, Reader},
@@ -177,12 +178,15 @@ impl Coordinator {
         self.membership.set_cluster(Some(cluster));
         monitor.apply_view();
         *self.tasks.lock() = vec![
-            tokio::spawn(monitor.clone().watch_members()),
-            tokio::spawn(monitor.run_ticks()),
-            tokio::spawn(self.claims.clone().run()),
-            tokio::spawn(asker.run()),
-            tokio::spawn(self.publisher.clone().run()),
-            tokio::spawn(expiring::run(self.clock.clone(), self.membership.clone(), records)),
+            tokio::spawn(lasting("members", monitor.clone().watch_members())),
+            tokio::spawn(lasting("cluster ticks", monitor.run_ticks())),
+            tokio::spawn(lasting("claims", self.claims.clone().run())),
+            tokio::spawn(lasting("questions", asker.run())),
+            tokio::spawn(lasting("deltas", self.publisher.clone().run())),
+            tokio::spawn(lasting(
+                "expiring alerts",
+                expiring::run(self.clock.clone(), self.membership.clone(), records),
+            )),
         ];
         Ok(())
     }

@@ -71,6 +71,7 @@ use crate::{
         clock::{Clock, Time},
         metrics::Metrics,
         random::Random,
+        tasks::lasting,
     },
     config::Receiver,
     history::{decision_log::Decisions, event_recorder::Events},
@@ -111,6 +112,7 @@ struct Inner {
     clock: Clock,
     metrics: Arc<Metrics>,
     peer: Peer,
+    alerts: Arc<Alerts>,
     epoch: Arc<RwLock<Epoch>>,
     placer: Placer,
     groups: Arc<Groups>,
@@ -127,6 +129,7 @@ impl Dispatcher {
     #[must_use]
     pub fn new(parts: DispatcherParts, plan: &Plan) -> Self {
         let epoch = Arc::new(RwLock::new(Epoch::new(plan, 1, &parts.metrics)));
+        parts.alerts.set_routing(epoch.read().router.destinations());
         let timers = Arc::new(Timers::default());
         let groups = Arc::new(Groups::new(&parts, timers.clone()));
         let deliveries = Arc::new(Deliveries::new(&parts, timers.clone()));
@@ -138,6 +141,7 @@ impl Dispatcher {
             clock: parts.clock,
             metrics: parts.metrics,
             peer: parts.peer,
+            alerts: parts.alerts,
             epoch,
             groups,
             deliveries,
@@ -154,8 +158,19 @@ impl Dispatcher {
         self.0.placer.load(&epoch, &alerts(), true);
         drop(epoch);
         if !self.0.started.swap(true, Ordering::Relaxed) {
-            tokio::spawn(self.0.runner.clone().run(self.0.epoch.clone()));
+            tokio::spawn(lasting("flushes", self.0.runner.clone().run(self.0.epoch.clone())));
         }
+    }
+
+    /// Checks for ever that flushes move. They are stalled when not one has finished within `limit`. A backlog is no stall.
+    pub fn watch(&self, limit: Duration) -> impl Future<Output = ()> + use<> {
+        self.0.runner.clone().watch(limit)
+    }
+
+    /// What [`Dispatcher::watch`] has found. It takes no lock.
+    #[must_use]
+    pub fn is_stalled(&self) -> bool {
+        self.0.runner.is_stalled()
     }
 
     /// Handles alerts that a post or a peer has changed in the store: passes them to the inhibitor, then adds them to
@@ -189,6 +204,7 @@ impl Dispatcher {
         let mut epoch = self.0.epoch.write();
         let new = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
         new.inherit_paces(&epoch);
+        self.0.alerts.set_routing(new.router.destinations());
         *epoch = new;
         self.0.placer.load(&epoch, &alerts(), false);
         self.0.deliveries.move_to_successors(&self.0.groups);

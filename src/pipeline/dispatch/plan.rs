@@ -56,7 +56,7 @@ impl Plan {
 /// One configuration in force. `number` rises with each reload.
 pub(super) struct Epoch {
     pub number: u64,
-    pub router: Router,
+    pub router: Arc<Router>,
     /// In the order of [`RouteIndex`].
     pub routes: Vec<Arc<RouteInfo>>,
     pub inhibitor: Arc<Inhibitor>,
@@ -113,7 +113,7 @@ impl Epoch {
 
     /// Also sets the gauges that count receivers and integrations in use.
     pub fn new(plan: &Plan, number: u64, metrics: &Metrics) -> Self {
-        let router = Router::new(&plan.route);
+        let router = Arc::new(Router::new(&plan.route));
         let used = used_receivers(plan, &router);
         count(plan, &used, metrics);
         let mut by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> = HashMap::new();

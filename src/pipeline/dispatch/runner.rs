@@ -1,6 +1,12 @@
 //! The dispatcher's tasks: one that handles the timers, and one for each running attempt.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, Ordering},
+    },
+    time::Duration,
+};
 
 use parking_lot::RwLock;
 use tokio::time::{Instant, timeout};
@@ -16,13 +22,16 @@ use super::{
     stages::Stages,
     timers::{Next, Timer, Timers},
 };
-use crate::base::{clock::Clock, pauses::Pauses};
+use crate::base::{clock::Clock, pauses::Pauses, tasks::Vital};
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
 
 /// After a pause, the posts that have waited get so long before the flushes that have.
 const POSTS_FIRST: Duration = Duration::from_millis(50);
+
+/// So many checks in a row make a stall.
+const CHECKS: u32 = 6;
 
 pub(super) struct Runner {
     clock: Clock,
@@ -32,6 +41,10 @@ pub(super) struct Runner {
     deliveries: Arc<Deliveries>,
     stages: Stages,
     reporter: Arc<Reporter>,
+    /// Set by each round of the timer task.
+    has_moved: AtomicBool,
+    /// How many checks in a row have found that it has not moved.
+    missed_checks: AtomicU32,
 }
 
 impl Runner {
@@ -50,6 +63,8 @@ impl Runner {
             stages: Stages::new(parts, deliveries.clone(), reporter.clone()),
             deliveries,
             reporter,
+            has_moved: true.into(),
+            missed_checks: 0.into(),
         }
     }
 
@@ -57,6 +72,7 @@ impl Runner {
     pub async fn run(self: Arc<Self>, epoch: Arc<RwLock<Epoch>>) {
         let mut in_a_row = 0;
         loop {
+            self.has_moved.store(true, Ordering::Relaxed);
             match self.timers.next(self.clock.monotonic()) {
                 Next::Expired(at, timer) => {
                     self.handle(timer, at, &epoch);
@@ -76,6 +92,29 @@ impl Runner {
                 Next::Stopped => return,
             }
         }
+    }
+
+    /// See [`super::Dispatcher::watch`]. It counts checks and not time, so that a pause of the whole process is no stall.
+    pub async fn watch(self: Arc<Self>, limit: Duration) {
+        loop {
+            self.timers.interrupt();
+            tokio::time::sleep(limit / CHECKS).await;
+            if self.has_moved.swap(false, Ordering::Relaxed) {
+                if self.missed_checks.swap(0, Ordering::Relaxed) >= CHECKS {
+                    tracing::info!(component = "dispatcher", "flushes move again");
+                }
+            } else if self.missed_checks.fetch_add(1, Ordering::Relaxed) + 1 == CHECKS {
+                tracing::error!(
+                    component = "dispatcher",
+                    seconds = limit.as_secs(),
+                    "flushes have stopped; this node reports itself unhealthy, and should be restarted"
+                );
+            }
+        }
+    }
+
+    pub fn is_stalled(&self) -> bool {
+        self.missed_checks.load(Ordering::Relaxed) >= CHECKS
     }
 
     /// See [`super::Dispatcher::shutdown`].
@@ -121,6 +160,7 @@ impl Runner {
     fn spawn(self: &Arc<Self>, mut attempt: Attempt) {
         let runner = self.clone();
         tokio::spawn(async move {
+            let _vital = Vital("delivery");
             runner.attempt(&mut attempt).await;
             drop(attempt);
             runner.start_queued();

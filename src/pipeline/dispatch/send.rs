@@ -27,10 +27,13 @@ const SLOW_REQUEST: Duration = Duration::from_secs(1);
 /// Groups with more bytes of alerts share the room for messages.
 const LARGE_BYTES: usize = 1 << 20;
 
+/// The room for messages has so many parts, whatever the budget is at the moment.
+const ROOM_PARTS: u32 = 1024;
+
 pub(super) struct Sender {
     clock: Clock,
     alerts: Arc<Alerts>,
-    /// In units of [`LARGE_BYTES`]: together, large messages in flight have no more alerts than the memory budget holds.
+    /// Together, large messages in flight have no more alerts than the memory budget holds.
     room: Semaphore,
     nflog: Arc<Nflog>,
     deliveries: Arc<Deliveries>,
@@ -43,7 +46,7 @@ impl Sender {
         Sender {
             clock: parts.clock.clone(),
             alerts: parts.alerts.clone(),
-            room: Semaphore::new(room_units(&parts.alerts) as usize),
+            room: Semaphore::new(ROOM_PARTS as usize),
             nflog: parts.nflog.clone(),
             deliveries,
             reporter,
@@ -66,9 +69,11 @@ impl Sender {
             return None;
         }
         let bytes: usize = attempt.target.group.lock().members.iter().map(|member| member.entry.weight()).sum();
-        let units = u32::try_from(bytes / LARGE_BYTES).unwrap_or(u32::MAX).min(room_units(&self.alerts));
+        let units = u32::try_from(bytes / (self.alerts.memory_max() / ROOM_PARTS as usize).max(1))
+            .unwrap_or(u32::MAX)
+            .min(ROOM_PARTS);
         let waits_since = self.clock.monotonic();
-        let room = if units == 0 { None } else { self.room.acquire_many(units).await.ok() };
+        let room = if bytes < LARGE_BYTES { None } else { self.room.acquire_many(units).await.ok() };
         attempt.prepared.take_if(|_| self.clock.monotonic() > waits_since + SLOW_REQUEST);
         room
     }
@@ -160,10 +165,6 @@ impl Sender {
             }
         }
     }
-}
-
-fn room_units(alerts: &Alerts) -> u32 {
-    u32::try_from(alerts.memory_max() / LARGE_BYTES).unwrap_or(u32::MAX).clamp(1, 1 << 20)
 }
 
 pub(super) fn panicked() -> Outcome {

@@ -48,6 +48,11 @@ impl Timers {
         }
     }
 
+    /// Ends [`Timers::sleep`]. It takes no lock.
+    pub fn interrupt(&self) {
+        self.changed.notify_one();
+    }
+
     /// No timer expires from now on.
     pub fn stop(&self) {
         self.state.lock().stopped = true;

@@ -18,6 +18,7 @@ use crate::{
     },
     base::shrink::shrink,
     config::model::Route,
+    state::alert_store::Routing,
 };
 
 /// From this many children on, a node looks them up by value instead of trying each.
@@ -111,6 +112,15 @@ impl Router {
         let receiver = |index: &RouteIndex| self.routes.get(index.0 as usize).map(|route| route.receiver.clone());
         let receivers = routes.iter().filter_map(receiver).collect();
         Paths { routes, receivers }
+    }
+
+    /// For the memory budget: tells alerts apart by their receivers.
+    pub fn destinations(self: &Arc<Self>) -> Routing {
+        let router = Arc::clone(self);
+        Routing::new(move |labels| {
+            let routes = router.walk(labels).into_iter().filter_map(|index| router.routes.get(index.0 as usize));
+            routes.fold(0, |seed, route| xxhash_rust::xxh64::xxh64(route.receiver.as_bytes(), seed))
+        })
     }
 
     /// Walks the tree, bypassing the cache.

@@ -1,11 +1,16 @@
-//! `--alerts.max-memory`: what alerts and their groups take, and which alert name gives way when that is too much. Pure.
+//! `--alerts.max-memory`: what alerts and their groups take, and which gives way when that is too much. Pure.
+//!
+//! The budget is shared among destinations, which are sets of receivers, and within a destination among alert names.
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    fmt,
+};
 
 use xxhash_rust::xxh64::xxh64;
 
 use crate::{
-    alert::{Alert, Fingerprint, Posted},
+    alert::{Alert, Entry, Fingerprint, Labels, Posted},
     base::shrink::shrink,
 };
 
@@ -25,7 +30,7 @@ pub(super) fn weight(alert: &Alert) -> usize {
 /// An alert that is not in the store yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Newcomer {
-    name: NameId,
+    pub name: NameId,
     bytes: usize,
     fires: bool,
     is_critical: bool,
@@ -44,17 +49,51 @@ impl Newcomer {
 
     fn of(name: &str, bytes: usize, fires: bool, severity: Option<&str>) -> Self {
         let is_critical = severity.is_some_and(|value| CRITICAL.iter().any(|known| value.eq_ignore_ascii_case(known)));
-        Newcomer { name: NameId::of(name), bytes, fires, is_critical }
+        Newcomer { name: NameId::new(0, name), bytes, fires, is_critical }
     }
 }
 
+/// Gives alerts with the same receivers the same number.
+pub struct Routing(Box<dyn Fn(&Labels) -> u64 + Send + Sync>);
+
+impl Routing {
+    pub fn new(hash: impl Fn(&Labels) -> u64 + Send + Sync + 'static) -> Self {
+        Routing(Box::new(hash))
+    }
+
+    pub(super) fn destination(&self, labels: &Labels) -> u16 {
+        ((self.0)(labels) >> 48) as u16
+    }
+}
+
+impl fmt::Debug for Routing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Routing")
+    }
+}
+
+/// An alert name at one destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct NameId(u64);
+pub(super) struct NameId {
+    pub destination: u16,
+    hash: u32,
+}
 
 impl NameId {
-    pub fn of(name: &str) -> Self {
-        NameId(xxh64(name.as_bytes(), 0))
+    fn new(destination: u16, name: &str) -> Self {
+        NameId { destination, hash: (xxh64(name.as_bytes(), 0) >> 32) as u32 }
     }
+
+    pub fn of(entry: &Entry) -> Self {
+        NameId::new(entry.destination(), entry.name())
+    }
+}
+
+#[derive(Debug, Default)]
+struct Destination {
+    bytes: usize,
+    /// Its names by whether they may give way to another of its names, and then by their bytes.
+    names: BTreeSet<(bool, usize, NameId)>,
 }
 
 #[derive(Debug, Default)]
@@ -80,18 +119,17 @@ pub(super) enum Admission {
 
 #[derive(Debug)]
 pub(super) struct Budget {
-    limit: usize,
+    pub limit: usize,
     used: usize,
     /// What the dispatcher's groups take.
     pub groups: usize,
     names: HashMap<NameId, Name>,
-    /// The names that may give way, by their bytes.
-    by_size: BTreeSet<(usize, NameId)>,
+    destinations: BTreeMap<u16, Destination>,
 }
 
 impl Budget {
     pub fn new(limit: usize) -> Self {
-        Budget { limit, used: 0, groups: 0, names: HashMap::new(), by_size: BTreeSet::new() }
+        Budget { limit, used: 0, groups: 0, names: HashMap::new(), destinations: BTreeMap::new() }
     }
 
     pub fn used(&self) -> usize {
@@ -107,18 +145,28 @@ impl Budget {
         self.limit.saturating_add(self.limit / 8)
     }
 
-    /// The largest name gives way to one that is less than half its size, so that two names never take turns.
+    pub fn has_room(&self, new: Newcomer) -> bool {
+        self.used().saturating_add(new.bytes) <= self.limit
+    }
+
+    /// The largest destination gives way to one that is less than half its size, so that two never take turns. Otherwise the
+    /// same holds for the names of the newcomer's own destination.
     pub fn admission(&self, new: Newcomer) -> Admission {
         let needed = self.used().saturating_add(new.bytes);
-        if needed <= self.limit {
+        if self.has_room(new) {
             return Admission::Admit;
         }
         if !new.fires || new.bytes > self.limit / 4 {
             return Admission::Refuse;
         }
         let own = self.names.get(&new.name);
-        let gives_way = |(bytes, _): &&(usize, NameId)| own.is_none_or(|own| *bytes >= 2 * (own.bytes + new.bytes));
-        match self.by_size.last().filter(gives_way).and_then(|(_, name)| self.newest_of(*name)) {
+        let home = self.destinations.get(&new.name.destination);
+        let other = self.largest().filter(|other| other.bytes >= 2 * (home.map_or(0, |home| home.bytes) + new.bytes));
+        let gives_way = |(may, bytes, _): &&(bool, usize, NameId)| {
+            *may && own.is_none_or(|own| *bytes >= 2 * (own.bytes + new.bytes))
+        };
+        let name = other.and_then(|other| other.names.last()).or_else(|| home?.names.last().filter(gives_way));
+        match name.and_then(|(.., name)| self.newest_of(*name)) {
             Some(alert) => Admission::Evict(alert),
             None if new.is_critical && own.is_none() && needed <= self.hard_limit() => Admission::Admit,
             None => Admission::Refuse,
@@ -130,13 +178,22 @@ impl Budget {
         if self.used() <= self.hard_limit() {
             return None;
         }
-        let name = self.by_size.last().map(|(_, name)| name).or_else(|| self.names.keys().next())?;
-        self.newest_of(*name)
+        self.newest_of(self.largest()?.names.last()?.2)
     }
 
     /// An alert of the name that takes the most room, unless all are small.
     pub fn of_largest(&self) -> Option<Fingerprint> {
-        self.newest_of(self.by_size.last()?.1)
+        self.newest_of(self.largest()?.names.last().filter(|(may_give_way, ..)| *may_give_way)?.2)
+    }
+
+    fn largest(&self) -> Option<&Destination> {
+        self.destinations.values().max_by_key(|destination| destination.bytes)
+    }
+
+    /// Removes all alerts and returns them, the newest of each name last.
+    pub fn take_all(&mut self) -> Vec<Fingerprint> {
+        let old = std::mem::replace(self, Budget { groups: self.groups, ..Budget::new(self.limit) });
+        old.names.into_values().flat_map(|name| name.alerts).collect()
     }
 
     fn newest_of(&self, name: NameId) -> Option<Fingerprint> {
@@ -179,7 +236,9 @@ impl Budget {
 
     fn change(&mut self, id: NameId, change: impl FnOnce(&mut Name)) {
         let name = self.names.entry(id).or_default();
-        self.by_size.remove(&(name.bytes, id));
+        let destination = self.destinations.entry(id.destination).or_default();
+        destination.names.remove(&(name.may_give_way(), name.bytes, id));
+        destination.bytes -= name.bytes;
         self.used -= name.bytes;
         change(name);
         if name.alerts.is_empty() {
@@ -187,8 +246,7 @@ impl Budget {
             return;
         }
         self.used += name.bytes;
-        if name.may_give_way() {
-            self.by_size.insert((name.bytes, id));
-        }
+        destination.bytes += name.bytes;
+        destination.names.insert((name.may_give_way(), name.bytes, id));
     }
 }

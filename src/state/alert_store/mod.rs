@@ -13,12 +13,19 @@ mod late_posts;
 mod limit;
 mod table;
 
-use std::{hint::black_box, sync::Arc, time::Duration};
+use std::{
+    hint::black_box,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use chrono::TimeDelta;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-pub use self::absence::GRACE_MAX;
+pub use self::{absence::GRACE_MAX, budget::Routing};
 use self::{
     absence::{Hearing, grace_until},
     table::Table,
@@ -90,13 +97,22 @@ pub struct Alerts {
     pauses: Pauses,
     hearing: Mutex<Hearing>,
     config: AlertsConfig,
+    /// The limit of the budget, for readers that hold other locks.
+    memory_max: AtomicUsize,
 }
 
 impl Alerts {
     #[must_use]
     pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
         let (pauses, hearing) = (Pauses::new(clock), Mutex::new(Hearing::new(clock)));
-        Alerts { inner: RwLock::new(Table::new(config)), clock: clock.clone(), pauses, hearing, config }
+        Alerts {
+            inner: RwLock::new(Table::new(config)),
+            clock: clock.clone(),
+            pauses,
+            hearing,
+            config,
+            memory_max: config.memory_max.into(),
+        }
     }
 
     /// The pause detector of the process.
@@ -162,6 +178,9 @@ impl Alerts {
     pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
         let mut inner = self.write();
         inner.budget.groups = groups_bytes;
+        if inner.budget.excess().is_some() {
+            inner.route_all();
+        }
         while let Some(alert) = inner.budget.excess() {
             inner.evict(alert, now);
         }
@@ -171,7 +190,18 @@ impl Alerts {
     /// `--alerts.max-memory`, in bytes.
     #[must_use]
     pub fn memory_max(&self) -> usize {
-        self.config.memory_max
+        self.memory_max.load(Ordering::Relaxed)
+    }
+
+    /// Alerts beyond a lower limit give way at the next [`Alerts::take_evicted`].
+    pub fn set_memory_max(&self, bytes: usize) {
+        self.write().budget.limit = bytes;
+        self.memory_max.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Tells the budget where the configuration sends alerts.
+    pub fn set_routing(&self, routing: Routing) {
+        self.write().set_routing(routing);
     }
 
     /// The bytes of the budget that are in use.
@@ -185,7 +215,7 @@ impl Alerts {
         let inner = self.read();
         let largest = inner.budget.of_largest().and_then(|alert| inner.entries.get(&alert));
         let largest = largest.map(|entry| entry.name().to_owned());
-        Usage { bytes: inner.budget.used(), limit: self.config.memory_max, full_at: inner.full_at, largest }
+        Usage { bytes: inner.budget.used(), limit: inner.budget.limit, full_at: inner.full_at, largest }
     }
 
     /// Whether room was short within the last hour.

@@ -7,15 +7,15 @@ use chrono::TimeDelta;
 use super::{
     AlertsConfig, PutOutcome,
     absence::grace_until,
-    budget::{self, Admission, Budget, NameId, Newcomer},
+    budget::{self, Admission, Budget, NameId, Newcomer, Routing},
     forgotten::Tombstones,
     late_posts::{self, Late},
     limit::Limiter,
 };
 use crate::{
     alert::{
-        Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Meaning, Posted, Source, accept, change_between,
-        merge, prefetch, prefetch_annotations,
+        Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Labels, Meaning, Posted, Source, accept,
+        change_between, merge, prefetch, prefetch_annotations,
     },
     base::{
         clock::{self, Time, delta},
@@ -35,6 +35,9 @@ pub(super) struct Table {
     tombstones: Tombstones,
     texts: Interner,
     pub budget: Budget,
+    routing: Routing,
+    /// The budget knows each alert's destination. That matters only once it is full, so until then nothing is routed here.
+    is_routed: bool,
     /// Alerts that have given way, and that the other parts of the node still hold.
     pub evicted: Vec<Arc<Entry>>,
     /// When an alert last found no room.
@@ -51,6 +54,8 @@ impl Table {
             tombstones: Tombstones::within(config.memory_max),
             texts: Interner::default(),
             budget: Budget::new(config.memory_max),
+            routing: Routing::new(|_| 0),
+            is_routed: false,
             evicted: Vec::new(),
             full_at: None,
             crowded_at: None,
@@ -103,7 +108,7 @@ impl Table {
         }
         let Some(entry) = self.entries.get(&posted.fingerprint) else {
             let fires = posted.ends_at > now;
-            if !self.make_room(Newcomer::posted(posted, fires), now) {
+            if !self.make_room(Newcomer::posted(posted, fires), || Labels::from_sorted(&posted.labels), now) {
                 self.limiter.forget(posted.name(), posted.fingerprint);
                 // The end of an unknown alert changes nothing.
                 outcome.refused += usize::from(fires);
@@ -136,7 +141,7 @@ impl Table {
     /// Merges a record. `None` if nothing changed, or there is no room.
     pub fn restore(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         let Some(entry) = self.entries.get(&alert.fingerprint()) else {
-            if !self.make_room(Newcomer::record(alert, !alert.explicit), now) {
+            if !self.make_room(Newcomer::record(alert, !alert.explicit), || alert.labels.clone(), now) {
                 return None;
             }
             let mut alert = self.shared(alert);
@@ -189,8 +194,11 @@ impl Table {
     }
 
     fn add(&mut self, entry: &Arc<Entry>) {
+        if self.is_routed {
+            entry.set_destination(self.routing.destination(entry.labels()));
+        }
         entry.set_weight(budget::weight(&entry.lock()));
-        self.budget.add(NameId::of(entry.name()), entry.fingerprint(), entry.weight());
+        self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
         self.entries.insert(entry.fingerprint(), Arc::clone(entry));
     }
 
@@ -199,10 +207,28 @@ impl Table {
         self.full_at.max(self.crowded_at).is_some_and(|at| (now - at).abs() < CROWDED_FOR)
     }
 
+    pub fn set_routing(&mut self, routing: Routing) {
+        (self.routing, self.is_routed) = (routing, false);
+    }
+
+    /// Tells the budget the destination of each alert, unless it knows them.
+    pub fn route_all(&mut self) {
+        if !std::mem::replace(&mut self.is_routed, true) {
+            for entry in self.budget.take_all().iter().filter_map(|alert| self.entries.get(alert)) {
+                entry.set_destination(self.routing.destination(entry.labels()));
+                self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
+            }
+        }
+    }
+
     /// Whether the alert may enter. Others give way if that is needed and fair.
-    fn make_room(&mut self, new: Newcomer, now: Time) -> bool {
+    fn make_room(&mut self, mut new: Newcomer, labels: impl FnOnce() -> Labels, now: Time) -> bool {
         if self.budget.is_nearly_full() {
             self.crowded_at = Some(now);
+        }
+        if !self.budget.has_room(new) {
+            self.route_all();
+            new.name.destination = self.routing.destination(&labels());
         }
         loop {
             match self.budget.admission(new) {
@@ -220,7 +246,7 @@ impl Table {
     pub fn evict(&mut self, fingerprint: Fingerprint, now: Time) {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
         self.limiter.forget(entry.name(), fingerprint);
-        self.budget.pop(NameId::of(entry.name()), entry.weight());
+        self.budget.pop(NameId::of(&entry), entry.weight());
         self.evicted.push(entry);
         self.full_at = Some(now);
     }
@@ -239,12 +265,13 @@ impl Table {
             self.entries.remove(&fingerprint);
             self.limiter.forget(entry.name(), fingerprint);
             self.tombstones.insert(fingerprint, alert.period, alert.ends_at.filter(|_| alert.explicit), remember_until);
-            *freed.entry(NameId::of(entry.name())).or_default() += entry.weight();
+            *freed.entry(NameId::of(&entry)).or_default() += entry.weight();
             gone.push(fingerprint);
         }
         for (name, bytes) in freed {
             self.budget.retain(name, bytes, |alert| self.entries.contains_key(alert));
         }
+        self.is_routed &= self.is_crowded(now);
         self.tombstones.expire(now);
         self.texts.sweep();
         shrink!(self.entries);
@@ -257,7 +284,7 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
     let (before, weight) = (entry.weight(), budget::weight(&entry.lock()));
     if weight != before {
         entry.set_weight(weight);
-        budget.resize(NameId::of(entry.name()), before, entry.weight());
+        budget.resize(NameId::of(entry), before, entry.weight());
     }
 }
 

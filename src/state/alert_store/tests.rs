@@ -451,6 +451,21 @@ mod budget {
     }
 
     #[test]
+    fn a_storm_of_names_gives_way_to_another_receiver_and_never_pushes_it_out() {
+        let alerts = small_store();
+        alerts.set_routing(Routing::new(|labels| if labels.get("pager").is_some() { u64::MAX } else { 0 }));
+        let page = |number: u32| labelled(&[("alertname", "0".to_owned()), ("pager", number.to_string())], 0);
+        let storm: Vec<_> = (0..500).map(|name| labelled(&[("alertname", name.to_string())], 0)).collect();
+        for number in [0, 2, 4] {
+            assert_eq!(alerts.put(&[page(number), page(number + 1)], at(10)).refused, 0);
+            assert!(alerts.put(&storm, at(10)).refused > 0);
+        }
+        alerts.set_memory_max(LIMIT / 2);
+        assert!(alerts.take_evicted(0, at(10)).iter().all(|entry| entry.labels().get("pager").is_none()));
+        assert!(alerts.memory_used() < LIMIT * 2 / 3);
+    }
+
+    #[test]
     fn the_largest_name_gives_way_and_known_alerts_go_on() {
         let alerts = small_store();
         let storm: Vec<_> = (0..1000).map(|instance| post("storm", instance, 5, 100)).collect();

@@ -313,6 +313,10 @@ impl Service {
                 self.metrics.promhttp_requests_in_flight.dec();
                 answer
             }
+            Page::Healthy | Page::Ready if self.api.dispatcher.is_stalled() => pages::error(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Flushes have stopped: this node sends no notifications. Restart it.",
+            ),
             Page::Healthy | Page::Ready => pages::ok(method),
             Page::V1Gone => {
                 self.log_v1(method, label);
