@@ -197,7 +197,26 @@ impl Builder<'_> {
                 mirrored.push(node);
             }
         }
-        Ok(mirror::ListNode { pos: mirror::Pos::new(0, 0), nodes: mirrored })
+        let (pos, mut nodes) = (mirror::Pos::new(0, 0), Vec::new());
+        // The second round of a range would find the calls inside a comment, but no longer the comment around them.
+        for run in mirrored.chunk_by(|a, b| !leaves_range(a) && !leaves_range(b)) {
+            if ranges > 0
+                && run.iter().any(|node| matches!(node, mirror::Node::Text(node) if node.text.contains("<!--")))
+            {
+                let place = self.place(tree, 0, String::new());
+                nodes.push(self.called(place, run.to_vec()));
+            } else {
+                nodes.extend_from_slice(run);
+            }
+        }
+        Ok(mirror::ListNode { pos, nodes })
+    }
+
+    /// A call of a new template with these nodes. A called template is always analysed as it was written.
+    fn called(&mut self, pos: mirror::Pos, nodes: Vec<mirror::Node>) -> mirror::Node {
+        let name = format!("\u{0}{}", self.places.len());
+        self.trees.insert(name.clone(), mirror::ListNode { pos, nodes });
+        call(pos, &name)
     }
 
     fn node(&mut self, tree: &Tree, node: &Node, ranges: usize) -> Result<Option<mirror::Node>, TemplateError> {
@@ -214,11 +233,8 @@ impl Builder<'_> {
                 if !has_escaper || ranges == 0 {
                     return Ok(Some(action));
                 }
-                // Once rewritten, `urlquery` is no longer last, which the second round of a range would refuse. A called
-                // template is always analysed as it was written.
-                let name = format!("\u{0}{}", self.places.len());
-                self.trees.insert(name.clone(), mirror::ListNode { pos, nodes: vec![action] });
-                call(pos, &name)
+                // Once rewritten, `urlquery` is no longer last, which the second round of a range would refuse.
+                self.called(pos, vec![action])
             }
             Node::If(branch) => mirror::Node::If(self.branch(tree, branch, ranges)?),
             Node::With(branch) => mirror::Node::With(self.branch(tree, branch, ranges)?),
@@ -250,6 +266,18 @@ impl Builder<'_> {
             body: self.list(tree, &branch.body, ranges)?,
             else_body: otherwise,
         })
+    }
+}
+
+fn leaves_range(node: &mirror::Node) -> bool {
+    let within = |list: &mirror::ListNode| list.nodes.iter().any(leaves_range);
+    match node {
+        mirror::Node::Break(_) | mirror::Node::Continue(_) => true,
+        mirror::Node::If(branch) | mirror::Node::With(branch) => {
+            within(&branch.body) || branch.else_body.iter().any(within)
+        }
+        mirror::Node::Range(branch) => branch.else_body.iter().any(within),
+        _ => false,
     }
 }
 
