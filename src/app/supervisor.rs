@@ -157,7 +157,7 @@ mod tests {
         let path = dir.path().join("notify");
         let manager = UnixDatagram::bind(&path).unwrap();
         let socket = connect(path.as_os_str()).unwrap();
-        Supervisor { socket: Some(Arc::new(socket)), heartbeat: None }.ready("Serving");
+        Supervisor { socket: Some(Arc::new(socket)), heartbeat: None, dispatcher: Arc::default() }.ready("Serving");
         let mut buffer = [0; 100];
         let length = manager.recv(&mut buffer).unwrap();
         assert_eq!(&buffer[..length], b"READY=1\nSTATUS=Serving");
@@ -165,7 +165,7 @@ mod tests {
         let name = format!("carillon-test-{}", std::process::id());
         let manager = UnixDatagram::bind_addr(&abstract_address(name.as_bytes()).unwrap()).unwrap();
         let socket = connect(OsStr::new(&format!("@{name}"))).unwrap();
-        Supervisor { socket: Some(Arc::new(socket)), heartbeat: None }.stopping();
+        Supervisor { socket: Some(Arc::new(socket)), heartbeat: None, dispatcher: Arc::default() }.stopping();
         let length = manager.recv(&mut buffer).unwrap();
         assert!(buffer[..length].starts_with(b"STOPPING=1\n"));
     }

@@ -207,7 +207,7 @@ mod tests {
     async fn a_refused_address_is_followed_by_the_next() {
         let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addresses = [closed_port().await, open.local_addr().unwrap()];
-        let stream = race(&addresses, dialer().limit()).await.unwrap();
+        let stream = race(&addresses).await.unwrap();
         assert_eq!(stream.peer_addr().unwrap(), open.local_addr().unwrap());
     }
 
@@ -224,7 +224,7 @@ mod tests {
     #[tokio::test]
     async fn refusal_names_the_address() {
         let (dialer, closed) = (dialer(), closed_port().await);
-        let (reason, text) = dialer.dial("127.0.0.1", closed.port(), dialer.limit()).await.unwrap_err();
+        let (reason, text) = dialer.dial("127.0.0.1", closed.port(), None).await.unwrap_err();
         assert_eq!(reason, DialFailure::Refused);
         assert_eq!(text, format!("dial tcp {closed}: connect: connection refused"));
     }

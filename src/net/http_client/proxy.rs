@@ -341,7 +341,7 @@ mod tests {
     #[test]
     fn credentials_become_a_header_and_never_show() {
         let proxies = Proxies::new(&configured("http://pu:p%40p@proxy:1", ""), &ProxyEnvironment::default()).unwrap();
-        let server = proxies.http.as_ref().unwrap();
+        let server = proxies.http.as_ref().unwrap().as_ref().unwrap();
         assert_eq!(server.authorization.as_ref().unwrap(), "Basic cHU6cEBw");
         assert!(!format!("{proxies:?}").contains("p@p"));
     }

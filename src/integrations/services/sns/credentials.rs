@@ -312,11 +312,8 @@ mod tests {
         let run = tokio::spawn(async move { of_process(&command).await });
         until("both run", || read_to_string(&path).is_ok_and(|pids| pids.ends_with('\n'))).await;
 
-        tokio::time::pause();
-        tokio::time::advance(PROCESS_TIME_MAX).await;
-        let error = run.await.unwrap().unwrap_err();
-        assert!(error.message.ends_with("took too long"), "{}", error.message);
-        tokio::time::resume();
+        // The deadline of a flush drops the attempt.
+        run.abort();
 
         for pid in read_to_string(&path).unwrap().split_whitespace() {
             let runs = || read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
