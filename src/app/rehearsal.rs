@@ -9,12 +9,12 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
-        mpsc::{self, SyncSender},
+        mpsc::{self, RecvTimeoutError, SyncSender},
     },
+    time::Duration,
 };
 
 use chrono::TimeDelta;
-use parking_lot::Mutex;
 
 use super::{Machine, Node, StartError};
 use crate::{
@@ -48,8 +48,8 @@ pub struct Script {
     pub end: Time,
     pub firings: Vec<Firing>,
     pub silences: Vec<ScriptedSilence>,
-    /// Another configuration from this moment on.
-    pub reload: Option<(Time, Loaded)>,
+    /// How long the rehearsal may take in real time.
+    pub time_limit: Option<Duration>,
 }
 
 #[derive(Clone, Debug)]
@@ -87,6 +87,8 @@ pub enum RehearsalError {
     Start(#[from] StartError),
     #[error("silences[{index}]: {reason}")]
     Silence { index: usize, reason: String },
+    #[error("the rehearsal takes longer than --timeout")]
+    Timeout,
     #[error("{0}")]
     Other(String),
 }
@@ -109,7 +111,8 @@ pub fn rehearse(
     mut listen: impl FnMut(Event) -> ControlFlow<()>,
 ) -> Result<(), RehearsalError> {
     let (sender, events) = mpsc::sync_channel(256);
-    let outlet = Outlet { sender, is_closed: Arc::default() };
+    let (is_closed, clock) = (Arc::<AtomicBool>::default(), Clock::system());
+    let (outlet, began) = (Outlet { sender, is_closed: Arc::clone(&is_closed) }, clock.monotonic());
     let failed = |error: std::io::Error| RehearsalError::Other(format!("the rehearsal cannot start: {error}"));
     // A thread of its own, because the caller may be inside a runtime.
     std::thread::scope(|scope| {
@@ -119,8 +122,17 @@ pub fn rehearse(
             runtime.map_err(failed)?.block_on(play(loaded, mode, script, &ending.0))
         });
         let player = player.map_err(failed)?;
-        let _ = events.into_iter().map_while(|event| event).try_for_each(&mut listen);
-        player.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        let listened = loop {
+            let left = script.time_limit.unwrap_or(Duration::MAX).checked_sub(clock.monotonic() - began);
+            match left.map(|left| events.recv_timeout(left).map(|event| event.map(&mut listen))) {
+                Some(Ok(Some(ControlFlow::Continue(())))) => {}
+                None | Some(Err(RecvTimeoutError::Timeout)) => break Err(RehearsalError::Timeout),
+                _ => break Ok(()),
+            }
+        };
+        is_closed.store(true, Ordering::Relaxed);
+        drop(events);
+        player.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).and(listened)
     })
 }
 
@@ -189,9 +201,8 @@ struct Outlet {
 
 impl Outlet {
     fn send(&self, event: Option<Event>) {
-        if self.sender.send(event).is_err() {
-            self.is_closed.store(true, Ordering::Relaxed);
-        }
+        // The listener may have had enough.
+        drop(self.sender.send(event));
     }
 }
 
@@ -223,7 +234,6 @@ enum Step {
     EndSilence(usize),
     Fire(usize),
     Resolve(usize),
-    Reload,
     End,
 }
 
@@ -237,7 +247,6 @@ fn steps(script: &Script, firings: &[Firing]) -> Vec<(Time, Step)> {
         steps.push((firing.from.max(script.start), Step::Fire(index)));
         steps.extend(firing.until.map(|until| (until.max(script.start), Step::Resolve(index))));
     }
-    steps.extend(script.reload.iter().map(|(at, _)| (*at, Step::Reload)));
     steps.retain(|(at, step)| *at <= script.end || *step == Step::End);
     steps.sort_unstable();
     steps
@@ -249,8 +258,7 @@ fn renews(silence: &ScriptedSilence) -> bool {
 
 async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet) -> Result<(), RehearsalError> {
     let clock = Clock::simulated(script.start - AHEAD);
-    let file = Arc::new(Mutex::new(isolated(loaded)));
-    let node = open(&clock, mode, &file, outlet)?.start().await?;
+    let node = open(&clock, mode, isolated(loaded), outlet)?.start().await?;
     let firings = joined(&script.firings);
     let mut ids: HashMap<usize, SilenceId> = HashMap::new();
     for (at, step) in steps(script, &firings) {
@@ -269,10 +277,6 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
             Step::EndSilence(index) => end_silence(&node, ids.get(&index), &script.silences[index]).await,
             Step::Fire(index) => post(&node, &firings[index], script.end + TimeDelta::days(1)),
             Step::Resolve(index) => post(&node, &firings[index], at),
-            Step::Reload => {
-                *file.lock() = isolated(script.reload.as_ref().map_or(loaded, |(_, other)| other));
-                node.reload().await.map_err(|error| RehearsalError::Other(error.to_string()))?;
-            }
             Step::End => {}
         }
     }
@@ -285,7 +289,7 @@ fn isolated(loaded: &Loaded) -> Loaded {
     Loaded { config: Arc::new(config), ..loaded.clone() }
 }
 
-fn open(clock: &Clock, mode: ParseMode, file: &Arc<Mutex<Loaded>>, outlet: &Outlet) -> Result<Node, RehearsalError> {
+fn open(clock: &Clock, mode: ParseMode, file: Loaded, outlet: &Outlet) -> Result<Node, RehearsalError> {
     let feature = match mode {
         ParseMode::Classic => "classic-mode",
         ParseMode::Utf8 => "utf8-strict-mode",
@@ -293,9 +297,9 @@ fn open(clock: &Clock, mode: ParseMode, file: &Arc<Mutex<Loaded>>, outlet: &Outl
     };
     let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
     let options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
-    let (file, sent, decided) = (Arc::clone(file), outlet.clone(), outlet.clone());
+    let (sent, decided) = (outlet.clone(), outlet.clone());
     let machine = Machine {
-        config: Arc::new(move |_, _| Ok(file.lock().clone())),
+        config: Arc::new(move |_, _| Ok(file.clone())),
         notifiers: Arc::new(move |_, config, _| {
             Ok(Arc::new(Recorder { integration: config.clone(), outlet: sent.clone() }))
         }),

@@ -22,7 +22,7 @@ use crate::go::text::parse_flag_duration;
 /// $HOME/.config/prometheus/amtool.yml and /etc/prometheus/amtool.yml. If several of them name a flag, the
 /// first file counts. The command line overrides all of them.
 #[derive(Debug, Parser)]
-#[command(name = "carillonctl", disable_version_flag = true, subcommand_required = true)]
+#[command(name = "carillonctl", disable_version_flag = true, subcommand_required = true, max_term_width = 100)]
 pub struct Cli {
     #[command(flatten)]
     pub globals: Globals,
@@ -31,6 +31,7 @@ pub struct Cli {
 }
 
 #[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Options of all commands")]
 pub struct Globals {
     /// Form of dates, as a Go layout.
     #[arg(long = "date.format", value_name = "LAYOUT", default_value = "2006-01-02 15:04:05 MST", global = true)]
@@ -59,6 +60,13 @@ pub struct Globals {
     /// Replace $(NAME) in the values of configurations by that environment variable, as the server can.
     #[arg(long = "config.expand-env", global = true)]
     pub expand_env: bool,
+    /// Where the template files of a configuration are in this checkout. FROM is the server's directory that it replaces, by
+    /// default that of each pattern. May be repeated.
+    #[arg(long = "template.dir", value_name = "[FROM=]DIR", global = true)]
+    pub template_dirs: Vec<String>,
+    /// The long names of the flags on the command line.
+    #[arg(skip)]
+    pub given: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -95,7 +103,7 @@ pub enum Command {
     /// Show who would be notified of which alerts, and when, with another configuration.
     ///
     /// One file is compared with the running configuration of the server, two files are compared with each other.
-    /// The alerts are those of --alerts, else those of the server, else they are derived from both configurations.
+    /// The alerts are those of --alerts. Without it they are derived from both configurations, and those of a server are added.
     Diff(DiffArgs),
     /// Show what each integration of a file would send for an alert, firing and resolved. Nothing is sent.
     Preview(PreviewArgs),

@@ -45,7 +45,10 @@ pub fn read(
     }
     match tree.clone().try_get_matches_from(line.words) {
         Ok(matches) => match Cli::from_arg_matches(&matches) {
-            Ok(cli) => Ok(Action::Run(Box::new(cli))),
+            Ok(mut cli) => {
+                cli.globals.given = line.given;
+                Ok(Action::Run(Box::new(cli)))
+            }
             Err(error) => Err(amtool_error(&error)),
         },
         Err(error) if error.kind() == ErrorKind::DisplayHelp => Ok(Action::Print(error.to_string())),

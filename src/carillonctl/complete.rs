@@ -34,6 +34,29 @@ fi
 
 pub const FISH: &str = include_str!("completion.fish");
 
+const MAN_PAGE_END: &str = r#".SH "EXIT STATUS"
+.TP
+0
+The command succeeded, and what it checks holds.
+.TP
+1
+A flag or a file is wrong, a server does not answer, or a check fails. Standard error says which.
+.SH "EXAMPLES"
+Silence an alert for two hours:
+.IP
+carillonctl silence add DiskFull \-d 2h \-c "disk ordered" \-\-alertmanager.url=http://localhost:9093
+.PP
+Find out why somebody was paged:
+.IP
+carillonctl why DiskFull instance=db\-1 \-\-alertmanager.url=http://localhost:9093
+.PP
+Fail if a change loses or delays a notification:
+.IP
+carillonctl diff \-\-exit\-code old.yml alertmanager.yml
+.SH "SEE ALSO"
+\fBcarillon\fR(1)
+"#;
+
 /// Candidates for the last of `args`, one a line. The shell drops those that do not match what is typed already.
 pub fn candidates(tree: &clap::Command, args: &[String]) -> String {
     let (last, before) = args.split_last().map_or(("", &[][..]), |(last, before)| (last.as_str(), before));
@@ -88,7 +111,7 @@ pub fn man_page(tree: &clap::Command) -> String {
         let _ = write!(text, ".SS\n\\fB{path}\\fR\n.PP\n{}\n", troff(&about(command)));
         flags(&mut text, command, false);
     }
-    text
+    text + MAN_PAGE_END
 }
 
 fn flags(text: &mut String, command: &clap::Command, globals: bool) {

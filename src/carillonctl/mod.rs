@@ -37,8 +37,7 @@ use std::{
 
 pub use args::Cli;
 use args::{AlertCommand, ClusterCommand, Command, ConfigCommand, Globals, ReceiverCommand, Shell, TemplateCommand};
-use command_line::Action;
-pub use command_line::read as read_command_line;
+pub use command_line::{Action, read as read_command_line};
 pub use error::CtlError;
 use server::Server;
 
@@ -58,12 +57,14 @@ pub struct Context {
     globals: Globals,
     mode: ParseMode,
     clock: Clock,
+    began: tokio::time::Instant,
 }
 
 impl Context {
     fn new(globals: Globals) -> Result<Self, CtlError> {
         let mode = Features::parse(&globals.enable_feature)?.parse_mode();
-        Ok(Context { globals, mode, clock: Clock::system() })
+        let clock = Clock::system();
+        Ok(Context { globals, mode, began: clock.monotonic(), clock })
     }
 
     async fn server(&self) -> Result<Server, CtlError> {
@@ -74,12 +75,18 @@ impl Context {
         LoadOptions { mode: self.mode, environment: self.globals.expand_env.then_some(config::environment::PROCESS) }
     }
 
-    /// Reads a configuration file. Errors name it.
     fn load(&self, path: &Path) -> Result<Loaded, CtlError> {
-        config::load(path, &self.load_options()).map_err(|error| match error {
-            config::ConfigError::Invalid { message, .. } => CtlError::Text(format!("{}: {message}", path.display())),
-            other => other.into(),
-        })
+        configuration::loading::file(path, self)
+    }
+
+    /// Whether the flag is on the command line, and not only in a settings file.
+    fn is_given(&self, flag: &str) -> bool {
+        self.globals.given.iter().any(|given| given == flag)
+    }
+
+    /// What is left of a `--timeout` on the command line. The default limits only requests.
+    fn time_left(&self) -> Option<std::time::Duration> {
+        self.is_given("timeout").then(|| self.globals.timeout.saturating_sub(self.clock.monotonic() - self.began))
     }
 
     fn has_url(&self) -> bool {
@@ -128,10 +135,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::Alert(AlertCommand::Query(args)) => alert::query(&args, context, out).await,
         Command::Alert(AlertCommand::Add(args)) => alert::add(&args, context).await,
         Command::Silence(command) => silence::run(command, context, out).await,
-        Command::CheckConfig(args) => {
-            let json = context.globals.output == args::Output::Json;
-            check_config::run(&args, &context.load_options(), json, &context.clock, out).await
-        }
+        Command::CheckConfig(args) => check_config::run(&args, context, out).await,
         Command::Cluster(ClusterCommand::Show) => cluster::show(context, out).await,
         Command::Cluster(ClusterCommand::Doctor(args)) => doctor::run(&args, context, out).await,
         Command::Config(ConfigCommand::Show) => config_show::run(context, out).await,

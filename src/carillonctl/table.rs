@@ -3,9 +3,11 @@
 //!
 //! Tabs and line breaks in a cell break the table as they do in amtool. On a terminal they are escaped.
 
-use super::terminal::cell;
+use super::terminal::{cell, wrapped};
 
 const PADDING: usize = 2;
+/// A wider indent would leave no room for words.
+const INDENT_MAX: usize = 70;
 
 /// Each cell is padded, also the last one of a row.
 #[derive(Default)]
@@ -25,6 +27,17 @@ impl Table {
         let cells: Vec<_> = cells.iter().map(|text| cell(text)).collect();
         self.0.push_str(&cells.join("\t"));
         self.0.push('\n');
+    }
+
+    /// As [`Table::text`], but the last cell of a row continues on further lines where it would pass 100 columns.
+    pub fn fitted(&self) -> String {
+        let aligned = self.text();
+        let lines = aligned.lines().zip(self.0.lines()).map(|(line, cells)| {
+            let last = cells.rsplit('\t').next().unwrap_or_default();
+            let head = line.strip_suffix(last).unwrap_or_default();
+            format!("{head}{}", wrapped(last, &" ".repeat(head.chars().count().min(INDENT_MAX))))
+        });
+        lines.collect()
     }
 
     pub fn text(&self) -> String {

@@ -22,6 +22,16 @@ pub fn print_to_stderr(line: &str) {
     drop(writeln!(errors, "{line}"));
 }
 
+/// Prints a warning on standard error.
+pub fn warn(text: &str) {
+    let lines: String = format!("Warning: {text}")
+        .lines()
+        .enumerate()
+        .map(|(index, line)| format!("{}{}", if index > 0 { "    " } else { "" }, wrapped(line.trim_start(), "    ")))
+        .collect();
+    print_to_stderr(lines.trim_end());
+}
+
 /// Standard output. On a terminal control characters are escaped: in labels or comments they could clear the screen,
 /// change its title, or hide what follows.
 pub struct Screen<W> {

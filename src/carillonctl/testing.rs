@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use super::{command_line::Action, read_command_line, run};
+use super::{Context, command_line::Action, read_command_line, run};
 
 /// Writes the files, and runs the line with `DIR` replaced by their directory. Returns the output with the error after it,
 /// and whether the command succeeded.
@@ -16,6 +16,14 @@ pub fn ctl(line: &str, files: &[(&str, &str)]) -> (String, bool) {
     let error = run(*cli, &mut out).err();
     let text = String::from_utf8(out).unwrap() + &error.as_ref().map(ToString::to_string).unwrap_or_default();
     (text.replace(&format!("{dir}/"), ""), error.is_none())
+}
+
+/// The context of a command without flags.
+pub fn context() -> Context {
+    let Ok(Action::Run(cli)) = read_command_line(["version".to_owned()], || Ok(BTreeMap::new())) else {
+        panic!("no command")
+    };
+    Context::new(cli.globals).unwrap()
 }
 
 /// A file of the directory `config`.

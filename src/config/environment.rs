@@ -30,6 +30,28 @@ const PART_BYTES_MIN: usize = 4;
 #[allow(clippy::expect_used, reason = "a constant")]
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\(([A-Za-z0-9_]+)\)").expect("valid"));
 
+/// The values that seem to name an environment variable which is not expanded, each with a warning. Only names in capitals
+/// count, because messages may quote shell commands and the variables of dashboards.
+pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
+    let is_name = |name: &str| {
+        name.starts_with(|c: char| c.is_ascii_uppercase())
+            && name.bytes().all(|c| matches!(c, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+    };
+    places.iter().filter_map(move |place| {
+        let has = |open, close| {
+            place
+                .value
+                .split(open)
+                .skip(1)
+                .any(|rest: &str| rest.split_once(close).is_some_and(|(name, _)| is_name(name)))
+        };
+        if has("${", '}') || place.value.strip_prefix('$').is_some_and(is_name) {
+            return Some((place, "this variable is not expanded: write $(NAME), with --config.expand-env"));
+        }
+        (!is_expanding && has("$(", ')')).then_some((place, "this variable is expanded only with --config.expand-env"))
+    })
+}
+
 /// What was replaced in one file.
 #[derive(Clone, Default)]
 pub struct Expansion {
@@ -101,7 +123,35 @@ impl Expansion {
         text
     }
 
-    pub(super) fn hide_in(&self, doc: &mut Doc) {
+    /// Hides the values in the dump of a file. What decides about routing stays, because tools route by this dump, and group
+    /// keys show it anyway.
+    pub(super) fn hide_in_file(&self, dump: &mut Doc) {
+        for (key, value) in entries(dump) {
+            match (key, value) {
+                ("inhibit_rules" | "time_intervals" | "mute_time_intervals", _) => {}
+                ("route", route) => self.hide_in_route(route),
+                ("receivers", Doc::List(all)) => {
+                    all.iter_mut()
+                        .flat_map(entries)
+                        .filter(|(key, _)| *key != "name")
+                        .for_each(|(_, value)| self.hide_in(value));
+                }
+                (_, other) => self.hide_in(other),
+            }
+        }
+    }
+
+    fn hide_in_route(&self, route: &mut Doc) {
+        for entry in entries(route) {
+            match entry {
+                ("labels", labels) => self.hide_in(labels),
+                ("routes", Doc::List(children)) => children.iter_mut().for_each(|child| self.hide_in_route(child)),
+                _ => {}
+            }
+        }
+    }
+
+    fn hide_in(&self, doc: &mut Doc) {
         let written = |text: &str| self.scalars.iter().find(|(expanded, _)| !text.is_empty() && expanded == text);
         match doc {
             _ if self.scalars.is_empty() => {}
@@ -148,6 +198,11 @@ impl Expansion {
     pub fn around(self: &Arc<Self>, notifier: Arc<dyn Notifier>) -> Arc<dyn Notifier> {
         if self.variables.is_empty() { notifier } else { Arc::new(Hiding(notifier, Arc::clone(self))) }
     }
+}
+
+fn entries(doc: &mut Doc) -> impl Iterator<Item = (&str, &mut Doc)> {
+    let all = if let Doc::Map(entries) = doc { entries.as_mut_slice() } else { &mut [] };
+    all.iter_mut().map(|(key, value)| (if let Doc::Text(key) = key { key.as_str() } else { "" }, value))
 }
 
 fn message(fault: &Fault) -> String {

@@ -122,6 +122,8 @@ pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
         format!("line {}: {}: {}: {error}: what needs this file will fail", place.line, place.path, place.value)
     };
     loaded.absent_files = absent.iter().map(line).collect();
+    let unexpanded = environment::unexpanded(&places, options.environment.is_some());
+    loaded.warnings.extend(unexpanded.map(|(place, what)| format!("line {}: {}: {what}", place.line, place.path)));
     Ok(loaded)
 }
 
@@ -219,7 +221,7 @@ fn decode(
     refuse_faults(&mut decoder, others)?;
     let config = convert::config(&file)?;
     let mut dump = file.dump();
-    expansion.hide_in(&mut dump);
+    expansion.hide_in_file(&mut dump);
     Ok(Loaded {
         config: Arc::new(config),
         original: yaml::emit::to_text(&dump).into(),

@@ -106,9 +106,9 @@ impl Data {
         Data { alerts: Value::flat_list(ListKind::Alerts, kept.cloned().collect()), ..self.clone() }
     }
 
-    /// Reads the JSON form, as `template render` does. Missing fields are empty.
+    /// Reads the JSON form, as `template render` does. Missing fields are empty, and names may have any case.
     pub fn from_json(text: &str) -> Result<Self, serde_json::Error> {
-        let data: JsonData = serde_json::from_str(text)?;
+        let data: JsonData = serde_json::from_value(with_lowercase_fields(serde_json::from_str(text)?))?;
         Ok(Data {
             receiver: data.receiver.into(),
             status: data.status.into(),
@@ -227,6 +227,21 @@ fn regex_quoted(text: &str) -> String {
     out
 }
 
+/// Go reads the fields of a structure in any case, and takes `null` for an absent one. Names of labels stay as they are.
+fn with_lowercase_fields(value: serde_json::Value) -> serde_json::Value {
+    match value {
+        serde_json::Value::Array(items) => items.into_iter().map(with_lowercase_fields).collect(),
+        serde_json::Value::Object(fields) => {
+            let set = fields.into_iter().filter(|(_, value)| !value.is_null());
+            set.map(|(name, value)| {
+                (name.to_lowercase(), if value.is_array() { with_lowercase_fields(value) } else { value })
+            })
+            .collect()
+        }
+        other => other,
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct JsonData {
@@ -234,27 +249,29 @@ struct JsonData {
     status: String,
     alerts: Option<Vec<JsonAlert>>,
     notification_reason: String,
-    #[serde(rename = "groupLabels")]
+    #[serde(rename = "grouplabels")]
     group_labels: JsonLabels,
-    #[serde(rename = "commonLabels")]
+    #[serde(rename = "commonlabels")]
     common_labels: JsonLabels,
-    #[serde(rename = "commonAnnotations")]
+    #[serde(rename = "commonannotations")]
     common_annotations: JsonLabels,
-    #[serde(rename = "routeLabels")]
+    #[serde(rename = "routelabels")]
     route_labels: JsonLabels,
-    #[serde(rename = "externalURL")]
+    #[serde(rename = "externalurl")]
     external_url: String,
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(default)]
 struct JsonAlert {
     status: String,
     labels: JsonLabels,
     annotations: JsonLabels,
+    #[serde(rename = "startsat")]
     starts_at: Option<DateTime<chrono::FixedOffset>>,
+    #[serde(rename = "endsat")]
     ends_at: Option<DateTime<chrono::FixedOffset>>,
-    #[serde(rename = "generatorURL")]
+    #[serde(rename = "generatorurl")]
     generator_url: String,
     fingerprint: String,
 }

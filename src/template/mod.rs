@@ -115,6 +115,12 @@ impl std::fmt::Debug for Templates {
     }
 }
 
+impl Clone for Templates {
+    fn clone(&self) -> Self {
+        Templates { set: Arc::clone(&self.set), clock: self.clock.clone(), parsed: Mutex::default() }
+    }
+}
+
 impl Templates {
     /// The shipped templates and every file that the globs match (in their order, matches of one sorted).
     /// A glob without a match is fine.

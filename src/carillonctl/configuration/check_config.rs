@@ -11,13 +11,17 @@ use std::{
 use super::{
     explain::{Note, explain},
     lint::{self, Cluster, Kind, unknown_ports},
-    template_check,
+    loading, template_check,
 };
 use crate::{
-    base::clock::Clock,
-    carillonctl::{args::CheckConfigArgs, error::CtlError, terminal},
+    carillonctl::{
+        Context,
+        args::{CheckConfigArgs, Output},
+        error::CtlError,
+        terminal,
+    },
     config::{
-        self, Config, LoadOptions, Loaded,
+        self, Config, Loaded,
         places::{Place, places},
     },
     net::otlp,
@@ -26,14 +30,8 @@ use crate::{
 
 /// # Errors
 /// A file is invalid.
-pub async fn run(
-    args: &CheckConfigArgs,
-    options: &LoadOptions,
-    as_json: bool,
-    clock: &Clock,
-    out: &mut dyn Write,
-) -> Result<(), CtlError> {
-    let mut files = args.files.clone();
+pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let (mut files, as_json) = (args.files.clone(), context.globals.output == Output::Json);
     if files.is_empty() {
         if io::stdin().is_terminal() {
             return Err(CtlError::NothingToCheck);
@@ -42,7 +40,7 @@ pub async fn run(
     }
     let mut all = Vec::new();
     for file in &files {
-        let checked = check(file, args, options, clock).await;
+        let checked = check(file, args, context).await;
         if !as_json {
             write!(out, "Checking '{}'{}", checked.file, checked.result)?;
             // Before the notes on standard error.
@@ -93,7 +91,8 @@ impl Checked {
     }
 }
 
-async fn check(file: &Path, args: &CheckConfigArgs, options: &LoadOptions, clock: &Clock) -> Checked {
+async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checked {
+    let (options, clock) = (&context.load_options(), &context.clock);
     let checked = Checked { file: file.display().to_string(), ..Checked::default() };
     let text = match config::read(file) {
         Ok(text) => text,
@@ -102,24 +101,26 @@ async fn check(file: &Path, args: &CheckConfigArgs, options: &LoadOptions, clock
     let places = places(&text);
     let ports = || unknown_ports(&places).filter(|note| options.environment.is_none() || !note.what.contains("$("));
     let dir = file.parent().unwrap_or(Path::new(""));
-    let loaded = match config::parse(&text, dir, options) {
+    let unread = loading::unread(&text, &places, context);
+    let mut loaded = match config::parse(&text, dir, options) {
         Ok(loaded) => loaded,
         Err(error) => {
             let mut errors = explain(&error, &places);
             errors.extend(ports());
             errors.sort_by_key(|note| note.line);
-            return Checked { errors, ..checked }.refused(error.to_string());
+            return Checked { errors, warnings: unread, ..checked }.refused(error.to_string());
         }
     };
     if let Some(Err(error)) = loaded.config.tracing.as_ref().map(otlp::check) {
         return checked.refused(loaded.expansion.hide(&error.to_string()));
     }
     let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
+    let unmatched = loading::find_templates(&mut loaded, &places, context);
     let templates = Templates::load(&loaded.config.templates);
     let templates = templates.map(|templates| Arc::new(templates.with_clock(clock.clone())));
     let mut found: Vec<Note> =
         grammar(&loaded).chain(lint::lint(&loaded.config, &places, cluster)).chain(absent(&places, dir)).collect();
-    found.extend(endings(&loaded.config, &places).chain(ports()));
+    found.extend(endings(&loaded.config, &places).chain(ports()).chain(unread).chain(unmatched));
     if let Ok(templates) = &templates {
         found.extend(template_check::faults(&loaded.config, templates, clock, &places).await);
     }
@@ -183,6 +184,7 @@ mod tests {
     use std::{fs, time::Duration};
 
     use super::*;
+    use crate::carillonctl::testing::context;
 
     async fn checked(files: &[(&str, &str)]) -> (String, Result<(), CtlError>) {
         let folder = tempfile::tempdir().unwrap();
@@ -193,7 +195,7 @@ mod tests {
         let files = configs.map(|(name, _)| folder.path().join(name)).collect();
         let args = CheckConfigArgs { strict: false, ignore: Vec::new(), nodes: 1, peer_timeout: Duration::ZERO, files };
         let mut out = Vec::new();
-        let result = run(&args, &LoadOptions::default(), false, &Clock::system(), &mut out).await;
+        let result = run(&args, &context(), &mut out).await;
         let text = String::from_utf8(out).unwrap();
         (text.replace(folder.path().to_str().unwrap(), "."), result)
     }
@@ -248,7 +250,7 @@ mod tests {
                 peer_timeout: Duration::ZERO,
                 files: vec![path.clone()],
             };
-            check(&path, &args, &LoadOptions::default(), &Clock::system()).await
+            check(&path, &args, &context()).await
         };
         assert!(checked(false).await.valid);
         assert_eq!(checked(false).await.lines().len(), 1);
@@ -267,7 +269,7 @@ mod tests {
             peer_timeout: Duration::ZERO,
             files: Vec::new(),
         };
-        let notes = check(&path, &args, &LoadOptions::default(), &Clock::system()).await.lines();
+        let notes = check(&path, &args, &context()).await.lines();
         assert!(notes[1].contains("am.yml:2: global.smtp_smarthost: "), "{notes:?}");
     }
 
@@ -285,7 +287,7 @@ mod tests {
             peer_timeout: Duration::ZERO,
             files: vec![path.clone()],
         };
-        let notes = check(&path, &args, &LoadOptions::default(), &Clock::system()).await.lines();
+        let notes = check(&path, &args, &context()).await.lines();
         assert_eq!(notes.len(), 2, "{notes:?}");
         assert!(
             notes
@@ -307,7 +309,7 @@ mod tests {
             let ignore = keys.iter().map(|key| (Kind::UnusedReceiver, (*key).to_owned())).collect();
             let args =
                 CheckConfigArgs { strict: true, ignore, nodes: 1, peer_timeout: Duration::ZERO, files: Vec::new() };
-            serde_json::json!(check(&path, &args, &LoadOptions::default(), &Clock::system()).await)
+            serde_json::json!(check(&path, &args, &context()).await)
         };
         let (all, one) = (checked(&[""]).await, checked(&["receivers[1]"]).await);
         assert_eq!((&all["valid"], &all["notes"][0]["kind"]), (&true.into(), &"absent-file".into()));

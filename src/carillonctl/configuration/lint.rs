@@ -32,6 +32,7 @@ pub enum Kind {
     Port,
     Template,
     RetiredService,
+    Variable,
     /// No error with `--strict`: such files are absent wherever a configuration is only checked.
     AbsentFile,
 }

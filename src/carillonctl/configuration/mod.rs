@@ -4,6 +4,7 @@ pub(super) mod check_config;
 pub(super) mod config_show;
 pub(super) mod explain;
 pub(super) mod lint;
+pub(super) mod loading;
 pub(super) mod migrate;
 pub(super) mod routes;
 pub(super) mod template;

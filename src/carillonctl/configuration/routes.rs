@@ -31,19 +31,15 @@ pub async fn run(args: &RoutesArgs, context: &Context, out: &mut dyn Write) -> R
 
 /// The routing tree of the file if there is one, else that of the server.
 async fn root(file: Option<&Path>, context: &Context) -> Result<Arc<Route>, CtlError> {
-    let options = context.load_options();
     let loaded = match file {
         Some(file) => {
             if context.has_url() {
                 terminal::print_to_stderr("Warning: --config.file flag overrides the --alertmanager.url.");
             }
-            config::load(file, &options)?
+            config::load(file, &context.load_options())?
         }
         None if !context.has_url() => return Err(CtlError::NoConfig),
-        None => {
-            let status = context.server().await?.status().await?.value;
-            config::parse(&status.config.original, Path::new(""), &options)?
-        }
+        None => super::loading::running(&context.server().await?, context).await?,
     };
     loaded.warnings.iter().for_each(|warning| terminal::print_to_stderr(&format!("Warning: {warning}")));
     Ok(Arc::clone(&loaded.config.route))

@@ -22,7 +22,7 @@ pub struct PeriodArgs {
     /// The end, in the same forms. By default now.
     #[arg(long, value_name = "WHEN")]
     until: Option<String>,
-    /// The label by which the second table counts.
+    /// The labels by which the second table counts, separated by commas.
     #[arg(long, value_name = "LABEL", default_value = "alertname")]
     by: String,
     /// The hours that count as night.

@@ -4,7 +4,10 @@ use std::{io::Write, time::Duration};
 
 use super::{PeriodArgs, moment, zone};
 use crate::{
-    carillonctl::{Context, args::Output, error::CtlError, parse, rehearsing::length, server::Pair, table::Table},
+    carillonctl::{
+        Context, args::Output, error::CtlError, parse, rehearsing::length, server::Pair, table::Table,
+        terminal::wrapped,
+    },
     history::account::report::{Report, Row, Terms},
 };
 
@@ -67,7 +70,7 @@ pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) 
         report.time_zone,
         report.night
     )?;
-    Ok(report.gaps.iter().try_for_each(|gap| writeln!(out, "Incomplete: {gap}"))?)
+    Ok(report.gaps.iter().try_for_each(|gap| write!(out, "{}", wrapped(&format!("Incomplete: {gap}"), "    ")))?)
 }
 
 pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {

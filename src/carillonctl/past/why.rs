@@ -165,7 +165,7 @@ fn describe(answer: &Answer, form: Output) -> String {
     for Event { at, text, detail } in answer.events.iter().take(shown) {
         table.open_row(&[at, &if detail.is_empty() { text.clone() } else { format!("{text}: {detail}") }]);
     }
-    text += &table.text();
+    text += &table.fitted();
     text.extend((answer.events.len() > shown).then_some("-o extended has older events.\n"));
     text.extend(answer.gaps.iter().map(|gap| wrapped(&format!("Incomplete: {gap}"), "")));
     text

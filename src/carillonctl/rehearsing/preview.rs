@@ -11,7 +11,7 @@ use std::{
 use chrono::{SubsecRound as _, TimeDelta};
 use serde_json::json;
 
-use super::{name_of, rendered::Rendered};
+use super::{name_of, rendered::Renderer};
 use crate::{
     alert::Labels,
     app::rehearsal::{self, Event, Firing, Script, Sent},
@@ -65,11 +65,11 @@ pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> 
     all.retain(|sent| sent.notification.log_count == 0 || !sent.notification.is_firing());
     all.sort_by_key(|sent| (Arc::clone(&sent.notification.receiver), name_of(&sent.integration)));
     let (as_json, paint) = (context.globals.output == Output::Json, Paint::of_output());
-    let (mut list, mut failed) = (Vec::new(), 0);
+    let (renderer, mut list, mut failed) = (Renderer::of(&loaded)?, Vec::new(), 0);
     for sent in &all {
         let (receiver, integration, status) =
             (&sent.notification.receiver, name_of(&sent.integration), sent.notification.status());
-        let rendered = Rendered::of(sent, &loaded).await;
+        let rendered = renderer.render(sent).await;
         failed += usize::from(rendered.as_ref().map_or(true, |rendered| rendered.fault.is_some()));
         let html = rendered.as_ref().ok().and_then(|rendered| rendered.html.as_ref());
         let file = args.html.as_ref().zip(html).map(|(directory, html)| save(directory, sent, html)).transpose()?;

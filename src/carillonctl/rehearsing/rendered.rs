@@ -10,13 +10,15 @@ use crate::{
     app::{BUILD, rehearsal::Sent},
     base::{clock::Clock, random::Random},
     config::Loaded,
-    integrations::{Pacers, trial},
+    integrations::{Faults, Notification, Notifier, Pacers, trial},
     net::http_client::DryRun,
-    template::Templates,
+    template::{TemplateError, Templates},
 };
 
 /// Limit for one integration, in case that it waits for something.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// How a value of several lines continues.
+const INDENTED_LINE: &str = "\n    ";
 
 #[derive(Debug, Default, Serialize)]
 pub struct Rendered {
@@ -30,31 +32,61 @@ pub struct Rendered {
     raw: String,
 }
 
-impl Rendered {
+/// Builds the messages of one configuration.
+pub struct Renderer<'l> {
+    loaded: &'l Loaded,
+    templates: Templates,
+}
+
+impl<'l> Renderer<'l> {
+    /// # Errors
+    /// A template file is invalid.
+    pub fn of(loaded: &'l Loaded) -> Result<Self, TemplateError> {
+        Ok(Renderer { loaded, templates: Templates::load(&loaded.config.templates)? })
+    }
+
+    /// Why the message cannot be built as it is configured.
+    pub async fn failure(&self, sent: &Sent) -> Option<String> {
+        // Certificates may exist only on the server.
+        let notifier = self.notifier(sent).ok()?;
+        self.dry_run(notifier, sent).await.map_or_else(Some, |rendered| rendered.fault)
+    }
+
     /// # Errors
     /// The integration would fail before it sends.
-    pub async fn of(sent: &Sent, loaded: &Loaded) -> Result<Self, String> {
+    pub async fn render(&self, sent: &Sent) -> Result<Rendered, String> {
+        self.dry_run(self.notifier(sent)?, sent).await
+    }
+
+    fn notifier(&self, sent: &Sent) -> Result<(Box<dyn Notifier>, DryRun), String> {
         let (clock, random) = (Clock::simulated(sent.notification.now), Random::seeded(0));
-        let templates = Templates::load(&loaded.config.templates).map_err(|error| error.to_string())?;
-        let (templates, dry_run) = (Arc::new(templates.with_clock(clock.clone())), DryRun::offline());
+        let (templates, dry_run) = (Arc::new(self.templates.clone().with_clock(clock.clone())), DryRun::offline());
         let (agent, pacers) = (format!("Alertmanager/{}", BUILD.version), Pacers::default());
         let built =
             trial::integration(&sent.integration, &templates, (&clock, &random), pacers, agent, Some(dry_run.clone()));
-        let hide = |text: &str| loaded.expansion.hide(text);
-        let notifier = built.map_err(|error| hide(&error))?;
-        let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&sent.notification)).await;
+        Ok((built.map_err(|error| self.loaded.expansion.hide(&error))?, dry_run))
+    }
+
+    async fn dry_run(&self, (notifier, dry_run): (Box<dyn Notifier>, DryRun), sent: &Sent) -> Result<Rendered, String> {
+        let hide = |text: &str| self.loaded.expansion.hide(text);
+        let notification = Notification { faults: Faults::default(), ..sent.notification.clone() };
+        let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await;
         let raw = match outcome.map_err(|_| "it does not finish")? {
             Err(error) if dry_run.happened() => error.message,
             Err(error) => return Err(hide(&error.message)),
             Ok(_) => "nothing: there is no request for this".to_owned(),
         };
         let (text, html) = readable(&raw);
-        let fault = sent.notification.faults.text().as_deref().map(hide);
+        let fault = notification.faults.text().as_deref().map(hide);
         Ok(Rendered { text: hide(&text), html: html.as_deref().map(hide), fault, raw: hide(&raw) })
     }
+}
 
+impl Rendered {
     pub fn contains(&self, wanted: &str) -> bool {
+        let indented = wanted.trim_end_matches('\n').replace('\n', INDENTED_LINE);
         [&self.text, &self.raw].into_iter().chain(&self.html).any(|text| text.contains(wanted))
+            || self.text.contains(&indented)
     }
 }
 
@@ -112,7 +144,7 @@ fn push_fields(out: &mut String, path: &str, value: &Value) {
 fn push_field(out: &mut String, name: &str, text: &str) {
     match text.trim_end() {
         "" => {}
-        text if text.contains('\n') => *out += &format!("{name}:\n    {}\n", text.replace('\n', "\n    ")),
+        text if text.contains('\n') => *out += &format!("{name}:\n    {}\n", text.replace('\n', INDENTED_LINE)),
         text => *out += &format!("{name}: {text}\n"),
     }
 }

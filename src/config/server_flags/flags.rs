@@ -245,6 +245,25 @@ SIGHUP reloads the configuration, and SIGTERM stops the server.
 .SH OPTIONS
 ";
 
+const MAN_PAGE_END: &str = r#".SH "EXIT STATUS"
+.TP
+0
+The server was asked to stop.
+.TP
+1
+The server could not start, or could not go on. The last line of its log says why.
+.SH EXAMPLES
+Run one node:
+.IP
+carillon \-\-config.file=alertmanager.yml \-\-cluster.listen\-address=
+.PP
+Run one of three nodes:
+.IP
+carillon \-\-config.file=alertmanager.yml \-\-cluster.peer=b:9094 \-\-cluster.peer=c:9094
+.SH "SEE ALSO"
+\fBcarillonctl\fR(1). Packages install the manual in /usr/share/doc/carillon.
+"#;
+
 /// `--help-man`: a troff page.
 pub(super) fn man_page() -> String {
     let mut text = String::from(MAN_PAGE_HEAD);
@@ -252,7 +271,7 @@ pub(super) fn man_page() -> String {
         // Writing to a String cannot fail.
         let _ = write!(text, ".TP\n\\fB{}\\fR\n{}\n", form(flag).replace('-', "\\-"), flag.help);
     }
-    text + ".SH \"SEE ALSO\"\n\\fBcarillonctl\\fR(1). Packages install the manual in /usr/share/doc/carillon.\n"
+    text + MAN_PAGE_END
 }
 
 /// `--completion-bash`: all long flags, a line each.

@@ -43,6 +43,30 @@ pub fn value(text: &str) -> Option<Payload> {
     document(text).map(|doc| payload(&doc))
 }
 
+/// The documents of a text that are not empty, each with the number of lines before it. A line that begins with `---` or `...`
+/// separates documents wherever it stands.
+#[must_use]
+pub fn documents(text: &str) -> Vec<(usize, &str)> {
+    let (mut found, mut start, mut at, mut has_content) = (Vec::new(), (0, 0), 0, false);
+    let mut lines = 0;
+    for line in text.split_inclusive(['\n', '\r']) {
+        let after = |marker| {
+            line.strip_prefix(marker).filter(|rest: &&str| rest.chars().next().is_none_or(char::is_whitespace))
+        };
+        let rest = after("---").or_else(|| after("..."));
+        if rest.is_some() {
+            found.extend(has_content.then(|| (start.0, &text[start.1..at])));
+            (start, has_content) = ((lines, if line.starts_with('.') { at + 3 } else { at }), false);
+        }
+        has_content |=
+            rest.unwrap_or(line).trim_start_matches('\u{feff}').trim_start().starts_with(|c| c != '#' && c != '%');
+        at += line.len();
+        lines += usize::from(line.ends_with('\n') || !text[at..].starts_with('\n'));
+    }
+    found.extend(has_content.then(|| (start.0, &text[start.1..])));
+    found
+}
+
 /// One text as it is. `None` if it is no YAML.
 #[must_use]
 pub fn document(text: &str) -> Option<Doc> {

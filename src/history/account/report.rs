@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Account, FLAPPING_FROM, Gap, Notified, Past};
 use crate::{
-    alert::Fingerprint,
+    alert::{Fingerprint, Labels},
     base::{clock::Time, time_zones::Tz},
     history::decision_log::{Slot, Why},
     state::silence::Silence,
@@ -25,7 +25,7 @@ const SHORT: TimeDelta = TimeDelta::minutes(10);
 /// How to count.
 #[derive(Clone, Debug)]
 pub struct Terms {
-    /// The label whose values are the subjects.
+    /// The labels whose values are the subjects, separated by commas.
     pub by: String,
     pub night: Night,
     pub zone: Tz,
@@ -108,6 +108,17 @@ impl Terms {
             night: night.map_or(Ok(default.night), str::parse).map_err(|why| ("night", why))?,
             zone: zone.map_or(Ok(default.zone), named)?,
         })
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.by.split(',').map(str::trim)
+    }
+
+    /// The subject that an alert counts for: its values, separated by commas. Empty if it has none of the labels.
+    #[must_use]
+    pub fn value(&self, alert: &Labels) -> String {
+        let values: Vec<&str> = self.names().map(|name| alert.get(name).unwrap_or_default()).collect();
+        if values.iter().all(|value| value.is_empty()) { String::new() } else { values.join(",") }
     }
 
     #[must_use]
@@ -208,9 +219,8 @@ impl Report {
         let known = |list: &'_ [Fingerprint]| -> Vec<(Fingerprint, &Past)> {
             list.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?))).collect()
         };
-        let value = |past: &'_ Past| -> String { past.labels.get(&terms.by).unwrap_or_default().to_owned() };
         let values: HashMap<Fingerprint, String> =
-            account.alerts.iter().map(|(alert, past)| (*alert, value(past))).collect();
+            account.alerts.iter().map(|(alert, past)| (*alert, terms.value(&past.labels))).collect();
         let value = |alert: &Fingerprint| values.get(alert).map_or("", String::as_str);
         for notified in account.notifications.iter().filter(|notified| notified.at >= from) {
             let (firing, is_night) = (known(&notified.firing), terms.is_night(notified.at));

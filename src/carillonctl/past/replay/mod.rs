@@ -1,20 +1,25 @@
 //! `replay`: rehearses one or two configurations with the alerts that Prometheus had.
 
+mod comparison;
+mod episodes;
 mod prometheus;
 mod relabel;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap},
     io::Write,
     ops::ControlFlow,
     path::PathBuf,
+    sync::Arc,
     time::Duration,
 };
 
 use chrono::{SubsecRound as _, TimeDelta};
-use serde::Serialize;
 
-use self::prometheus::{FIRINGS_MAX, Source};
+use self::{
+    comparison::Comparison,
+    prometheus::{FIRINGS_MAX, Source},
+};
 use super::{PeriodArgs, moment, report};
 use crate::{
     alert::{
@@ -29,23 +34,21 @@ use crate::{
         configuration::routes::targets,
         error::CtlError,
         parse,
-        rehearsing::{all_routes, length},
-        table::Table,
-        terminal::Progress,
+        rehearsing::{all_routes, effects::integrations, length, unsendable},
+        terminal::{Progress, wrapped},
     },
     config::{Loaded, Route},
+    go::url::Url,
     history::{
         account::{
             Account, Collector,
-            report::{Report, Row, Terms},
+            report::{Report, Terms},
         },
         decision_log::{Muted, Query},
     },
 };
 
 const PERIOD_MAX: TimeDelta = TimeDelta::days(93);
-/// Lines about lost firings, without `-o extended`.
-const LOST_MAX: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub struct ReplayArgs {
@@ -63,32 +66,31 @@ pub struct ReplayArgs {
     step: Duration,
     #[command(flatten)]
     period: PeriodArgs,
-    /// Fail if the second file notifies nobody of a firing that the first notifies.
+    /// Fail if a receiver is worse off with the second file, or if the period has no firing.
     #[arg(long = "exit-code")]
     exit_code: bool,
+    /// By how much a notification may be later than today.
+    #[arg(long = "max-delay", value_name = "DURATION", default_value = "10m", value_parser = duration)]
+    delay_max: Duration,
     /// One file, or the old and the new one.
     #[arg(value_name = "FILE", value_parser = existing_file, required = true, num_args = 1..=2)]
     files: Vec<PathBuf>,
 }
 
-/// What one file would have sent.
-struct Played {
-    report: Report,
-    /// The first notification of each firing to anybody, by alert and start.
-    notified: HashMap<(Fingerprint, Time), Time>,
-    /// Why the others were not notified.
-    reasons: HashMap<(Fingerprint, Time), String>,
-}
+/// A receiver, with the kind and the index of an integration.
+type Target = (Arc<str>, &'static str, usize);
 
-#[derive(Serialize)]
-struct Lost {
-    firings: usize,
-    value: String,
-    reason: String,
+/// What one file would have sent.
+struct Played<'l> {
+    file: &'l Loaded,
+    account: Account,
+    report: Report,
+    /// The first notification of each firing to each integration, by alert and start.
+    notified: HashMap<(Fingerprint, Time), Vec<(Target, Time)>>,
 }
 
 /// # Errors
-/// A flag or a file is wrong, or Prometheus does not answer; with `--exit-code` also if a firing is lost.
+/// A flag or a file is wrong, or Prometheus does not answer; with `--exit-code` also if a receiver is worse off.
 pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let (terms, (from, until)) = (args.period.terms()?, period(&args.period, context.clock.now())?);
     let files = args.files.iter().map(|path| context.load(path)).collect::<Result<Vec<_>, _>>()?;
@@ -105,27 +107,45 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
         until + longest(|route| route.group_wait.max(route.group_interval)),
     );
     let (firings, warnings) = fetch(args, context, (start.trunc_subsecs(0), until)).await?;
-    let (silences, about_silences) = silences(context, (start, until), &terms).await?;
+    let (silences, about_silences) = if context.has_url() && (files.len() == 1 || context.is_given("alertmanager.url"))
+    {
+        silences(context, (start, until), &terms).await?
+    } else {
+        (Vec::new(), "none (give --alertmanager.url)".to_owned())
+    };
     let script =
-        Script { start: start.trunc_subsecs(0), end, firings: rehearsal::joined(&firings), silences, reload: None };
+        Script { start: start.trunc_subsecs(0), end, firings: rehearsal::joined(&firings), silences, time_limit: None };
     drop(firings);
     let mut played =
         files.iter().map(|file| play(file, &script, (from, until), &terms, context)).collect::<Result<Vec<_>, _>>()?;
     played.iter_mut().for_each(|each| each.report.gaps.extend(warnings.iter().cloned()));
     let counted: Vec<&Firing> =
         script.firings.iter().filter(|firing| firing.until.is_none_or(|end| end > from)).collect();
+    let alerts: BTreeSet<_> = counted.iter().map(|firing| firing.labels.clone()).collect();
     if context.globals.output != Output::Json && !args.period.csv {
-        let alerts: BTreeSet<_> = counted.iter().map(|firing| firing.labels.fingerprint()).collect();
-        writeln!(out, "{} firings of {} alerts. Silences: {about_silences}.", counted.len(), alerts.len())?;
+        let urls: Vec<String> =
+            args.prometheus.iter().filter_map(|url| Some(Url::parse_http(url).ok()?.masked())).collect();
+        let read = format!("{} firings of {} alerts, read from {}.", counted.len(), alerts.len(), urls.join(" and "));
+        write!(out, "{}{}", wrapped(&read, ""), wrapped(&format!("Silences: {about_silences}."), ""))?;
     }
-    match played.as_slice() {
-        [old, new] => match compare(old, new, &counted, &terms, context.globals.output, out)? {
-            lost if lost > 0 && args.exit_code => {
-                Err(CtlError::Text(format!("{lost} firing(s) are no longer notified")))
-            }
-            _ => Ok(()),
-        },
-        all => all.iter().try_for_each(|only| report::print(&only.report, &args.period, context.globals.output, out)),
+    let [old, new] = played.as_slice() else {
+        return played
+            .iter()
+            .try_for_each(|only| report::print(&only.report, &args.period, context.globals.output, out));
+    };
+    let mut comparison = Comparison::of([old, new], &counted, &terms, args.delay_max);
+    alerts
+        .iter()
+        .for_each(|alert| comparison.effects.add_ends_and_heartbeats([&old.file.config, &new.file.config], alert));
+    unsendable::add_to(&mut comparison.effects, [old.file, new.file], &alerts, context).await?;
+    comparison.print([&old.report, &new.report], &terms, context.globals.output, out)?;
+    match comparison.effects.failing().count() {
+        _ if !args.exit_code => Ok(()),
+        0 if counted.iter().any(|firing| old.notified.contains_key(&key(firing))) => Ok(()),
+        0 => {
+            Err(CtlError::Text("nothing was compared: the first file notifies of no firing in this period".to_owned()))
+        }
+        count => Err(CtlError::Text(format!("a receiver is worse off for {count} alert(s)"))),
     }
 }
 
@@ -177,9 +197,6 @@ async fn silences(
     (from, until): (Time, Time),
     terms: &Terms,
 ) -> Result<(Vec<ScriptedSilence>, String), CtlError> {
-    if !context.has_url() {
-        return Ok((Vec::new(), "none (give --alertmanager.url)".to_owned()));
-    }
     let mut all = Vec::new();
     for silence in context.server().await?.silences(&[]).await?.into_iter().map(|item| item.value) {
         let (starts_at, ends_at) = (silence.starts_at.0.to_utc(), silence.ends_at.0.to_utc());
@@ -208,24 +225,29 @@ async fn silences(
     Ok((all, about))
 }
 
-fn play(
-    file: &Loaded,
+fn play<'l>(
+    file: &'l Loaded,
     script: &Script,
     (from, until): (Time, Time),
     terms: &Terms,
     context: &Context,
-) -> Result<Played, CtlError> {
+) -> Result<Played<'l>, CtlError> {
     let mut collector = Collector::new(&Query { since: Some(from), ..Query::default() }, until);
     let (mut progress, mut done) =
         (Progress::new("replaying hours", hours(script.start, script.end), &context.clock), 0);
-    let mut notified = HashMap::new();
+    let mut notified: HashMap<_, Vec<(Target, Time)>> = HashMap::new();
     rehearsal::rehearse(file, context.mode, script, |event| {
         match event {
             Event::Sent(sent) => {
                 for (alert, firing) in
                     sent.notification.fingerprinted().filter(|(_, alert)| !alert.resolved_at(sent.notification.now))
                 {
-                    notified.entry((alert, firing.starts_at)).or_insert(sent.notification.now);
+                    let target =
+                        (Arc::clone(&sent.notification.receiver), sent.integration.kind, sent.integration.index);
+                    let first = notified.entry((alert, firing.starts_at)).or_default();
+                    if first.iter().all(|(known, _)| *known != target) {
+                        first.push((target, sent.notification.now));
+                    }
                 }
             }
             Event::Decided(decision) => {
@@ -237,116 +259,37 @@ fn play(
         ControlFlow::Continue(())
     })?;
     let account = collector.finish(&[]);
-    let unnotified = script.firings.iter().filter(|firing| !notified.contains_key(&key(firing)));
-    let reasons = unnotified.map(|firing| (key(firing), reason(firing, file, &account))).collect();
-    Ok(Played { report: Report::of(&account, from, terms, &[], from), notified, reasons })
+    Ok(Played { report: Report::of(&account, from, terms, &[], from), file, account, notified })
 }
 
 fn key(firing: &Firing) -> (Fingerprint, Time) {
     (firing.labels.fingerprint(), firing.from)
 }
 
-fn reason(firing: &Firing, file: &Loaded, account: &Account) -> String {
-    let mut routes = targets(&file.config.route, &firing.labels);
-    let receivers = routes.iter().map(|route| &*route.receiver).collect::<Vec<_>>().join(", ");
-    routes.retain(|route| {
-        file.config.receiver(&route.receiver).is_some_and(|receiver| !receiver.integrations.is_empty())
-    });
-    let Some(wait) = routes.iter().map(|route| route.group_wait).min() else {
-        return format!("goes to {receivers}, without an integration");
-    };
-    let mutes = account.alerts.get(&key(firing).0).into_iter().flat_map(|past| &past.mutes);
-    let mut mutes = mutes.filter(|mute| firing.from <= mute.last && firing.until.is_none_or(|until| mute.from < until));
-    match mutes.next().map(|mute| &*mute.by) {
-        Some(Muted::Silences(_)) => "silenced".to_owned(),
-        Some(Muted::Inhibited { rule, .. }) => format!("inhibited by inhibit_rules[{rule}]"),
-        Some(Muted::MuteIntervals(names)) => format!("muted by {}", names.join(", ")),
-        Some(Muted::OutsideActiveIntervals(names)) => format!("outside of {}", names.join(", ")),
-        None if firing.until.is_some_and(|until| until - firing.from <= delta(wait)) => {
-            format!("over before group_wait ({})", length(wait))
-        }
-        None => "over before the next flush of its group, or muted then".to_owned(),
-    }
-}
-
-/// Prints what the new file changes, and returns the number of lost firings.
-fn compare(
-    old: &Played,
-    new: &Played,
-    firings: &[&Firing],
-    terms: &Terms,
-    form: Output,
-    out: &mut dyn Write,
-) -> Result<usize, CtlError> {
-    let (mut lost, mut delays, mut added) = (BTreeMap::<_, usize>::new(), Vec::new(), 0);
-    for firing in firings {
-        match (old.notified.get(&key(firing)), new.notified.get(&key(firing))) {
-            (Some(_), None) => {
-                *lost
-                    .entry((firing.labels.get(&terms.by).unwrap_or("(none)"), new.reasons.get(&key(firing))))
-                    .or_default() += 1
-            }
-            (Some(before), Some(after)) => {
-                delays.extend((*after - *before).to_std().ok().filter(|delay| delay.as_secs() > 0))
-            }
-            (None, after) => added += usize::from(after.is_some()),
-        }
-    }
-    let as_line = |((value, reason), firings): ((&str, Option<&String>), usize)| Lost {
-        firings,
-        value: value.to_owned(),
-        reason: reason.cloned().unwrap_or_default(),
-    };
-    let mut lost: Vec<Lost> = lost.into_iter().map(as_line).collect();
-    lost.sort_by_key(|lost| std::cmp::Reverse(lost.firings));
-    let (count, longest) =
-        (lost.iter().map(|lost| lost.firings).sum(), delays.iter().max().map_or(0, Duration::as_secs));
-    if form == Output::Json {
-        let later = serde_json::json!({ "firings": delays.len(), "secondsAtMost": longest });
-        writeln!(
-            out,
-            "{}",
-            serde_json::json!({ "old": old.report, "new": new.report, "lost": lost, "later": later, "added": added })
-        )?;
-        return Ok(count);
-    }
-    report::print_period(&new.report, terms, out)?;
-    writeln!(out, "\n{}", receivers(&old.report, &new.report))?;
-    writeln!(out, "No longer notified to anybody: {count} firings")?;
-    let mut table = Table::default();
-    for Lost { firings, value, reason } in
-        lost.iter().take(if form == Output::Extended { usize::MAX } else { LOST_MAX })
-    {
-        table.open_row(&[&format!("{firings:>6}"), value, reason]);
-    }
-    write!(out, "{}", table.text())?;
-    let by = if longest > 0 { format!(", by at most {}", length(Duration::from_secs(longest))) } else { String::new() };
-    writeln!(out, "Notified later: {} firings{by}\nNotified only now: {added} firings", delays.len())?;
-    Ok(count)
-}
-
-fn receivers(old: &Report, new: &Report) -> String {
-    let mut rows: BTreeMap<(&str, &str), [Row; 2]> = BTreeMap::new();
-    for (side, report) in [old, new].into_iter().enumerate() {
-        report
-            .receivers
-            .iter()
-            .for_each(|row| rows.entry((&row.receiver, &row.integration)).or_default()[side] = row.clone());
-    }
-    let mut table = Table::default();
-    table.open_row(&["Receiver", "Integration", "Firing", "At night", "Repeats", "Resolved"]);
-    for ((receiver, integration), [old, new]) in &rows {
-        let cell = |of: fn(&Row) -> usize| {
-            if of(old) == of(new) { of(new).to_string() } else { format!("{} -> {}", of(old), of(new)) }
+impl Played<'_> {
+    /// Why the integration did not get the firing.
+    fn reason(&self, firing: &Firing, (receiver, kind, index): &Target) -> String {
+        let (config, account) = (&self.file.config, &self.account);
+        let routes = targets(&config.route, &firing.labels);
+        let Some(wait) = routes.iter().filter(|route| route.receiver == *receiver).map(|route| route.group_wait).min()
+        else {
+            return format!("goes to {}", routes.iter().map(|route| &*route.receiver).collect::<Vec<_>>().join(", "));
         };
-        table.open_row(&[
-            receiver,
-            integration,
-            &cell(|row| row.firing),
-            &cell(|row| row.at_night),
-            &cell(|row| row.repeats),
-            &cell(|row| row.resolved),
-        ]);
+        if !integrations(config, receiver).contains_key(&format!("{kind}[{index}]")) {
+            return "the integration is gone".to_owned();
+        }
+        let mutes = account.alerts.get(&key(firing).0).into_iter().flat_map(|past| &past.mutes);
+        let mut mutes =
+            mutes.filter(|mute| firing.from <= mute.last && firing.until.is_none_or(|until| mute.from < until));
+        match mutes.next().map(|mute| &*mute.by) {
+            Some(Muted::Silences(_)) => "silenced".to_owned(),
+            Some(Muted::Inhibited { rule, .. }) => format!("inhibited by inhibit_rules[{rule}]"),
+            Some(Muted::MuteIntervals(names)) => format!("muted by {}", names.join(", ")),
+            Some(Muted::OutsideActiveIntervals(names)) => format!("outside of {}", names.join(", ")),
+            None if firing.until.is_some_and(|until| until - firing.from <= delta(wait)) => {
+                format!("over before group_wait ({})", length(wait))
+            }
+            None => "over before the next flush of its group, or muted then".to_owned(),
+        }
     }
-    table.text()
 }

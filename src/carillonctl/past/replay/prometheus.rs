@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use chrono::TimeDelta;
 use serde::{Deserialize, de::DeserializeOwned};
 
-use super::relabel::{LabelMap, Relabeling};
+use super::{
+    episodes::Episodes,
+    relabel::{LabelMap, Relabeling},
+};
 use crate::{
     alert::Labels,
     app::rehearsal::Firing,
@@ -54,6 +57,19 @@ struct Series {
     values: Vec<(f64, serde::de::IgnoredAny)>,
 }
 
+#[derive(Deserialize)]
+struct RuleGroup {
+    /// In seconds.
+    interval: f64,
+    rules: Vec<Rule>,
+}
+
+#[derive(Deserialize)]
+struct Rule {
+    name: String,
+    labels: Option<LabelMap>,
+}
+
 struct Refusal {
     status: u16,
     error: CtlError,
@@ -68,6 +84,9 @@ impl Source<'_> {
             status: response.status,
             error: CtlError::Text(format!("{}{path} answered {}: {why}", server.shown(), response.status)),
         };
+        if matches!(response.status, 401 | 403) {
+            return Err(refusal("access is denied; --prometheus.http.config.file takes a login"));
+        }
         let envelope: Envelope<T> =
             serde_json::from_slice(&response.body).map_err(|_| refusal("this is no answer of a Prometheus"))?;
         for warning in envelope.warnings.iter().map(|warning| format!("{} warns: {warning}", server.shown())) {
@@ -82,8 +101,7 @@ impl Source<'_> {
             yaml: String,
         }
         match self.get::<Config>("/api/v1/status/config", &[]).await {
-            Ok(config) => Relabeling::of(&config.yaml)
-                .map_err(|why| CtlError::Text(format!("the configuration of Prometheus cannot be applied: {why}"))),
+            Ok(config) => Ok(Relabeling::of(&config.yaml, &mut self.warnings)),
             Err(Refusal { status: 0 | 401, error }) => Err(error),
             Err(Refusal { error, .. }) => {
                 self.warnings
@@ -91,6 +109,21 @@ impl Source<'_> {
                 Ok(Relabeling::default())
             }
         }
+    }
+
+    async fn rule_groups(&mut self) -> Vec<RuleGroup> {
+        #[derive(Deserialize)]
+        struct Rules {
+            groups: Vec<RuleGroup>,
+        }
+        let query = [("type", "alert".to_owned()), ("exclude_alerts", "true".to_owned())];
+        let groups = self.get::<Rules>("/api/v1/rules", &query).await.map(|rules| rules.groups).unwrap_or_default();
+        if groups.is_empty() {
+            self.warnings.push(
+                "The server lists no rules, so a rule that runs less often than every 5m seems to flap.".to_owned(),
+            );
+        }
+        groups
     }
 
     /// The firings between `from` and `until`, with the labels that Alertmanager would get. `progress` counts hours.
@@ -110,9 +143,20 @@ impl Source<'_> {
             .get("/api/v1/query", &[("query", FIRING.to_owned()), ("time", from.timestamp().to_string())])
             .await
             .map_err(|it| it.error)?;
-        let mut edges: BTreeMap<Labels, Vec<(Time, bool)>> =
-            first.result.into_iter().map(|series| (own(series.metric), vec![(from, true)])).collect();
-        let (mut start, mut steps, mut count) = (from + self.step, STEPS_MAX, edges.len());
+        let (groups, step, mut alerts) = (self.rule_groups().await, self.step, BTreeMap::new());
+        // Returns the number of firings so far.
+        let mut add = |mut edges: Vec<(Time, bool, Labels)>| {
+            edges.sort_unstable_by_key(|(at, begins, _)| (*at, *begins));
+            for (at, begins, alert) in edges {
+                alerts
+                    .entry(alert)
+                    .or_insert_with_key(|alert| Episodes::new(interval(&groups, alert), step))
+                    .add(at, begins);
+            }
+            alerts.values().map(|episodes| episodes.firings.len()).sum::<usize>()
+        };
+        let mut count = add(first.result.into_iter().map(|series| (from, true, own(series.metric))).collect());
+        let (mut start, mut steps) = (from + self.step, STEPS_MAX);
         while start <= until {
             let end = (start + self.step * (steps - 1)).min(until);
             match self.edges(start, end).await {
@@ -120,11 +164,7 @@ impl Source<'_> {
                 Err(Refusal { status: 422 | 503, .. }) if steps > STEPS_MIN => steps /= 2,
                 Err(Refusal { error, .. }) => return Err(error),
                 Ok(found) => {
-                    for (series, begins) in found {
-                        let times = series.values.iter().filter_map(|(at, _)| Time::from_timestamp(*at as i64, 0));
-                        count += if begins { series.values.len() } else { 0 };
-                        edges.entry(own(series.metric)).or_default().extend(times.map(|at| (at, begins)));
-                    }
+                    count = add(found);
                     ((start - from).num_hours()..(end - from).num_hours()).for_each(|_| progress.step());
                     start += self.step * steps;
                 }
@@ -136,18 +176,25 @@ impl Source<'_> {
             }
         }
         self.note_holes(from, until).await;
-        Ok(edges.into_iter().flat_map(|(labels, edges)| firings(&relabeling, &labels, edges)).collect())
+        Ok(alerts.iter().flat_map(|(labels, episodes)| firings(&relabeling, labels, episodes, until)).collect())
     }
 
-    /// Each series with whether these are the starts of its firings.
-    async fn edges(&mut self, start: Time, end: Time) -> Result<Vec<(Series, bool)>, Refusal> {
+    /// The moments at which an alert appears (`true`) or vanishes.
+    async fn edges(&mut self, start: Time, end: Time) -> Result<Vec<(Time, bool, Labels)>, Refusal> {
         let before = format!("{FIRING} offset {}s", self.step.num_seconds());
         let mut found = Vec::new();
         for (query, begins) in
             [(format!("{FIRING} unless {before}"), true), (format!("{before} unless {FIRING}"), false)]
         {
             let data = self.range(query, start, end, self.step).await?;
-            found.extend(data.result.into_iter().map(|series| (series, begins)));
+            for Series { metric, values } in data.result {
+                let alert = own(metric);
+                found.extend(
+                    values
+                        .iter()
+                        .filter_map(|(at, _)| Some((Time::from_timestamp(*at as i64, 0)?, begins, alert.clone()))),
+                );
+            }
         }
         Ok(found)
     }
@@ -178,19 +225,23 @@ fn own(metric: LabelMap) -> Labels {
     metric.iter().filter(|(name, _)| !matches!(name.as_str(), "__name__" | "alertstate")).collect()
 }
 
-fn firings(relabeling: &Relabeling, labels: &Labels, mut edges: Vec<(Time, bool)>) -> Vec<Firing> {
+/// The shortest interval of the rules that may have made the alert, or zero.
+fn interval(groups: &[RuleGroup], alert: &Labels) -> TimeDelta {
+    let has = |(name, value): (&String, &String)| value.contains("{{") || alert.get(name).unwrap_or_default() == value;
+    let fits = |rule: &Rule| alert.get("alertname") == Some(&rule.name) && rule.labels.iter().flatten().all(has);
+    let intervals = groups.iter().filter(|group| group.rules.iter().any(fits)).map(|group| group.interval as u32);
+    TimeDelta::seconds(intervals.min().unwrap_or_default().into())
+}
+
+/// An end after `until` is only a guess, and is left out.
+fn firings(relabeling: &Relabeling, labels: &Labels, episodes: &Episodes, until: Time) -> Vec<Firing> {
     let labels = relabeling.apply(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect());
     let Some(labels) = labels.map(Labels::from_pairs).filter(|labels| !labels.is_empty()) else { return Vec::new() };
-    edges.sort_unstable();
-    let (mut firings, annotations) = (Vec::<Firing>::new(), Labels::default());
-    for (at, begins) in edges {
-        match firings.last_mut().filter(|last| last.until.is_none()) {
-            Some(open) if !begins => open.until = Some(at),
-            None if begins => {
-                firings.push(Firing { labels: labels.clone(), annotations: annotations.clone(), from: at, until: None })
-            }
-            _ => {}
-        }
-    }
-    firings
+    let firing = |&(from, end): &(Time, Option<Time>)| Firing {
+        labels: labels.clone(),
+        annotations: Labels::default(),
+        from,
+        until: end.filter(|end| *end <= until),
+    };
+    episodes.firings.iter().map(firing).collect()
 }

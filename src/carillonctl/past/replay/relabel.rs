@@ -67,22 +67,46 @@ enum Action {
     Uppercase,
 }
 
+/// Reads one key at the top of the file. The other keys may have megabytes.
+fn section(yaml: &str, key: &str) -> Result<File, String> {
+    let lines = yaml.split_inclusive('\n').skip_while(|line| !line.starts_with(key));
+    let text: String = lines.take_while(|line| line.starts_with(key) || line.starts_with([' ', '\n'])).collect();
+    if text.is_empty() {
+        Ok(File::default())
+    } else {
+        crate::go::yaml::from_str(&text).map_err(|error| error.to_string())
+    }
+}
+
+fn rules(alerting: &Alerting, warnings: &mut Vec<String>) -> Result<Vec<(Rule, Regex)>, String> {
+    let mut own = alerting.alertmanagers.iter().map(|alertmanager| &alertmanager.alert_relabel_configs);
+    let mut shared = own.next();
+    if own.any(|other| Some(other) != shared) {
+        warnings.push(
+            "The alertmanagers of Prometheus differ in their own alert_relabel_configs, so these are not applied."
+                .to_owned(),
+        );
+        shared = None;
+    }
+    let compiled = |rule: &Rule| {
+        let pattern = format!("^(?s:{})$", rule.regex.as_deref().unwrap_or("(.*)"));
+        re2::compile(&pattern).map(|regex| (rule.clone(), regex)).map_err(|error| error.to_string())
+    };
+    alerting.alert_relabel_configs.iter().chain(shared.into_iter().flatten()).map(compiled).collect()
+}
+
 impl Relabeling {
-    /// # Errors
-    /// The configuration has something that cannot be applied here.
-    pub fn of(yaml: &str) -> Result<Self, String> {
-        let File { global, alerting } = crate::go::yaml::from_str(yaml).map_err(|error| error.to_string())?;
-        let mut own = alerting.alertmanagers.iter().map(|alertmanager| &alertmanager.alert_relabel_configs);
-        let first = own.next();
-        if own.any(|other| Some(other) != first) {
-            return Err("its alertmanagers have different alert_relabel_configs".to_owned());
-        }
-        let compiled = |rule: &Rule| {
-            let pattern = format!("^(?s:{})$", rule.regex.as_deref().unwrap_or("(.*)"));
-            re2::compile(&pattern).map(|regex| (rule.clone(), regex)).map_err(|error| error.to_string())
-        };
-        let rules = alerting.alert_relabel_configs.iter().chain(first.into_iter().flatten()).map(compiled);
-        Ok(Relabeling { external: global.external_labels, rules: rules.collect::<Result<_, _>>()? })
+    /// What cannot be applied here is left out, with a warning.
+    pub fn of(yaml: &str, warnings: &mut Vec<String>) -> Self {
+        let external = section(yaml, "global:").map(|file| file.global.external_labels).unwrap_or_else(|why| {
+            warnings.push(format!("The external labels cannot be read; --label adds labels ({why})."));
+            LabelMap::new()
+        });
+        let rules = section(yaml, "alerting:").and_then(|file| rules(&file.alerting, warnings)).unwrap_or_else(|why| {
+            warnings.push(format!("The alert_relabel_configs are not applied ({why})."));
+            Vec::new()
+        });
+        Relabeling { external, rules }
     }
 
     /// `None` if the alert is dropped.
@@ -137,7 +161,7 @@ mod tests {
         let yaml = format!(
             "global: {{external_labels: {{replica: a, pod: other}}}}\nalerting: {{alert_relabel_configs: [{rule}]}}"
         );
-        let labels = Relabeling::of(&yaml).unwrap().apply([("pod".to_owned(), "Web-1".to_owned())].into())?;
+        let labels = Relabeling::of(&yaml, &mut Vec::new()).apply([("pod".to_owned(), "Web-1".to_owned())].into())?;
         Some(labels.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "))
     }
 
@@ -159,6 +183,8 @@ mod tests {
         ] {
             assert_eq!(apply(rule).as_deref(), expected, "{rule}");
         }
-        assert!(Relabeling::of("alerting: {alert_relabel_configs: [{action: other}]}").is_err());
+        let mut warnings = Vec::new();
+        Relabeling::of("alerting: {alert_relabel_configs: [{action: other}]}", &mut warnings);
+        assert!(warnings[0].contains("not applied"));
     }
 }

@@ -1,228 +1,246 @@
-//! Finds what changes for each alert: receivers, integrations, inhibition, hours, the time of its first notification, and
-//! whether a reload would notify of it again.
+//! Finds what changes for each alert and receiver: integrations, timers, grouping, hours and inhibition.
+//!
+//! It reads these off the routes. `tests/simulation/diff.rs` holds the result against rehearsals of the pipeline.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    ops::ControlFlow,
-    sync::Arc,
     time::Duration,
 };
 
-use chrono::TimeDelta;
-use serde::Serialize;
-
-use super::hours::{Gap, Hours};
+use super::hours::{Gap, Hours, intervals_of};
 use crate::{
-    alert::{Labels, label_set, matcher::ParseMode},
-    app::rehearsal::{self, Event, Firing, RehearsalError, Script},
-    base::clock::{Time, delta},
+    alert::Labels,
+    app::rehearsal,
+    base::clock::Time,
     carillonctl::{
         configuration::routes::targets,
-        rehearsing::{length, name_of, offset},
+        rehearsing::{
+            effects::{Effect, Effects, Weight, by_receiver, integrations, notifies},
+            length, with_label,
+        },
     },
-    config::{Config, Loaded, Route},
-    integrations::Reason,
+    config::{Config, Route},
 };
 
-/// Longer waits and intervals are not rehearsed to their end.
-const WAIT_MAX: TimeDelta = TimeDelta::hours(25);
-
-/// In an effect, what follows this is an example.
-pub const WHILE: &str = ", as while ";
-
-/// One receiver of an alert, with grouping and intervals.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Destination {
-    pub receiver: String,
-    /// The labels that the alert is grouped by.
-    pub group_by: String,
-    pub times: String,
-    /// Names of mute intervals, a semicolon, and names of active ones.
-    pub mutes: String,
-}
-
-/// An alert that is notified differently.
-#[derive(Debug, Serialize)]
-pub struct Changed {
-    pub labels: Labels,
-    pub old: Vec<Destination>,
-    pub new: Vec<Destination>,
-    /// It goes to other receivers, or a notification is lost or very late.
-    pub elsewhere: bool,
-    pub effects: BTreeSet<String>,
-}
+/// The old and the new routes of one alert to one receiver.
+type Routes<'c> = [Vec<&'c Route>; 2];
 
 pub struct Comparison<'c> {
-    pub old: &'c Loaded,
-    pub new: &'c Loaded,
-    pub mode: ParseMode,
+    /// The old and the new one.
+    pub configs: [&'c Config; 2],
     pub now: Time,
     pub delay_max: Duration,
 }
 
-/// By alert.
-#[derive(Default)]
-struct Effects<'a>(BTreeMap<&'a Labels, (bool, BTreeSet<String>)>);
-
-impl<'a> Effects<'a> {
-    fn add(&mut self, alert: &'a Labels, is_harmful: bool, text: String) {
-        let (harmful, texts) = self.0.entry(alert).or_default();
-        *harmful |= is_harmful;
-        texts.insert(text);
+impl<'c> Comparison<'c> {
+    pub fn add_routing(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
+        let mut hours = self.configs.map(|config| Hours::new(config, self.now));
+        let (mut known, members) = (HashMap::new(), self.members(alerts));
+        for alert in alerts {
+            for (receiver, routes) in by_receiver(self.configs, alert) {
+                let ids = routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect::<Vec<_>>());
+                let found = known.entry(ids).or_insert_with(|| {
+                    let mut found = self.integrations(receiver, &routes);
+                    if routes.iter().all(|side| !side.is_empty()) {
+                        found.extend(self.timers(receiver, &routes));
+                        found.extend(self.hours(receiver, &routes, &mut hours));
+                    }
+                    found
+                });
+                let own = self
+                    .grouping(receiver, &routes, alert, &members)
+                    .into_iter()
+                    .chain(reload(receiver, &routes, alert));
+                found.iter().cloned().chain(own).for_each(|effect| effects.add(alert, effect));
+            }
+            effects.add_ends_and_heartbeats(self.configs, alert);
+            self.add_silent_receivers(effects, alert);
+        }
     }
-}
 
-/// Alert, receiver and integration.
-type Delivery = (Labels, Arc<str>, String);
+    fn add_silent_receivers(&self, effects: &mut Effects, alert: &Labels) {
+        let routes = self.configs.map(|config| targets(&config.route, alert));
+        for (side, words) in ["no longer routed to ", "now routed to "].into_iter().enumerate() {
+            let only_here = routes[side]
+                .iter()
+                .filter(|route| routes[1 - side].iter().all(|other| other.receiver != route.receiver));
+            for route in only_here.filter(|route| !notifies(self.configs[side], route)) {
+                effects.add(alert, Effect::new(Weight::Rerouted, words, &route.receiver, " (no integration)"));
+            }
+        }
+    }
 
-impl Comparison<'_> {
-    /// The alerts of a scene fire together, for inhibition. Its first number says how many of them are looked at.
-    ///
-    /// # Errors
-    /// The server would refuse one of the configurations.
-    pub fn changes(
+    fn integrations(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
+        let [old, new] = [0, 1].map(|side| {
+            integrations(self.configs[side], receiver)
+                .into_keys()
+                .filter(|_| !routes[side].is_empty())
+                .collect::<BTreeSet<_>>()
+        });
+        let effect = |weight, words, name: &String| Effect::new(weight, words, &format!("{receiver} {name}"), "");
+        let was_silent = self.configs[0].receiver(receiver).is_some_and(|known| known.integrations.is_empty());
+        let weight = if old.is_empty() && !was_silent { Weight::Rerouted } else { Weight::Harmless };
+        let lost = old.difference(&new).map(|name| effect(Weight::Worse, "no longer sent to ", name));
+        lost.chain(new.difference(&old).map(|name| effect(weight, "now sent to ", name))).collect()
+    }
+
+    fn timers(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
+        let changed = |timer: fn(&Route) -> Duration, before, after| {
+            let [old, new] =
+                routes.each_ref().map(|side| side.iter().map(|route| timer(route)).min().unwrap_or_default());
+            let text = format!("{after} {}, not {}", length(new), length(old));
+            (old != new).then(|| Effect::new(Weight::of_delay(old, new, self.delay_max), before, receiver, text))
+        };
+        let mut found = Vec::from_iter(changed(|route| route.group_wait, "", " is notified after"));
+        found.extend(changed(|route| route.group_interval, "later alerts of a group reach ", " within"));
+        let [old, new] =
+            routes.each_ref().map(|side| side.iter().map(|route| group_by(route)).collect::<BTreeSet<_>>());
+        if old != new {
+            let [old, new] = [old, new].map(|lists| Vec::from_iter(lists).join("] and ["));
+            found.push(Effect::new(
+                Weight::Harmless,
+                "alerts for ",
+                receiver,
+                format!(" are grouped by [{new}], not [{old}]"),
+            ));
+        }
+        found
+    }
+
+    /// For each route of each file, an alert for each list of routes to the same receiver that its alerts have in the other file.
+    fn members<'a>(&self, alerts: &'a BTreeSet<Labels>) -> Members<'c, 'a> {
+        let mut members = Members::new();
+        for alert in alerts {
+            for routes in by_receiver(self.configs, alert).values() {
+                for (side, route) in
+                    [0, 1].into_iter().flat_map(|side| routes[side].iter().map(move |route| (side, *route)))
+                {
+                    let others = routes[1 - side].iter().map(|other| &*other.id).collect();
+                    members.entry((side, &route.id)).or_default().entry(others).or_insert(alert);
+                }
+            }
+        }
+        members
+    }
+
+    /// An alert that opens a group waits for `group_wait`, and one that joins a group for up to `group_interval`. So an alert may
+    /// come later because it now shares a group with another one, or no longer does.
+    fn grouping(
         &self,
-        alerts: &BTreeSet<Labels>,
-        scenes: &[(usize, Vec<&Labels>)],
-    ) -> Result<Vec<Changed>, RehearsalError> {
-        let (old, new) = (&*self.old.config, &*self.new.config);
-        let mut effects = Effects::default();
-        let moved: Vec<&Labels> =
-            alerts.iter().filter(|alert| deliveries(old, alert) != deliveries(new, alert)).collect();
-        self.rehearse(&moved, &mut effects)?;
-        self.hours(alerts, &mut effects);
-        scenes.iter().for_each(|(shown, firing)| self.inhibition(*shown, firing, &mut effects));
-        let changed = |labels: &Labels| {
-            let (old, new) = (destinations(old, labels), destinations(new, labels));
-            let (is_harmful, effects) = effects.0.get(labels).cloned().unwrap_or_default();
-            let elsewhere = is_harmful || receivers(&old) != receivers(&new);
-            (old != new || !effects.is_empty()).then(|| Changed {
-                labels: labels.clone(),
-                old,
-                new,
-                elsewhere,
-                effects,
+        receiver: &str,
+        routes: &Routes<'c>,
+        alert: &Labels,
+        members: &Members<'c, '_>,
+    ) -> Option<Effect> {
+        let timers = |side: usize| routes[side].iter().flat_map(|route| [route.group_wait, route.group_interval]);
+        let is_later = |old, new| Weight::of_delay(old, new, self.delay_max) == Weight::Worse;
+        if !is_later(timers(0).min()?, timers(1).max()?)
+            || self.timers(receiver, routes).iter().any(|it| it.weight == Weight::Worse)
+        {
+            return None;
+        }
+        let grouped = routes.iter().flatten().flat_map(|route| &route.group_by).map(String::as_str);
+        let mut others: BTreeSet<Labels> =
+            grouped.chain(["instance", "other"]).map(|name| with_label(alert, name, "neighbour")).collect();
+        for (side, route) in [0, 1].into_iter().flat_map(|side| routes[side].iter().map(move |route| (side, *route))) {
+            for &member in members.get(&(side, &*route.id)).into_iter().flat_map(BTreeMap::values) {
+                let joining =
+                    |other: Labels, name: &String| with_label(&other, name, alert.get(name).unwrap_or_default());
+                others.extend([member.clone(), route.group_by.iter().fold(member.clone(), joining)]);
+            }
+        }
+        others.iter().filter(|other| *other != alert).find_map(|other| {
+            let [old, new] = [0, 1].map(|side| {
+                let its = targets(&self.configs[side].route, other);
+                let shares = |route: &Route| {
+                    its.iter().any(|its| its.id == route.id) && group(route, alert) == group(route, other)
+                };
+                let waits = routes[side]
+                    .iter()
+                    .map(|route| if shares(route) { route.group_interval } else { route.group_wait });
+                waits.min().unwrap_or_default()
+            });
+            let text = format!(" within {}, not {}", length(new), length(old));
+            is_later(old, new)
+                .then(|| Effect::new(Weight::Worse, "in another group it reaches ", receiver, text).beside(other))
+        })
+    }
+
+    fn hours(&self, receiver: &str, routes: &Routes<'c>, [old, new]: &mut [Hours<'c>; 2]) -> Vec<Effect> {
+        let [before, after] = [0, 1].map(|side| {
+            let timers = |route: &Route| (routes[side].len() > 1).then_some((route.group_wait, route.group_interval));
+            routes[side]
+                .iter()
+                .map(|route| (intervals_of(self.configs[side], route), timers(route)))
+                .collect::<Vec<_>>()
+        });
+        if before == after {
+            return Vec::new();
+        }
+        let effect =
+            |weight, words: &str, gap: Gap| Effect::new(weight, "", receiver, format!(" is {words} {}", when(&gap)));
+        let (before, after) = (old.open(&routes[0]), new.open(&routes[1]));
+        let opened =
+            old.gap(after.as_deref(), before.as_deref()).map(|gap| effect(Weight::Harmless, "no longer muted", gap));
+        let muted = old.gap(before.as_deref(), after.as_deref()).map(|gap| effect(Weight::Worse, "muted", gap));
+        // A slow route does not make up for the hours that a quick one has lost.
+        let mut slowed = |timer: fn(&Route) -> Duration| {
+            routes[0].iter().find_map(|route| {
+                let mut quick = routes[1].clone();
+                quick.retain(|other| Weight::of_delay(timer(route), timer(other), self.delay_max) != Weight::Worse);
+                let (before, after) = (old.open(&[route]), new.open(&quick).filter(|open| !open.is_empty()));
+                old.gap(before.as_deref(), after.as_deref())
+                    .map(|gap| effect(Weight::Worse, "left to a slower route", gap))
             })
         };
-        Ok(alerts.iter().filter_map(changed).collect())
+        let worse = muted.or_else(|| slowed(|route| route.group_wait)).or_else(|| slowed(|route| route.group_interval));
+        worse.into_iter().chain(opened).collect()
     }
 
-    /// Fires the alerts under each file, and with a reload from the old one to the new one.
-    fn rehearse<'a>(&self, alerts: &[&'a Labels], effects: &mut Effects<'a>) -> Result<(), RehearsalError> {
-        let (old, new) = (rehearsal::unmuted(self.old), rehearsal::unmuted(self.new));
-        let longest = |loaded: &Loaded, of: fn(&Route) -> Duration| {
-            let routes = alerts.iter().flat_map(|alert| targets(&loaded.config.route, alert));
-            routes.map(|route| delta(of(route))).max().unwrap_or_default().min(WAIT_MAX) + TimeDelta::seconds(1)
-        };
-        let (start, wait) = (self.now, longest(&new, |route| route.group_wait));
-        let reload = start + longest(&old, |route| route.group_wait);
-        let firing = |labels: &&Labels| Firing {
-            labels: (*labels).clone(),
-            annotations: Labels::default(),
-            from: start,
-            until: None,
-        };
-        let fresh =
-            Script { start, end: start + wait, firings: alerts.iter().map(firing).collect(), ..Script::default() };
-        let end = reload + wait.max(longest(&new, |route| route.group_interval));
-        let reloaded = Script { end, reload: Some((reload, new.clone())), ..fresh.clone() };
-        let (mut before, after) = (self.notified(&old, &reloaded)?, self.notified(&new, &fresh)?);
-        before.retain(|_, times| times.first().is_some_and(|first| *first < reload));
-        let keys: BTreeSet<&Delivery> = before.keys().chain(after.keys()).collect();
-        let known: HashMap<&Labels, &'a Labels> = alerts.iter().map(|alert| (*alert, *alert)).collect();
-        for key @ (alert, receiver, integration) in keys {
-            let Some(&alert) = known.get(alert) else { continue };
-            let first = |all: &HashMap<Delivery, Vec<Time>>| Some(offset(start, *all.get(key)?.first()?));
-            match (first(&before), first(&after)) {
-                (Some(_), None) => effects.add(alert, true, format!("no longer sent to {receiver} {integration}")),
-                (None, _) => effects.add(alert, false, format!("now sent to {receiver} {integration}")),
-                (Some(old), Some(new)) if old != new => {
-                    let text = format!("{receiver} is notified after {}, not {}", length(new), length(old));
-                    effects.add(alert, new > old + self.delay_max, text);
-                }
-                _ => {}
-            }
-            if before.get(key).is_some_and(|times| times.iter().any(|at| *at >= reload)) {
-                effects.add(alert, false, format!("the reload notifies {receiver} again"));
-            }
-        }
-        Ok(())
-    }
-
-    /// When each alert is sent, but for repeats.
-    fn notified(&self, loaded: &Loaded, script: &Script) -> Result<HashMap<Delivery, Vec<Time>>, RehearsalError> {
-        let mut times: HashMap<Delivery, Vec<Time>> = HashMap::new();
-        rehearsal::rehearse(loaded, self.mode, script, |event| {
-            if let Event::Sent(sent) = event
-                && sent.notification.reason != Reason::RepeatIntervalElapsed
-            {
-                for alert in &sent.notification.alerts {
-                    let key =
-                        (alert.labels.clone(), Arc::clone(&sent.notification.receiver), name_of(&sent.integration));
-                    times.entry(key).or_default().push(sent.notification.now);
-                }
-            }
-            ControlFlow::Continue(())
-        })?;
-        Ok(times)
-    }
-
-    fn hours<'a>(&self, alerts: &'a BTreeSet<Labels>, effects: &mut Effects<'a>) {
-        let configs = [&*self.old.config, &*self.new.config];
-        let [mut old, mut new] = configs.map(|config| Hours::new(config, self.now));
-        let mut known: HashMap<[Vec<&str>; 2], Vec<(bool, String)>> = HashMap::new();
-        for alert in alerts {
-            let routes = configs.map(|config| notifying(config, alert));
-            let ids = routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect());
-            let found = known.entry(ids).or_insert_with(|| {
-                let mut found = Vec::new();
-                for receiver in routes[0].iter().map(|route| &route.receiver) {
-                    let to = |routes: &[&'_ Route]| routes.iter().any(|route| route.receiver == *receiver);
-                    if !to(&routes[1]) {
-                        continue;
-                    }
-                    let [before, after] = routes.clone().map(|mut routes| {
-                        routes.retain(|route| route.receiver == *receiver);
-                        routes
-                    });
-                    let (before, after) = (old.open(&before), new.open(&after));
-                    let (before, after) = (before.as_deref(), after.as_deref());
-                    found.extend(
-                        old.gap(before, after).map(|gap| (true, format!("{receiver} is muted {}", when(&gap)))),
-                    );
-                    found.extend(
-                        old.gap(after, before)
-                            .map(|gap| (false, format!("{receiver} is no longer muted {}", when(&gap)))),
-                    );
-                }
-                found
-            });
-            found.iter().for_each(|(is_harmful, text)| effects.add(alert, *is_harmful, text.clone()));
-        }
-    }
-
-    fn inhibition<'a>(&self, shown: usize, firing: &[&'a Labels], effects: &mut Effects<'a>) {
+    /// Adds what changes for `targets` while they fire together with `sources`.
+    pub fn add_inhibition(&self, effects: &mut Effects, targets: &[Labels], sources: &[Labels]) {
         let [old, new] =
-            [self.old, self.new].map(|loaded| rehearsal::inhibitor(&loaded.config, firing.iter().copied(), self.now));
-        for &alert in firing.iter().take(shown) {
-            let (before, after) = (old.inhibited_by(alert, self.now), new.inhibited_by(alert, self.now));
-            match (before, after) {
+            self.configs.map(|config| rehearsal::inhibitor(config, targets.iter().chain(sources), self.now));
+        for alert in targets {
+            match (old.inhibited_by(alert, self.now), new.inhibited_by(alert, self.now)) {
                 (None, Some((source, rule))) => {
-                    let source = new.source(source).map(|entry| label_set(entry.labels())).unwrap_or_default();
-                    let was_notified = !notifying(&self.old.config, alert).is_empty();
+                    let was_notified = by_receiver(self.configs, alert).values().any(|[old, _]| !old.is_empty());
+                    let weight = if was_notified { Weight::Worse } else { Weight::Harmless };
+                    let source = new.source(source).map(|entry| entry.labels().clone()).unwrap_or_default();
                     effects.add(
                         alert,
-                        was_notified,
-                        format!("inhibited by inhibit_rules[{rule}]{WHILE}{source} fires"),
+                        Effect::new(weight, "", "", format!("inhibited by inhibit_rules[{rule}]")).beside(&source),
                     );
                 }
                 (Some((_, rule)), None) => {
-                    effects.add(alert, false, format!("no longer inhibited by the old inhibit_rules[{rule}]"))
+                    let text = format!("no longer inhibited by the old inhibit_rules[{rule}]");
+                    effects.add(alert, Effect::new(Weight::Harmless, "", "", text));
                 }
                 _ => {}
             }
         }
     }
+}
+
+/// See [`Comparison::members`].
+type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
+
+/// The notification log knows a group by its route's matchers and its labels.
+fn reload(receiver: &str, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
+    let is_known =
+        |route: &&Route| old.iter().any(|old| old.key == route.key && group(old, alert) == group(route, alert));
+    (!old.is_empty() && !new.iter().all(is_known))
+        .then(|| Effect::new(Weight::Harmless, "the reload notifies ", receiver, " again"))
+}
+
+fn group<'a>(route: &Route, alert: &'a Labels) -> Vec<(&'a str, &'a str)> {
+    alert.iter().filter(|(name, _)| route.group_by_all || route.group_by.iter().any(|by| by == name)).collect()
+}
+
+pub fn group_by(route: &Route) -> String {
+    let mut names = route.group_by.clone();
+    names.sort();
+    if route.group_by_all { "...".to_owned() } else { names.join(",") }
 }
 
 fn when(gap: &Gap) -> String {
@@ -232,42 +250,4 @@ fn when(gap: &Gap) -> String {
         minutes if minutes % 60 == 0 => format!("for another {}h of the coming week", minutes / 60),
         minutes => format!("for another {minutes}m of the coming week"),
     }
-}
-
-/// The alert's routes whose receivers have an integration.
-fn notifying<'c>(config: &'c Config, alert: &Labels) -> Vec<&'c Route> {
-    let mut routes = targets(&config.route, alert);
-    routes.retain(|route| config.receiver(&route.receiver).is_some_and(|receiver| !receiver.integrations.is_empty()));
-    routes
-}
-
-/// All that decides about an alert's first notifications, apart from muting.
-fn deliveries<'c>(config: &'c Config, alert: &Labels) -> BTreeSet<(&'c str, Destination, Vec<String>)> {
-    let of_route = |route: &'c Route| {
-        let integrations = config.receiver(&route.receiver).into_iter().flat_map(|receiver| &receiver.integrations);
-        (&*route.key, destination(route), integrations.map(name_of).collect())
-    };
-    targets(&config.route, alert).into_iter().map(of_route).collect()
-}
-
-/// Sorted, since the order of routes does not change what is sent.
-fn destinations(config: &Config, labels: &Labels) -> Vec<Destination> {
-    let mut destinations: Vec<Destination> = targets(&config.route, labels).into_iter().map(destination).collect();
-    destinations.sort();
-    destinations
-}
-
-fn destination(route: &Route) -> Destination {
-    let mut group_by = route.group_by.clone();
-    group_by.sort();
-    Destination {
-        receiver: route.receiver.to_string(),
-        group_by: if route.group_by_all { "...".to_owned() } else { group_by.join(",") },
-        times: [route.group_wait, route.group_interval, route.repeat_interval].map(length).join("/"),
-        mutes: [&route.mute_time_intervals, &route.active_time_intervals].map(|names| names.join(",")).join(";"),
-    }
-}
-
-pub fn receivers(destinations: &[Destination]) -> BTreeSet<&str> {
-    destinations.iter().map(|destination| destination.receiver.as_str()).collect()
 }

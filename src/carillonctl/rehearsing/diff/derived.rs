@@ -1,142 +1,214 @@
-//! Makes up alerts from the matchers of two configurations, so that every route and inhibition rule is met by some.
+//! Makes up the alerts that show how two configurations differ.
+//!
+//! For each route it searches an alert that gets there, and one that gets to no route of the other file that is as good. For
+//! each changed inhibition rule it draws pairs of alerts.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::{
+    cell::Cell,
+    collections::{BTreeSet, HashSet},
+    rc::Rc,
+    time::Duration,
+};
 
+use super::{
+    hours::intervals_of,
+    space::{Set, Space},
+};
 use crate::{
-    alert::{Labels, matcher::Matcher},
+    alert::Labels,
+    base::random::Random,
+    carillonctl::rehearsing::{all_routes, effects::notifies},
     config::{Config, InhibitRule, Route},
-    go::re2,
 };
 
 /// Limit of alerts, and of pairs of them.
-pub const ALERTS_MAX: usize = 50_000;
+const ALERTS_MAX: usize = 50_000;
+/// Sets that one search may look at.
+const STEPS_MAX: usize = 20_000;
+/// Pairs for each value that an inhibition rule names.
+const DRAWS: usize = 24;
 
-/// The matchers of a route and of those above it.
-struct Path<'c> {
-    matchers: Vec<&'c Matcher>,
-    route: &'c Route,
-    /// The key of the route before it.
-    after: &'c str,
-}
-
+#[derive(Default)]
 pub struct Derived {
     pub alerts: BTreeSet<Labels>,
     /// An alert that may be inhibited, and the one that may inhibit it.
     pub pairs: BTreeSet<(Labels, Labels)>,
+    /// A limit was reached, so a difference may be missing.
+    pub is_cut_short: bool,
+}
+
+/// The alerts that a route notifies of.
+struct Way<'c> {
+    route: &'c Route,
+    /// The alerts that match the route and those above it.
+    matching: Rc<Set>,
+    /// Those that an earlier route or a child takes away.
+    taken: Vec<Rc<Set>>,
+}
+
+struct Search<'c> {
+    space: Space<'c>,
+    gave_up: Cell<bool>,
 }
 
 impl Derived {
-    pub fn of(old: &Config, new: &Config) -> Self {
-        let both = [old, new].map(|config| {
-            let mut all = Vec::new();
-            walk(&config.route, &[], "", &mut all);
-            all
-        });
-        let all = || both.iter().flatten();
-        let mut derived = Derived { alerts: BTreeSet::new(), pairs: BTreeSet::new() };
-        for path in all() {
-            derived.add_around(&path.matchers, &path.route.matchers);
-        }
-        // Order and `continue` show only with an alert that two routes match.
-        let places = both.each_ref().map(|paths| paths.iter().map(Path::place).collect::<HashSet<_>>());
-        for moved in all().filter(|path| places.iter().any(|places| !places.contains(&path.place()))) {
-            let room = ALERTS_MAX.saturating_sub(derived.alerts.len());
-            derived.alerts.extend(all().filter_map(|other| solve(&[&moved.matchers, &other.matchers])).take(room));
-        }
-        let is_in = |config: &Config, rule: &InhibitRule| {
-            let same = |other: &InhibitRule| {
-                (&*other.source, &*other.target, &other.equal) == (&*rule.source, &*rule.target, &rule.equal)
-            };
-            config.inhibit_rules.iter().any(same)
-        };
-        for rule in
-            old.inhibit_rules.iter().chain(&new.inhibit_rules).filter(|rule| !is_in(old, rule) || !is_in(new, rule))
-        {
-            all().for_each(|path| derived.add_pairs(rule, &path.matchers));
-        }
-        derived
-    }
-
-    pub fn is_cut_short(&self) -> bool {
-        self.alerts.len().max(self.pairs.len()) >= ALERTS_MAX
-    }
-
-    /// An alert that all `matchers` match, and one for each other value that `own` tell apart.
-    fn add_around(&mut self, matchers: &[&Matcher], own: &[Matcher]) {
-        let Some(base) = solve(&[matchers]) else { return };
-        let room = ALERTS_MAX.saturating_sub(self.alerts.len());
-        self.alerts.extend(variants(base, own).take(room));
-    }
-
-    fn add_pairs(&mut self, rule: &InhibitRule, path: &[&Matcher]) {
-        let (target, source): (Vec<_>, Vec<_>) = (rule.target.iter().collect(), rule.source.iter().collect());
-        let shared: Vec<_> =
-            source.iter().copied().filter(|each| rule.equal.iter().any(|name| name == each.name())).collect();
-        let (Some(target), Some(source)) = (solve(&[path, &target, &shared]), solve(&[&source])) else { return };
-        for target in variants(target, &rule.target) {
-            let equal = |source: Labels, name: &String| with(&source, name, target.get(name).unwrap_or(""));
-            for source in variants(rule.equal.iter().fold(source.clone(), equal), &rule.source) {
-                // With a label that differs, a name that was removed from `equal` shows.
-                let unequal = rule.equal.iter().map(|name| with(&source, name, "other"));
-                let room = ALERTS_MAX.saturating_sub(self.pairs.len());
-                self.pairs.extend(unequal.chain([source.clone()]).map(|source| (target.clone(), source)).take(room));
+    pub fn of(configs: [&Config; 2], delay_max: Duration) -> Self {
+        let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
+        let of_routes =
+            configs.into_iter().flat_map(|config| all_routes(&config.route)).flat_map(|route| route.matchers.iter());
+        let of_rules = rules().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
+        let space = Space::of(of_routes.chain(of_rules), rules().flat_map(|rule| &rule.equal).map(String::as_str));
+        let search = Search { space, gave_up: Cell::new(false) };
+        let ways = configs.map(|config| search.ways(&config.route, &Rc::new(search.space.matching(&[])), &[]));
+        let mut derived = Derived::default();
+        for (own, other) in [(0, 1), (1, 0)] {
+            for way in &ways[own] {
+                let mut found = search.examples(way);
+                found.extend(search.differences(way, &ways[other], [configs[own], configs[other]], delay_max));
+                let room = ALERTS_MAX.saturating_sub(derived.alerts.len());
+                derived.alerts.extend(found.iter().map(|set| search.space.alert(set)).take(room));
             }
         }
+        let notified: Vec<&Way<'_>> = ways[0].iter().filter(|way| notifies(configs[0], way.route)).collect();
+        for rule in rules().filter(|rule| !configs.iter().all(|config| has_rule(config, rule))) {
+            let room = ALERTS_MAX.saturating_sub(derived.pairs.len());
+            derived.pairs.extend(search.pairs(rule, &rules().collect::<Vec<_>>(), &notified).into_iter().take(room));
+        }
+        derived.is_cut_short = search.gave_up.get() || derived.alerts.len().max(derived.pairs.len()) >= ALERTS_MAX;
+        derived.alerts.retain(|alert| !alert.is_empty());
+        derived.pairs.retain(|(target, source)| !target.is_empty() && !source.is_empty());
+        derived
     }
 }
 
-impl Path<'_> {
-    fn place(&self) -> (&str, &str, bool) {
-        (&self.route.key, self.after, self.route.continue_)
+fn has_rule(config: &Config, rule: &InhibitRule) -> bool {
+    let is_same = |other: &InhibitRule| {
+        (&*other.source, &*other.target, &other.equal) == (&*rule.source, &*rule.target, &rule.equal)
+    };
+    config.inhibit_rules.iter().any(is_same)
+}
+
+impl Way<'_> {
+    fn has(&self, alert: &Set) -> bool {
+        alert.is_within(&self.matching) && !self.taken.iter().any(|taken| alert.is_within(taken))
     }
 }
 
-fn walk<'c>(route: &'c Route, above: &[&'c Matcher], after: &'c str, all: &mut Vec<Path<'c>>) {
-    let matchers: Vec<&Matcher> = above.iter().copied().chain(route.matchers.iter()).collect();
-    all.push(Path { matchers: matchers.clone(), route, after });
-    let mut after = "";
-    for child in &route.routes {
-        walk(child, &matchers, after, all);
-        after = &child.key;
+impl Search<'_> {
+    /// The ways of a route and of all below it. `before` is what earlier routes take.
+    fn ways<'c>(&self, route: &'c Route, matching: &Rc<Set>, before: &[Rc<Set>]) -> Vec<Way<'c>> {
+        let mut before: Vec<_> =
+            before.iter().filter(|set| self.space.first(&set.and(matching)).is_some()).cloned().collect();
+        let (mut all, mut taken) = (Vec::new(), before.clone());
+        for child in &route.routes {
+            let own = Rc::new(self.space.matching(&child.matchers).and(matching));
+            all.extend(self.ways(child, &own, &before));
+            before.extend((!child.continue_).then(|| Rc::clone(&own)));
+            taken.push(own);
+        }
+        all.push(Way { route, matching: Rc::clone(matching), taken });
+        all
     }
-}
 
-/// The values that a matcher names.
-fn values(matcher: &Matcher) -> Vec<String> {
-    match matcher.literals() {
-        Some(literals) => literals.iter().map(str::to_owned).collect(),
-        None if matcher.op().is_regex() => re2::examples(matcher.value()),
-        None => vec![matcher.value().to_owned()],
+    /// An alert of `within` that takes this way and none of `avoided`.
+    fn find(&self, way: &Way<'_>, within: &Set, avoided: &[&Way<'_>]) -> Option<Set> {
+        let mut open = vec![within.and(&way.matching)];
+        for _ in 0..STEPS_MAX {
+            let set = open.pop()?;
+            let Some(alert) = self.space.first(&set) else { continue };
+            let outside =
+                way.taken.iter().filter(|taken| alert.is_within(taken)).map(|taken| self.space.without(&set, taken));
+            let around = avoided.iter().filter(|other| other.has(&alert)).map(|other| {
+                let known: HashSet<&Rc<Set>> = way.taken.iter().collect();
+                let taken = other.taken.iter().filter(|taken| !known.contains(taken)).map(|taken| set.and(taken));
+                taken.chain(self.space.without(&set, &other.matching)).collect()
+            });
+            // The obstacle with the fewest ways around it ends a hopeless search soonest.
+            match outside.chain(around).min_by_key(Vec::len) {
+                Some(smaller) => open.extend(smaller),
+                None => return Some(alert),
+            }
+        }
+        self.gave_up.set(true);
+        None
     }
-}
 
-/// Labels that all matchers match, if such are found.
-fn solve(lists: &[&[&Matcher]]) -> Option<Labels> {
-    let mut by_name: BTreeMap<&str, Vec<&Matcher>> = BTreeMap::from([("alertname", Vec::new())]);
-    lists.iter().copied().flatten().for_each(|matcher| by_name.entry(matcher.name()).or_default().push(matcher));
-    let mut labels = Vec::new();
-    for (name, matchers) in by_name {
-        let named = matchers.iter().filter(|matcher| matcher.op().is_equal()).flat_map(|matcher| values(matcher));
-        let others = [if name == "alertname" { "Example" } else { "" }, "", "other"].map(str::to_owned);
-        let value = named.chain(others).find(|value| matchers.iter().all(|matcher| matcher.matches_value(value)))?;
-        labels.extend(Some((name, value)).filter(|(_, value)| !value.is_empty()));
+    /// An alert that takes the way, and one for each value that its route names.
+    fn examples(&self, way: &Way<'_>) -> Vec<Set> {
+        let mut sets = vec![(*way.matching).clone()];
+        for label in &self.space.labels {
+            let named = way.route.matchers.iter().flat_map(|matcher| label.named_by(matcher));
+            sets.extend(named.map(|value| (*way.matching).clone().keep(label, |each| each == value)));
+        }
+        sets.iter().filter_map(|set| self.find(way, set, &[])).collect()
     }
-    Some(Labels::from_pairs(labels)).filter(|labels| !labels.is_empty())
-}
 
-fn variants(base: Labels, matchers: &[Matcher]) -> impl Iterator<Item = Labels> {
-    let mut all = Vec::new();
-    for matcher in matchers {
-        all.extend(values(matcher).iter().map(|value| with(&base, matcher.name(), value)));
+    /// For each respect, an alert of the way for which `others` have no equal way to the same receiver.
+    fn differences(&self, way: &Way<'_>, others: &[Way<'_>], configs: [&Config; 2], delay_max: Duration) -> Vec<Set> {
+        let (own, hours) = (way.route, intervals_of(configs[0], way.route));
+        let waits = |other: &Route| other.group_wait <= own.group_wait.saturating_add(delay_max);
+        let flushes = |other: &Route| other.group_interval <= own.group_interval.saturating_add(delay_max);
+        let is_open = |other: &Route| [&hours, &[Vec::new(), Vec::new()]].contains(&&intervals_of(configs[1], other));
+        let groups = |other: &Route| other.group_by_all == own.group_by_all && other.group_by == own.group_by;
+        let respects: [&dyn Fn(&Route) -> bool; 8] = [
+            &|_| true,
+            &waits,
+            &flushes,
+            &is_open,
+            &|other| waits(other) && flushes(other) && is_open(other),
+            &groups,
+            &|other| other.repeat_interval <= own.repeat_interval,
+            &|other| other.key == own.key,
+        ];
+        let others = || others.iter().enumerate().filter(|(_, other)| other.route.receiver == own.receiver);
+        let mut tried = HashSet::new();
+        let found = respects.into_iter().filter_map(|is_equal| {
+            let (indexes, equal): (Vec<_>, Vec<_>) = others().filter(|(_, other)| is_equal(other.route)).unzip();
+            tried.insert(indexes).then(|| self.find(way, &way.matching, &equal))?
+        });
+        found.collect()
     }
-    std::iter::once(base).chain(all).filter(|labels| !labels.is_empty())
-}
 
-fn with(labels: &Labels, name: &str, value: &str) -> Labels {
-    labels
-        .iter()
-        .filter(|(other, _)| *other != name)
-        .chain([(name, value)])
-        .filter(|(_, value)| !value.is_empty())
-        .collect()
+    /// Targets of the rule that somebody is notified of, each with a source. Both vary in all that any of `rules` looks at.
+    fn pairs(&self, rule: &InhibitRule, rules: &[&InhibitRule], ways: &[&Way<'_>]) -> Vec<(Labels, Labels)> {
+        let (space, random) = (&self.space, Random::seeded(0));
+        let draw = |count: usize| usize::try_from(random.next_u64() % count.max(1) as u64).unwrap_or_default();
+        let equal = || space.labels.iter().filter(|label| rule.equal.iter().any(|name| name == label.name));
+        let sources = space.matching(&rule.source);
+        let targets = equal()
+            .fold(space.matching(&rule.target), |set, label| set.keep(label, |value| sources.allows(label, value)));
+        let ways: Vec<_> = ways.iter().filter(|way| self.find(way, &targets, &[]).is_some()).collect();
+        let mut choices = Vec::new();
+        for label in &space.labels {
+            let matchers = rules.iter().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
+            let mut values: BTreeSet<usize> = matchers.flat_map(|matcher| label.named_by(matcher)).collect();
+            if !values.is_empty() || rules.iter().any(|rule| rule.equal.iter().any(|name| name == label.name)) {
+                // The last values are those that no matcher names.
+                values.extend(space.matching(&[]).values(label).collect::<Vec<_>>().into_iter().rev().take(2));
+            }
+            choices.extend(values.into_iter().map(|value| (label, value)));
+        }
+        // The set narrowed to the choice `first` and to `more` others, as far as it allows them.
+        let narrowed = |set: Set, first: Option<usize>, more: usize| {
+            let drawn =
+                first.into_iter().chain((0..more).map(|_| draw(choices.len()))).filter_map(|at| choices.get(at));
+            drawn.fold(
+                set,
+                |set, &(label, value)| {
+                    if set.allows(label, value) { set.keep(label, |each| each == value) } else { set }
+                },
+            )
+        };
+        let pair = |round: usize| {
+            let (choice, turn) = (Some(round / DRAWS), round % DRAWS);
+            let way = ways.get(draw(ways.len()))?;
+            let target = narrowed(targets.and(&way.matching), choice.filter(|_| turn % 2 == 0), turn / 4);
+            let target = self.find(way, &target, &[])?;
+            let source =
+                equal().fold(sources.clone(), |set, label| set.keep(label, |value| target.allows(label, value)));
+            let source = space.first(&narrowed(source, choice.filter(|_| turn % 2 == 1), turn / 4))?;
+            Some((space.alert(&target), space.alert(&source)))
+        };
+        (0..(choices.len() + 1) * DRAWS).filter_map(pair).collect()
+    }
 }

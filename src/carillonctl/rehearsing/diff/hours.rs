@@ -5,6 +5,7 @@ use std::{collections::HashMap, rc::Rc};
 use chrono::{DurationRound as _, TimeDelta};
 
 use crate::{
+    alert::timeinterval::TimeInterval,
     base::clock::Time,
     config::{Config, Route},
     pipeline::notify::mute::Intervals,
@@ -61,4 +62,11 @@ impl<'c> Hours<'c> {
 fn moment(start: Time, index: usize) -> Time {
     let minutes = index.min(WEEK) + index.saturating_sub(WEEK) * 15;
     start + TimeDelta::minutes(i64::try_from(minutes).unwrap_or_default())
+}
+
+/// The mute intervals of a route, and its active ones.
+pub fn intervals_of<'c>(config: &'c Config, route: &Route) -> [Vec<&'c TimeInterval>; 2] {
+    let named =
+        |names: &Vec<String>| names.iter().filter_map(|name| Some(&**config.time_intervals.get(name)?)).collect();
+    [&route.mute_time_intervals, &route.active_time_intervals].map(named)
 }

@@ -3,6 +3,8 @@
 mod compare;
 mod derived;
 mod hours;
+mod settings;
+mod space;
 #[cfg(test)]
 mod tests;
 
@@ -10,28 +12,31 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io::Write,
     path::{Path, PathBuf},
+    slice,
     sync::Arc,
     time::Duration,
 };
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
-use self::{
-    compare::{Changed, Comparison, Destination, WHILE, receivers},
-    derived::{ALERTS_MAX, Derived},
+use self::{compare::Comparison, derived::Derived};
+use super::{
+    effects::{Effect, Effects, Weight, some_of},
+    length, unsendable,
 };
 use crate::{
-    alert::{Labels, label_set},
+    alert::Labels,
     carillonctl::{
         Context,
         args::{Output, duration, existing_file},
+        configuration::{loading, routes::targets},
         error::CtlError,
         parse,
         server::{AlertFilter, Server},
-        table::Table,
-        terminal,
+        terminal::{self, wrapped},
     },
-    config::{self, Config, Loaded, Route, places::places},
+    config::{Config, Route},
 };
 
 #[derive(Debug, clap::Args)]
@@ -39,13 +44,13 @@ pub struct DiffArgs {
     /// Label sets in JSON: a list of objects, or what `alert query -o json` prints.
     #[arg(long, value_name = "FILE", value_parser = existing_file)]
     alerts: Option<PathBuf>,
-    /// Add alerts that are derived from the routes and rules to those of --alerts or the server.
+    /// Add alerts that are derived from the routes and rules to those of --alerts.
     #[arg(long)]
     derived: bool,
-    /// Fail if an alert goes to other receivers, or a notification of it would be lost or late.
+    /// Fail if an alert goes to other receivers, if a receiver is worse off, or if nothing was compared.
     #[arg(long = "exit-code")]
     exit_code: bool,
-    /// By how much a first notification may be later than today.
+    /// By how much a notification may be later than today.
     #[arg(long = "max-delay", value_name = "DURATION", default_value = "10m", value_parser = duration)]
     delay_max: Duration,
     /// The old and the new file, or the new one.
@@ -53,64 +58,85 @@ pub struct DiffArgs {
     files: Vec<PathBuf>,
 }
 
-/// # Errors
-/// A file or the server's answer is invalid; with `--exit-code` also if an alert goes elsewhere.
-pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let needs_server = args.files.len() < 2 || (args.alerts.is_none() && context.has_url());
-    let server = if needs_server { Some(context.server().await?) } else { None };
-    let (old, new) = match (args.files.as_slice(), &server) {
-        ([old, new, ..], _) => (context.load(old)?, context.load(new)?),
-        ([new], Some(server)) => (running(server, context).await?, context.load(new)?),
-        _ => return Err(CtlError::NoConfig),
-    };
-    let given = match (&args.alerts, &server) {
-        (Some(file), _) => Some(of_alerts_file(file)?),
-        (None, Some(server)) => Some(active(server).await?),
-        (None, None) => None,
-    };
-    let derived = (args.derived || given.is_none()).then(|| Derived::of(&old.config, &new.config));
-    let given = given.unwrap_or_default();
-    let (mut alerts, mut scenes) =
-        (BTreeSet::from_iter(given.iter().cloned()), vec![(given.len(), Vec::from_iter(&given))]);
-    if let Some(derived) = &derived {
-        alerts.extend(derived.alerts.iter().chain(derived.pairs.iter().map(|(target, _)| target)).cloned());
-        scenes.extend(derived.pairs.iter().map(|(target, source)| (1, vec![target, source])));
-        if derived.is_cut_short() {
-            terminal::print_to_stderr(&format!("Warning: only the first {ALERTS_MAX} derived alerts are compared."));
-        }
-    }
-    let comparison =
-        Comparison { old: &old, new: &new, mode: context.mode, now: context.clock.now(), delay_max: args.delay_max };
-    let (changed, settings) = (comparison.changes(&alerts, &scenes)?, changed_settings(&old, &new));
-    let elsewhere = changed.iter().filter(|changed| changed.elsewhere).count();
-    if context.globals.output == Output::Json {
-        writeln!(out, "{}", serde_json::json!({ "alerts": alerts.len(), "changed": changed, "settings": settings }))?;
-    } else {
-        write!(out, "{}", if context.globals.output == Output::Simple { summary(&changed) } else { every(&changed) })?;
-        for (receiver, keys) in &settings {
-            writeln!(out, "Other settings of {receiver}: {}", keys.iter().cloned().collect::<Vec<_>>().join(", "))?;
-        }
-        let (all, others) = (alerts.len(), changed.len() - elsewhere);
-        writeln!(
-            out,
-            "{elsewhere} of {all} alert(s) go elsewhere, {others} to the same receivers in other groups or at other times."
-        )?;
-    }
-    if args.exit_code && elsewhere > 0 { Err(CtlError::GoElsewhere(elsewhere)) } else { Ok(()) }
+/// Alerts that are compared.
+struct Source {
+    /// Where they come from, as the end of a sentence.
+    origin: String,
+    alerts: BTreeSet<Labels>,
 }
 
-async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlError> {
-    fn ungroup(route: &Route, ids: &[String]) -> Arc<Route> {
-        let route = Route { routes: route.routes.iter().map(|child| ungroup(child, ids)).collect(), ..route.clone() };
-        let is_listed = ids.iter().any(|id| **id == *route.id);
-        Arc::new(if is_listed { Route { group_by: Vec::new(), group_by_all: false, ..route } } else { route })
+/// # Errors
+/// A file or the server's answer is invalid; with `--exit-code` also if an alert goes elsewhere, or none was compared.
+pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    let needs_server =
+        args.files.len() < 2 || (args.alerts.is_none() && context.is_given("alertmanager.url") && context.has_url());
+    let server = if needs_server { Some(context.server().await?) } else { None };
+    let (values, old, new) = match (args.files.as_slice(), &server) {
+        ([first, second], _) => {
+            let (old, new) = (context.load(first)?, context.load(second)?);
+            ([&old, &new].map(|loaded| settings::of_file(loaded, [first, second])), old, new)
+        }
+        ([new], Some(server)) => {
+            let (mut old, new) = (loading::running(server, context).await?, context.load(new)?);
+            // The server's template files are out of reach.
+            Arc::make_mut(&mut old.config).templates.clone_from(&new.config.templates);
+            ([&old, &new].map(settings::as_shown), old, new)
+        }
+        _ => return Err(CtlError::NoConfig),
+    };
+    let configs = [&*old.config, &*new.config];
+    let comparison = Comparison { configs, now: context.clock.now(), delay_max: args.delay_max };
+    let given = match (&args.alerts, &server) {
+        (Some(file), _) => Some((format!("of {}", file.display()), of_alerts_file(file)?)),
+        (None, Some(server)) => Some((format!("of {}", server.shown()), active(server).await?)),
+        (None, None) => None,
+    };
+    let (mut effects, mut sources, mut is_cut_short) = (Effects::default(), Vec::new(), false);
+    if let Some((origin, alerts)) = given {
+        comparison.add_inhibition(&mut effects, &alerts, &[]);
+        sources.push(Source { origin, alerts: alerts.into_iter().filter(|alert| !alert.is_empty()).collect() });
     }
-    let status = server.status().await?.value.config;
-    let loaded = config::parse(&status.original, Path::new(""), &context.load_options())?;
-    let route = ungroup(&loaded.config.route, &status.ungrouped_routes);
-    // The templates are on the server.
-    let config = Config { route, templates: Vec::new(), ..(*loaded.config).clone() };
-    Ok(Loaded { config: Arc::new(config), ..loaded })
+    if args.derived || args.alerts.is_none() {
+        let mut derived = Derived::of(configs, args.delay_max);
+        for (target, source) in derived.pairs {
+            comparison.add_inhibition(&mut effects, slice::from_ref(&target), &[source]);
+            derived.alerts.insert(target);
+        }
+        is_cut_short = derived.is_cut_short;
+        sources.push(Source {
+            origin: "derived from the routes and rules of both configurations".to_owned(),
+            alerts: derived.alerts,
+        });
+    }
+    let alerts: BTreeSet<Labels> = sources.iter().flat_map(|source| source.alerts.iter().cloned()).collect();
+    comparison.add_routing(&mut effects, &alerts);
+    unsendable::add_to(&mut effects, [&old, &new], &alerts, context).await?;
+    let settings = settings::changed(&values);
+    match context.globals.output {
+        Output::Json => {
+            let changed: Vec<Value> = alerts.iter().filter_map(|alert| changed(configs, alert, &effects)).collect();
+            let sources: Vec<Value> =
+                sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
+            writeln!(
+                out,
+                "{}",
+                json!({ "alerts": alerts.len(), "sources": sources, "changed": changed, "settings": settings })
+            )?;
+        }
+        Output::Simple => write!(out, "{}{}", effects.folded(), summary(&effects, &settings, &sources))?,
+        Output::Extended => write!(out, "{}{}", effects.listed(), summary(&effects, &settings, &sources))?,
+    }
+    let doubt = alerts.is_empty().then_some("no alert was compared");
+    let doubt =
+        doubt.or(is_cut_short.then_some("the routes are too many to derive all alerts; give some with --alerts"));
+    match (effects.failing().count(), doubt) {
+        (count @ 1.., _) if args.exit_code => Err(CtlError::GoElsewhere(count)),
+        (_, Some(doubt)) if args.exit_code => Err(CtlError::Text(doubt.to_owned())),
+        _ => {
+            doubt.into_iter().for_each(terminal::warn);
+            Ok(())
+        }
+    }
 }
 
 /// All alerts of the server, muted ones included, since they may be notified of later.
@@ -132,95 +158,57 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
 }
 
-/// For each receiver of both files, the keys that differ in integrations of both. Secrets cannot be compared, and paths
-/// depend on where the file is.
-fn changed_settings(old: &Loaded, new: &Loaded) -> BTreeMap<String, BTreeSet<String>> {
-    let [old, new] = [old, new].map(|loaded| {
-        let mut values = BTreeMap::new();
-        for place in places(&loaded.original) {
-            let Some((index, key)) = place.path.strip_prefix("receivers[").and_then(|rest| rest.split_once("]."))
-            else {
-                continue;
-            };
-            let receiver = index.parse().ok().and_then(|index: usize| loaded.config.receivers.get(index));
-            let value = if place.key.ends_with("_file") { String::new() } else { place.value };
-            values.extend(receiver.map(|receiver| ((receiver.name.to_string(), key.to_owned()), value)));
-        }
-        values
-    });
-    let mut changed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for place @ (receiver, key) in old.keys().chain(new.keys()).filter(|place| old.get(place) != new.get(place)) {
-        let Some((integration, _)) = key.split_once('.') else { continue };
-        let integration = (place.0.clone(), integration.to_owned());
-        if old.contains_key(&integration) && new.contains_key(&integration) {
-            changed.entry(receiver.clone()).or_default().insert(key.clone());
-        }
+/// The changed settings, and what was compared.
+fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sources: &[Source]) -> String {
+    let mut equal: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for (receiver, keys) in settings {
+        equal.entry(Vec::from_iter(keys.iter().cloned()).join(", ")).or_default().insert(receiver);
     }
-    changed
+    let mut lines: Vec<String> =
+        equal.iter().map(|(keys, names)| format!("Other settings of {}: {keys}", some_of(names))).collect();
+    for Source { origin, alerts } in sources {
+        let elsewhere = alerts.iter().filter(|alert| effects.fails(alert)).count();
+        let (all, others) =
+            (alerts.len(), alerts.iter().filter(|alert| effects.0.contains_key(alert)).count() - elsewhere);
+        lines.push(format!("Compared the alerts {origin}:"));
+        lines.push(format!("{elsewhere} of {all} alert(s) go elsewhere, {others} to the same receivers in other groups or at other times."));
+    }
+    lines.iter().map(|line| wrapped(line, "    ")).collect()
 }
 
-/// One line for all alerts with the same change, the harmful ones first.
-fn summary(changed: &[Changed]) -> String {
-    let mut kinds = BTreeMap::new();
-    for change in changed {
-        let is_rerouted = receivers(&change.old) != receivers(&change.new);
-        let side =
-            |side: &[Destination]| if is_rerouted || change.old == change.new { names(side) } else { details(side) };
-        let effects: BTreeSet<&str> = change.effects.iter().filter_map(|text| text.split(WHILE).next()).collect();
-        let (count, example) =
-            kinds.entry((!change.elsewhere, side(&change.old), side(&change.new), effects)).or_insert((0, change));
-        *count += 1;
-        if change.labels.len() < example.labels.len() {
-            *example = change;
-        }
-    }
-    let rows = kinds.into_iter().map(|((_, old, new, _), (count, example))| {
-        (vec![format!("{count}"), old, new, label_set(&example.labels)], example)
-    });
-    with_effects(&["Alerts", "Old", "New", "Example"], rows.collect())
+/// The JSON of an alert that is notified differently.
+fn changed(configs: [&Config; 2], alert: &Labels, effects: &Effects) -> Option<Value> {
+    let ([old, new], own) =
+        (configs.map(|config| destinations(config, alert)), || effects.0.get(alert).into_iter().flatten());
+    let (texts, worse) =
+        (own().map(Effect::text).collect::<BTreeSet<_>>(), own().any(|effect| effect.weight == Weight::Worse));
+    (old != new || !texts.is_empty()).then(|| {
+        json!({ "labels": alert, "old": old, "new": new, "elsewhere": effects.fails(alert), "worse": worse, "effects": texts })
+    })
 }
 
-fn every(changed: &[Changed]) -> String {
-    let row = |change| (Vec::new(), change);
-    let mut rows: Vec<(Vec<String>, &Changed)> = changed.iter().map(row).collect();
-    for (cells, change) in &mut rows {
-        *cells = vec![label_set(&change.labels), details(&change.old), details(&change.new)];
-    }
-    with_effects(&["Labels", "Old", "New"], rows)
+/// One receiver of an alert, with grouping and intervals.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
+struct Destination {
+    receiver: String,
+    group_by: String,
+    times: String,
+    /// Names of mute intervals, a semicolon, and names of active ones.
+    mutes: String,
 }
 
-/// A table with the effects below each row. `!` marks those of an alert that goes elsewhere.
-fn with_effects(head: &[&str], rows: Vec<(Vec<String>, &Changed)>) -> String {
-    let mut text = String::new();
-    let mut table = Table::default();
-    table.row(head.iter().copied());
-    for (cells, _) in &rows {
-        let cells: Vec<String> = cells.iter().map(|cell| cell.replace(['\n', '\t'], " ")).collect();
-        table.row(cells.iter().map(String::as_str));
-    }
-    let changes = std::iter::once(None).chain(rows.iter().map(|(_, change)| Some(change)));
-    for (line, change) in table.text().lines().zip(changes).filter(|_| !rows.is_empty()) {
-        text += &format!("{line}\n");
-        for (change, effect) in
-            change.iter().flat_map(|change| change.effects.iter().map(move |effect| (change, effect)))
-        {
-            text += &format!("  {} {effect}\n", if change.elsewhere { '!' } else { '-' });
-        }
-    }
-    text
+/// Sorted, since the order of routes does not change what is sent.
+fn destinations(config: &Config, labels: &Labels) -> Vec<Destination> {
+    let mut destinations: Vec<Destination> = targets(&config.route, labels).into_iter().map(destination).collect();
+    destinations.sort();
+    destinations
 }
 
-fn names(destinations: &[Destination]) -> String {
-    receivers(destinations).into_iter().collect::<Vec<_>>().join(",")
-}
-
-fn details(destinations: &[Destination]) -> String {
-    let one = |Destination { receiver, group_by, times, mutes }: &Destination| {
-        let (mute, active) = mutes.split_once(';').unwrap_or_default();
-        let named =
-            |words: &str, names: &str| if names.is_empty() { String::new() } else { format!("; {words} {names}") };
-        let by = if group_by.is_empty() { "-" } else { group_by };
-        format!("{receiver} (by {by}; {times}{}{})", named("not during", mute), named("only during", active))
-    };
-    destinations.iter().map(one).collect::<Vec<_>>().join(", ")
+fn destination(route: &Route) -> Destination {
+    Destination {
+        receiver: route.receiver.to_string(),
+        group_by: compare::group_by(route),
+        times: [route.group_wait, route.group_interval, route.repeat_interval].map(length).join("/"),
+        mutes: [&route.mute_time_intervals, &route.active_time_intervals].map(|names| names.join(",")).join(";"),
+    }
 }

@@ -26,6 +26,18 @@ fn harmful_edits_fail_and_say_what_is_lost() {
         ("equal: [alertname, cluster, namespace]", "equal: [alertname]", "inhibited by inhibit_rules[0]"),
         ("[saturday, sunday]", "['sunday:saturday']", "operators is muted all the time"),
         ("[saturday, sunday]", "[friday, saturday, sunday]", "operators is muted for another 13h of the coming week"),
+        (
+            "group_wait: 10s",
+            "group_wait: 10s\n      group_interval: 4h",
+            "later alerts of a group reach on-call within 4h",
+        ),
+        (
+            "      repeat_interval: 1m\n",
+            "      repeat_interval: 4m\n",
+            "the heartbeat to heartbeat is repeated every 4m, not 1m",
+        ),
+        ("/on-call\"}", "/on-call\", send_resolved: false}", "no longer resolved at on-call webhook[0]"),
+        ("/on-call\"}", "/{{ template `gone` }}\"}", "the message to on-call webhook[0] cannot be built"),
         ("group_wait: 10s", "group_wait: 1h", "on-call is notified after 1h, not 10s"),
     ] {
         let (text, passes) = edited(from, to);
@@ -40,6 +52,7 @@ fn harmless_edits_pass_and_are_shown() {
         ("group_wait: 10s", "group_wait: 20s", "on-call is notified after 20s, not 10s"),
         ("[team=\"database\"]", "[team=~\"database\"]", "the reload notifies database again"),
         ("[nights, weekends]", "[nights]", "operators is no longer muted for another 26h"),
+        ("5001/on-call", "5001/hidden", "Other settings of on-call: webhook_configs[0].url\n"),
         ("to: database@", "to: db@", "Other settings of database: email_configs[0].headers.To, email_configs[0].to"),
     ] {
         let (text, passes) = edited(from, to);
@@ -57,8 +70,42 @@ fn given_alerts_are_the_only_ones_and_inhibit_each_other() {
         ("alerts", "\u{feff}[{\"labels\": {\"a\": \"1\"}, \"status\": {}}, {\"b\": \"2\"}]"),
     ];
     let (text, passes) = ctl("diff --alerts=DIR/alerts DIR/old DIR/new", &files);
-    let expected = "Alerts  Old  New  Example  \n1       r    r    {b=\"2\"}  \n  \
-                    ! inhibited by inhibit_rules[0], as while {a=\"1\"} fires\n\
+    let expected = "! inhibited by inhibit_rules[0], as while {a=\"1\"} fires\n    for {b=\"2\"}\n\
+                    Compared the alerts of alerts:\n\
                     1 of 2 alert(s) go elsewhere, 0 to the same receivers in other groups or at other times.\n";
     assert_eq!((&*text, passes), (expected, true));
+}
+
+const MAIL: &str = "global: {smtp_from: a@example.org, smtp_smarthost: 'mail:25'}\n\
+                    route: {receiver: r, group_by: [alertname, owner], group_interval: 5m}\n\
+                    receivers: [{name: r, email_configs: [{to: '{{ .CommonLabels.owner }}'}]}]\n";
+
+#[test]
+fn wider_groups_may_lose_a_recipient_or_wait_longer() {
+    for (old, said) in
+        [(MAIL.to_owned(), "r email[0] cannot be built"), (MAIL.replace("5m", "1h"), "reaches r within 1h, not 30s")]
+    {
+        let (text, passes) =
+            ctl("diff --exit-code DIR/old DIR/new", &[("old", &old), ("new", &old.replace(", owner]", "]"))]);
+        assert!(!passes && text.contains(said), "{text}");
+    }
+}
+
+#[test]
+fn a_comparison_of_no_alerts_does_not_pass() {
+    let (text, passes) = ctl("diff --exit-code --alerts=DIR/none DIR/old DIR/old", &[("old", MAIL), ("none", "[]")]);
+    assert!(!passes && text.ends_with("no alert was compared"), "{text}");
+}
+
+#[test]
+fn one_change_for_many_receivers_takes_few_and_short_lines() {
+    let each = |line: &str| (0..60).map(|n| line.replace('#', &n.to_string())).collect::<Vec<_>>().join(", ");
+    let (routes, receivers) =
+        (each("{matchers: [team=t#], receiver: r#}"), each("{name: r#, webhook_configs: [{url: 'http://x/'}]}"));
+    let old = format!("route: {{receiver: r0, group_interval: 5m, routes: [{routes}]}}\nreceivers: [{receivers}]");
+    let (text, _) = ctl("diff DIR/old DIR/new", &[("old", &old), ("new", &old.replace("5m", "1h"))]);
+    assert!(
+        text.contains("and 56 more") && text.lines().count() == 4 && text.lines().all(|line| line.len() <= 100),
+        "{text}"
+    );
 }

@@ -7,9 +7,9 @@ mod tests;
 mod timeline;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, HashMap},
     fs,
-    io::Write,
+    io::{self, Read as _, Write},
     ops::ControlFlow,
     path::{Path, PathBuf},
 };
@@ -18,25 +18,28 @@ use self::{
     file::{Read, Test},
     timeline::{Got, Item, Line, Mark},
 };
-use super::{length, rendered::Rendered};
+use super::{effects::some_of, length, name_of, offset, rendered::Renderer};
 use crate::{
     alert::{Labels, label_set},
     app::rehearsal::{self, Event, Firing, RehearsalError, Script, ScriptedSilence},
     base::clock::delta,
     carillonctl::{
         Context,
-        args::existing_file,
+        args::{Output, existing_file},
         configuration::{explain::Note, routes::targets},
         error::CtlError,
         parse,
         table::Table,
-        terminal::Paint,
+        terminal::{Paint, wrapped},
     },
     config::Loaded,
-    go::re2,
-    net::settings::values::PromDuration,
+    go::{re2, yaml},
+    integrations::Reason,
+    net::settings::{encoding::any_text, values::PromDuration},
 };
 
+const FILE_BYTES_MAX: u64 = 4 << 20;
+const DOCUMENTS_MAX: usize = 100;
 const NOTIFICATIONS_MAX: usize = 20_000;
 /// A longer timeline shows only the lines around the differences.
 const LINES_MAX: usize = 40;
@@ -60,17 +63,31 @@ pub struct TestArgs {
     files: Vec<PathBuf>,
 }
 
+struct Document {
+    read: Read,
+    config_file: PathBuf,
+    loaded: Loaded,
+}
+
+#[derive(serde::Serialize)]
 struct Suite {
     file: String,
+    #[serde(rename = "tests")]
     cases: Vec<Case>,
 }
 
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
 struct Case {
     name: String,
     line: Option<u32>,
+    config_file: Option<String>,
+    #[serde(flatten)]
     verdict: Verdict,
 }
 
+#[derive(serde::Serialize)]
+#[serde(tag = "result", content = "reason", rename_all = "lowercase")]
 enum Verdict {
     Passed,
     Failed(String),
@@ -87,23 +104,21 @@ struct Played {
 /// # Errors
 /// A test fails, or cannot be run.
 pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (mut suites, paint) = (Vec::new(), Paint::of_output());
+    let (mut suites, as_json) = (Vec::new(), context.globals.output == Output::Json && !args.print);
     for path in &args.files {
-        let file = path.display().to_string();
-        let cases = match open(path, args, context) {
-            Ok((read, loaded)) => run_file(&read, &loaded, &file, args, context, out).await?,
-            Err(text) => vec![Case { name: file.clone(), line: None, verdict: Verdict::Error(text) }],
-        };
-        for Case { name, line, verdict } in &cases {
-            let place = line.map(|line| format!(" ({file}:{line})")).unwrap_or_default();
-            match verdict {
-                Verdict::Passed if args.print => {}
-                Verdict::Passed => writeln!(out, "{} {name}", paint.good("PASS"))?,
-                Verdict::Failed(text) => writeln!(out, "{} {name}{place}\n{}", paint.bad("FAIL"), text.trim_end())?,
-                Verdict::Error(text) => {
-                    writeln!(out, "{} {name}\n  {}", paint.bad("ERROR"), text.replace('\n', "\n  "))?
+        let (file, mut cases) = (path.display().to_string(), Vec::new());
+        match open(path, args, context) {
+            Ok(documents) => {
+                for document in &documents {
+                    cases.extend(run_document(document, &file, args, context, out).await?);
                 }
             }
+            Err(text) => {
+                cases.push(Case { name: file.clone(), line: None, config_file: None, verdict: Verdict::Error(text) })
+            }
+        }
+        if !as_json {
+            print_cases(&cases, &file, args, out)?;
         }
         suites.push(Suite { file, cases });
     }
@@ -112,33 +127,71 @@ pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Res
         written.map_err(|source| CtlError::Read { path: path.clone(), source })?;
     }
     let cases = || suites.iter().flat_map(|suite| &suite.cases);
-    match (cases().filter(|case| !matches!(case.verdict, Verdict::Passed)).count(), cases().count()) {
-        (_, 0) => Err(CtlError::Text("no test matches --run".to_owned())),
-        (0, _) if args.print => Ok(()),
-        (0, all) => Ok(writeln!(out, "{all} of {all} tests passed.")?),
-        (failed, all) => {
-            writeln!(out, "{failed} of {all} tests failed.")?;
-            Err(CtlError::AlreadyPrinted)
+    let (failed, all) = (cases().filter(|case| !matches!(case.verdict, Verdict::Passed)).count(), cases().count());
+    match failed {
+        _ if all == 0 => return Err(CtlError::Text("no test matches --run".to_owned())),
+        _ if as_json => {
+            writeln!(out, "{}", serde_json::json!({ "passed": all - failed, "failed": failed, "files": suites }))?
         }
+        0 if args.print => {}
+        0 => {
+            let files: BTreeSet<&str> = cases().filter_map(|case| case.config_file.as_deref()).collect();
+            writeln!(out, "{}{all} of {all} tests passed.", wrapped(&format!("Tested {}.", some_of(&files)), "    "))?;
+        }
+        _ => writeln!(out, "{failed} of {all} tests failed.")?,
     }
+    if failed > 0 { Err(CtlError::AlreadyPrinted) } else { Ok(()) }
+}
+
+fn print_cases(cases: &[Case], file: &str, args: &TestArgs, out: &mut dyn Write) -> io::Result<()> {
+    let paint = Paint::of_output();
+    cases.iter().try_for_each(|Case { name, line, verdict, .. }| {
+        let place = line.map(|line| format!(" ({file}:{line})")).unwrap_or_default();
+        match verdict {
+            Verdict::Passed if args.print => Ok(()),
+            Verdict::Passed => writeln!(out, "{} {name}", paint.good("PASS")),
+            Verdict::Failed(text) => writeln!(out, "{} {name}{place}\n{}", paint.bad("FAIL"), text.trim_end()),
+            Verdict::Error(text) => writeln!(out, "{} {name}\n  {}", paint.bad("ERROR"), text.replace('\n', "\n  ")),
+        }
+    })
 }
 
 fn text_of(notes: &[Note], file: &str) -> String {
     notes.iter().map(|note| note.text(file)).collect::<Vec<_>>().join("\n")
 }
 
-fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<(Read, Loaded), String> {
-    let text = parse::file(path).map_err(|error| error.to_string())?;
-    let read = Read::of(&text, context.mode).map_err(|notes| text_of(&notes, &path.display().to_string()))?;
-    let named = Some(&read.file.config_file).filter(|name| !name.is_empty());
-    let beside = named.map(|name| path.parent().unwrap_or(Path::new("")).join(name));
-    let config = args.config_file.clone().or(beside).ok_or("give config_file in the test file, or --config.file")?;
-    Ok((read, context.load(&config).map_err(|error| error.to_string())?))
+/// The documents of a test file. One without a `config_file` has that of the document before it.
+fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<Vec<Document>, String> {
+    let mut bytes = Vec::new();
+    let size = fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    let (size, text) = (size.map_err(|error| error.to_string())?, any_text(&bytes));
+    let mut parts = yaml::documents(&text);
+    if size as u64 > FILE_BYTES_MAX || parts.len() > DOCUMENTS_MAX {
+        return Err(format!(
+            "a test file may have {} MiB and {DOCUMENTS_MAX} documents: split it",
+            FILE_BYTES_MAX >> 20
+        ));
+    }
+    parts.extend(parts.is_empty().then_some((0, "")));
+    let mut documents: Vec<Document> = Vec::new();
+    for (lines_before, part) in parts {
+        let read = Read::of(&("\n".repeat(lines_before) + part), context.mode);
+        let read = read.map_err(|notes| text_of(&notes, &path.display().to_string()))?;
+        let named = Some(&read.file.config_file).filter(|name| !name.is_empty());
+        let beside = named.map(|name| path.parent().unwrap_or(Path::new("")).join(name));
+        let config_file = args.config_file.clone().or(beside).or_else(|| Some(documents.last()?.config_file.clone()));
+        let config_file = config_file.ok_or("give config_file in the test file, or --config.file")?;
+        let loaded = match documents.iter().find(|known| known.config_file == config_file) {
+            Some(known) => known.loaded.clone(),
+            None => context.load(&config_file).map_err(|error| error.to_string())?,
+        };
+        documents.push(Document { read, config_file, loaded });
+    }
+    Ok(documents)
 }
 
-async fn run_file(
-    read: &Read,
-    loaded: &Loaded,
+async fn run_document(
+    Document { read, config_file, loaded }: &Document,
     file: &str,
     args: &TestArgs,
     context: &Context,
@@ -151,7 +204,7 @@ async fn run_file(
             continue;
         }
         let verdict = if args.print {
-            let played = play(test, loaded, context).await;
+            let played = play(test, loaded, context);
             played.map(|played| print(&name, test, &played, out)).map(|printed| printed.map(|()| Verdict::Passed))
         } else {
             judge(test, loaded, context).await.map(Ok)
@@ -160,7 +213,12 @@ async fn run_file(
             let notes: Vec<Note> = mistakes.into_iter().map(|(key, what)| read.note(index, &key, what)).collect();
             Ok(Verdict::Error(text_of(&notes, file)))
         })?;
-        cases.push(Case { name, line: read.note(index, "", String::new()).line, verdict });
+        cases.push(Case {
+            name,
+            line: read.note(index, "", String::new()).line,
+            config_file: Some(config_file.display().to_string()),
+            verdict,
+        });
     }
     Ok(cases)
 }
@@ -179,7 +237,9 @@ async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Verdic
     }
     let mut text = routing(test, loaded);
     if let Some(expected) = &test.expected_notifications {
-        let Played { got, reasons } = play(test, loaded, context).await?;
+        let Played { mut got, reasons } = play(test, loaded, context)?;
+        text +=
+            &render(test, &mut got, loaded, context).await.map_err(|error| vec![(String::new(), error.to_string())])?;
         let mut lines = timeline::compare(test.start(), expected, &got);
         if lines.iter().any(|line| line.mark != Mark::Agrees) {
             lines.extend(reasons);
@@ -208,18 +268,20 @@ fn script(test: &Test) -> Script {
         until: silence.until.map(at),
     };
     let (firings, silences) = (test.alerts.iter().map(firing).collect(), test.silences.iter().map(silence).collect());
-    Script { start, end, firings, silences, reload: None }
+    Script { start, end, firings, silences, time_limit: None }
 }
 
 /// A line for each `expected_receivers` and `expected_inhibited` that does not hold.
 fn routing(test: &Test, loaded: &Loaded) -> String {
-    let (firings, mut text) = (script(test).firings, String::new());
+    let (firings, mut text, mut inhibitors) = (script(test).firings, String::new(), HashMap::new());
     for (alert, Firing { labels, from, .. }) in test.alerts.iter().zip(&firings) {
         if alert.expected_receivers.is_none() && alert.expected_inhibited.is_none() {
             continue;
         }
         let firing = || firings.iter().filter(|other| other.fires_at(*from)).map(|other| &other.labels);
-        let inhibited = rehearsal::inhibitor(&loaded.config, firing(), *from).inhibited_by(labels, *from);
+        inhibitors.retain(|at, _| *at == from);
+        let inhibitor = inhibitors.entry(from).or_insert_with(|| rehearsal::inhibitor(&loaded.config, firing(), *from));
+        let inhibited = inhibitor.inhibited_by(labels, *from);
         let name = label_set(labels);
         match (inhibited, alert.expected_inhibited.unwrap_or(false)) {
             (None, true) => text += &format!("    {name} is not inhibited\n"),
@@ -237,15 +299,20 @@ fn routing(test: &Test, loaded: &Loaded) -> String {
     text
 }
 
-async fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, Mistakes> {
+fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, Mistakes> {
     let mut played = Played { got: Vec::new(), reasons: BTreeSet::new() };
-    let rehearsed = rehearsal::rehearse(loaded, context.mode, &script(test), |event| {
-        match event {
-            Event::Sent(sent) => played.got.push(Got { sent: *sent, rendered: None }),
-            Event::Decided(decision) => played.reasons.extend(timeline::reasons(test.start(), &decision)),
-        }
-        if played.got.len() > NOTIFICATIONS_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
+    let rehearsed = rehearsal::rehearse(
+        loaded,
+        context.mode,
+        &Script { time_limit: context.time_left(), ..script(test) },
+        |event| {
+            match event {
+                Event::Sent(sent) => played.got.push(Got { sent: *sent, rendered: None }),
+                Event::Decided(decision) => played.reasons.extend(timeline::reasons(test.start(), &decision)),
+            }
+            if played.got.len() > NOTIFICATIONS_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        },
+    );
     match rehearsed {
         Err(RehearsalError::Silence { index, reason }) => return Err(vec![(format!("silences[{index}]"), reason)]),
         Err(error) => return Err(vec![(String::new(), error.to_string())]),
@@ -254,13 +321,33 @@ async fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played,
         }
         Ok(()) => {}
     }
+    Ok(played)
+}
+
+/// Builds the messages, and keeps those that an expectation is about. Returns a line for each reason why some cannot be built.
+async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context) -> Result<String, CtlError> {
     let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
-    for got in &mut played.got {
-        if about_text().any(|expected| expected.receiver == *got.sent.notification.receiver) {
-            got.rendered = Some(Rendered::of(&got.sent, loaded).await);
+    let (renderer, mut known, mut text) = (Renderer::of(loaded)?, BTreeSet::new(), String::new());
+    for Got { sent, rendered } in all {
+        if context.time_left().is_some_and(|left| left.is_zero()) {
+            return Err(RehearsalError::Timeout.into());
+        }
+        let target = format!("{} {}", sent.notification.receiver, name_of(&sent.integration));
+        if about_text().any(|expected| expected.receiver == *sent.notification.receiver) {
+            *rendered = Some(renderer.render(sent).await);
+        }
+        if sent.notification.reason != Reason::RepeatIntervalElapsed
+            && let Some(error) = renderer.failure(sent).await
+            && known.insert((target.clone(), error.clone()))
+        {
+            let at = length(offset(test.start(), sent.notification.now));
+            text += &format!(
+                "    {}",
+                wrapped(&format!("the message to {target} at {at} cannot be built: {error}"), "      ")
+            );
         }
     }
-    Ok(played)
+    Ok(text)
 }
 
 fn table(lines: &[Line]) -> String {
@@ -277,10 +364,10 @@ fn table(lines: &[Line]) -> String {
         table.open_row(&[&format!("  {sign} {}", line.when), &line.receiver, &line.alerts, &line.remark]);
         left_out -= 1;
     }
-    table.text() + &if left_out > 0 { format!("    and {left_out} more lines\n") } else { String::new() }
+    table.fitted() + &if left_out > 0 { format!("    and {left_out} more lines\n") } else { String::new() }
 }
 
-fn print(name: &str, test: &Test, played: &Played, out: &mut dyn Write) -> std::io::Result<()> {
+fn print(name: &str, test: &Test, played: &Played, out: &mut dyn Write) -> io::Result<()> {
     let flushes = Item::flushes(test.start(), &played.got);
     let none = if flushes.is_empty() { " []" } else { "" };
     writeln!(out, "    # {}\n    expected_notifications:{none}", name.replace(['\n', '\r'], " "))?;

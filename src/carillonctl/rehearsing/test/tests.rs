@@ -154,3 +154,15 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn all_documents_run_and_json_has_their_lines() {
+    let test = "- alerts: [{labels: {team: database}, expected_receivers: [database]}]\n";
+    let (text, passes) =
+        run("-o json ", &format!("{test}...\n# None\n---\n---\ntests:\n{}", test.replace("[database]", "[]")));
+    let tests = &serde_json::from_str::<serde_json::Value>(&text).unwrap()["files"][0]["tests"];
+    assert!(
+        !passes && tests[0]["result"] == "passed" && tests[1]["result"] == "failed" && tests[1]["line"] == 9,
+        "{text}"
+    );
+}

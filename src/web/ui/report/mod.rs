@@ -172,9 +172,11 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
         } else {
             html::Breakable(&cut(value, 80)).to_string()
         };
-        let to = search
-            .without("why", &["by", "night", "receiver"])
-            .with("filter", &matcher_text(MatchOp::Equal, &report.by, value));
+        let names = || report.by.split(',').map(str::trim);
+        let values = value.splitn(names().count(), ',').chain(std::iter::repeat(""));
+        let to = names().zip(values).fold(search.without("why", &["by", "night", "receiver"]), |to, (name, value)| {
+            to.with("filter", &matcher_text(MatchOp::Equal, name, value))
+        });
         let span = search.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
         let href = to.with("receiver", &regex::escape(&row.receiver)).with("since", span).done();
         Subject { row, name: Html(name), href, shares: (row.firing * 100 / most, row.at_night * 100 / most) }

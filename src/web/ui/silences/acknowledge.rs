@@ -13,7 +13,7 @@ use super::{
     saving,
 };
 use crate::{
-    pipeline::on_call::Expectations,
+    pipeline::on_call::{Expectations, has_heartbeat_name},
     state::silence::{Draft, Silences},
     web::{
         api::Answer,
@@ -35,8 +35,6 @@ pub const AT_ONCE_MAX: usize = 10;
 /// Each alert may need a silence of its own.
 const NAMED_MAX: usize = 500;
 const LISTED_MAX: usize = 50;
-/// Usual names of an alert that always fires, and of its receiver: in lower case, letters only.
-const HEARTBEATS: [&str; 5] = ["watchdog", "heartbeat", "deadmansswitch", "deadmanswitch", "deadmanssnitch"];
 
 #[derive(Template)]
 #[template(path = "acknowledge.html")]
@@ -195,9 +193,10 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
         warnings.push(Html(format!("<b>These are the alerts of several teams:</b> {teams}.")));
     }
     let expected = Expectations::of(&cx.config.route);
-    let is_usual = |name: &str| HEARTBEATS.contains(&&*name.to_ascii_lowercase().replace(['-', '_', ' ', '\''], ""));
     let is_heartbeat = |alert: &&&ShownAlert| {
-        is_usual(alert.name()) || is_usual(receiver(alert)) || expected.names().any(|name| name == alert.name())
+        has_heartbeat_name(alert.name())
+            || has_heartbeat_name(receiver(alert))
+            || expected.names().any(|name| name == alert.name())
     };
     let heartbeats: BTreeSet<&str> = selected.iter().filter(is_heartbeat).map(|alert| alert.name()).collect();
     if !heartbeats.is_empty() {

@@ -1,0 +1,147 @@
+//! Gets a configuration away from its server: from a checkout, or from the server's status.
+
+use std::{
+    collections::HashMap,
+    path::{Path, PathBuf},
+    slice,
+    sync::Arc,
+};
+
+use super::{explain::Note, lint::Kind};
+use crate::{
+    carillonctl::{Context, error::CtlError, server::Server, terminal},
+    config::{
+        self, ConfigError, LoadOptions, Loaded, Route, environment,
+        places::{Place, line_of, places},
+    },
+    go::yaml,
+    template::Templates,
+};
+
+/// What is tried in place of a value that a server shows as `$(NAME)`, where that text is not valid.
+const STAND_INS: [&str; 5] = ["http://host/", "host:25", "1", "1s", "null"];
+
+/// Reads a file, and warns of what is not as on its server. Errors name the file.
+pub fn file(path: &Path, context: &Context) -> Result<Loaded, CtlError> {
+    let (text, name) = (config::read(path)?, path.display().to_string());
+    let parsed = config::parse(&text, path.parent().unwrap_or(Path::new("")), &context.load_options());
+    let places = places(&text);
+    let warn = |note: Note| terminal::warn(&note.text(&name));
+    unread(&text, &places, context).into_iter().for_each(warn);
+    let mut loaded = parsed.map_err(|error| CtlError::Text(format!("{name}: {error}")))?;
+    find_templates(&mut loaded, &places, context).into_iter().for_each(warn);
+    Ok(loaded)
+}
+
+/// Notes about variables that are not expanded, and about documents after the first.
+pub fn unread(text: &str, places: &[Place], context: &Context) -> Vec<Note> {
+    let variables = environment::unexpanded(places, context.globals.expand_env).map(|(place, what)| Note {
+        kind: Some(Kind::Variable),
+        line: Some(place.line),
+        path: place.path.clone(),
+        what: what.to_owned(),
+        ..Note::default()
+    });
+    let second = yaml::documents(text).get(1).map(|(lines_before, _)| Note {
+        kind: Some(Kind::Ambiguous),
+        line: u32::try_from(lines_before + 1).ok(),
+        what: "a second document begins here, and the server reads only the first".to_owned(),
+        ..Note::default()
+    });
+    variables.chain(second).collect()
+}
+
+/// Applies `--template.dir`, and returns a note for each pattern that matches no file.
+pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for (index, pattern) in Arc::make_mut(&mut loaded.config).templates.iter_mut().enumerate() {
+        let path = format!("templates[{index}]");
+        let is_relative = places.iter().any(|place| place.path == path && !place.value.starts_with(['/', '$']));
+        let has_files = |pattern: &PathBuf| !Templates::files(slice::from_ref(pattern)).is_empty();
+        if !is_relative || !has_files(pattern) {
+            let moved = || context.globals.template_dirs.iter().filter_map(|dir| moved(pattern, dir));
+            *pattern = moved().find(has_files).or_else(|| moved().next()).unwrap_or_else(|| pattern.clone());
+        }
+        if !has_files(pattern) {
+            let what = loaded.expansion.hide(&format!("{} matches no file", pattern.display()));
+            let allowed = "--template.dir says where the files are in this checkout".to_owned();
+            notes.push(Note { kind: Some(Kind::AbsentFile), line: line_of(places, &path), path, what, allowed });
+        }
+    }
+    notes
+}
+
+/// The pattern below `dir`, which is `DIRECTORY` or `FROM=DIRECTORY`. By default `FROM` is the pattern's folder, up to a wildcard.
+fn moved(pattern: &Path, dir: &str) -> Option<PathBuf> {
+    let folder = pattern.ancestors().skip(1).find(|above| !above.to_string_lossy().contains(['*', '?', '[']))?;
+    let (from, to) = dir.split_once('=').map_or((folder, dir), |(from, to)| (Path::new(from), to));
+    Some(Path::new(to).join(pattern.strip_prefix(from).ok()?))
+}
+
+/// The configuration that a server runs, without its secrets and the values of its variables.
+pub async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlError> {
+    fn ungroup(route: &Route, ids: &[String]) -> Arc<Route> {
+        let route = Route { routes: route.routes.iter().map(|child| ungroup(child, ids)).collect(), ..route.clone() };
+        let is_listed = ids.iter().any(|id| **id == *route.id);
+        Arc::new(if is_listed { Route { group_by: Vec::new(), group_by_all: false, ..route } } else { route })
+    }
+    let (status, options) = (server.status().await?.value.config, context.load_options());
+    let parsed = config::parse(&status.original, Path::new(""), &options);
+    let mut loaded =
+        parsed.or_else(|_| with_stand_ins(&status.original, LoadOptions { environment: None, ..options }))?;
+    Arc::make_mut(&mut loaded.config).route = ungroup(&loaded.config.route, &status.ungrouped_routes);
+    Ok(loaded)
+}
+
+/// A server writes each key on a line of its own.
+fn with_stand_ins(text: &str, options: LoadOptions) -> Result<Loaded, ConfigError> {
+    let (mut lines, mut hidden): (Vec<String>, _) = (text.lines().map(str::to_owned).collect(), places(text));
+    hidden.retain(|place| place.value.contains("$(") && !place.key.is_empty());
+    let mut untried = HashMap::new();
+    loop {
+        let (message, faults) = match config::parse(&lines.join("\n"), Path::new(""), &options) {
+            Err(ConfigError::Invalid { message, faults }) => (message, faults),
+            other => return other.map(|loaded| Loaded { original: text.into(), ..loaded }),
+        };
+        let mut has_changed = false;
+        for place in hidden.iter().filter(|place| {
+            faults.iter().any(|fault| fault.line == Some(place.line) || place.path.starts_with(&fault.path))
+        }) {
+            if let Some(line) = lines.get_mut((place.line as usize).saturating_sub(1))
+                && let Some((key, _)) = line.split_once(": ")
+                && let Some(value) = untried.entry(place.line).or_insert_with(|| STAND_INS.iter()).next()
+            {
+                (*line, has_changed) = (format!("{key}: {value}"), true);
+            }
+        }
+        if !has_changed {
+            return Err(ConfigError::Invalid { message, faults });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::carillonctl::testing::ctl;
+
+    #[test]
+    fn templates_with_absolute_paths_are_found_in_a_checkout() {
+        let config = "templates: ['/absent/here/*.tmpl']\nroute: {receiver: r}\n\
+                      receivers: [{name: r, slack_configs: [{api_url: 'http://x/', text: '{{ template \"ours\" }}'}]}]";
+        let files = [("c.yml", config), ("a.tmpl", "{{ define \"ours\" }}found{{ end }}")];
+        for (dir, is_found) in [("DIR", true), ("/absent/here=DIR", true), ("/absent=DIR", false)] {
+            for command in ["check-config --strict DIR/c.yml", "preview --config.file=DIR/c.yml A"] {
+                let (text, passes) = ctl(&format!("{command} --template.dir={dir}"), &files);
+                assert_eq!(passes, is_found, "{dir}: {text}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_status_with_variables_of_any_type_is_read() {
+        let text = "global:\n  smtp_smarthost: $(A)\nroute:\n  receiver: r\nreceivers:\n- name: r\n  telegram_configs:\n  \
+                    - api_url: $(B)\n    bot_token: <secret>\n    chat_id: $(C)\n";
+        assert_eq!(with_stand_ins(text, LoadOptions::default()).unwrap().config.receivers[0].integrations.len(), 1);
+    }
+}

@@ -1,0 +1,131 @@
+//! Sets of alerts, as far as matchers can tell them apart.
+//!
+//! Each label has a list of values: those that matchers name, and some that none does. A [`Set`] allows some values of each label.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    ops::Range,
+};
+
+use crate::{
+    alert::{Labels, matcher::Matcher},
+    go::re2,
+};
+
+/// A bit for each value of each label.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Set(Vec<u64>);
+
+pub struct Label<'c> {
+    pub name: &'c str,
+    /// The first is the one that examples should have.
+    values: Vec<String>,
+    words: Range<usize>,
+}
+
+pub struct Space<'c> {
+    pub labels: Vec<Label<'c>>,
+    everything: Set,
+}
+
+impl Set {
+    pub fn and(&self, other: &Set) -> Set {
+        Set(self.0.iter().zip(&other.0).map(|(own, other)| own & other).collect())
+    }
+
+    pub fn is_within(&self, other: &Set) -> bool {
+        self.0.iter().zip(&other.0).all(|(own, other)| own & !other == 0)
+    }
+
+    /// The indexes of the label's values that the set allows.
+    pub fn values(&self, label: &Label<'_>) -> impl Iterator<Item = usize> {
+        (0..label.values.len()).filter(|value| self.allows(label, *value))
+    }
+
+    pub fn allows(&self, label: &Label<'_>, value: usize) -> bool {
+        self.0[label.words.start + value / 64] >> (value % 64) & 1 == 1
+    }
+
+    /// The set with only those values of the label that are `wanted`.
+    pub fn keep(mut self, label: &Label<'_>, wanted: impl Fn(usize) -> bool) -> Set {
+        for value in (0..label.values.len()).filter(|value| !wanted(*value)) {
+            self.0[label.words.start + value / 64] &= !(1 << (value % 64));
+        }
+        self
+    }
+}
+
+impl Label<'_> {
+    /// The indexes of the values that the matcher names.
+    pub fn named_by(&self, matcher: &Matcher) -> Vec<usize> {
+        let named = if matcher.name() == self.name { named(matcher) } else { Vec::new() };
+        named.iter().filter_map(|value| self.values.iter().position(|known| known == value)).collect()
+    }
+}
+
+impl<'c> Space<'c> {
+    pub fn of(matchers: impl Iterator<Item = &'c Matcher>, other_names: impl Iterator<Item = &'c str>) -> Self {
+        let mut by_name: BTreeMap<&str, Vec<String>> =
+            other_names.chain(["alertname"]).map(|name| (name, Vec::new())).collect();
+        matchers.for_each(|matcher| by_name.entry(matcher.name()).or_default().extend(named(matcher)));
+        let (mut labels, mut words) = (Vec::new(), Vec::new());
+        for (name, mut values) in by_name {
+            values.insert(0, if name == "alertname" { "Example" } else { "" }.to_owned());
+            values.extend(["other", "another", ""].map(str::to_owned));
+            let (mut seen, start) = (HashSet::new(), words.len());
+            values.retain(|value| seen.insert(value.clone()));
+            words.extend(values.chunks(64).map(|some| u64::MAX >> (64 - some.len())));
+            labels.push(Label { name, values, words: start..words.len() });
+        }
+        Space { labels, everything: Set(words) }
+    }
+
+    pub fn matching(&self, matchers: &[Matcher]) -> Set {
+        let mut set = self.everything.clone();
+        for label in &self.labels {
+            for matcher in matchers.iter().filter(|matcher| matcher.name() == label.name) {
+                set = set.keep(label, |value| matcher.matches_value(&label.values[value]));
+            }
+        }
+        set
+    }
+
+    /// The set of one alert, which has the first allowed value of each label. `None` if the set is empty.
+    pub fn first(&self, set: &Set) -> Option<Set> {
+        let mut one = vec![0; set.0.len()];
+        for label in &self.labels {
+            let at = label.words.clone().find(|at| set.0[*at] != 0)?;
+            one[at] = 1 << set.0[at].trailing_zeros();
+        }
+        Some(Set(one))
+    }
+
+    /// Disjoint sets that together are `set` without `other`.
+    pub fn without(&self, set: &Set, other: &Set) -> Vec<Set> {
+        let (mut parts, mut rest) = (Vec::new(), set.clone());
+        for label in self.labels.iter().filter(|label| label.words.clone().any(|at| set.0[at] & !other.0[at] != 0)) {
+            let mut part = rest.clone();
+            for at in label.words.clone() {
+                part.0[at] &= !other.0[at];
+                rest.0[at] &= other.0[at];
+            }
+            parts.push(part);
+        }
+        parts
+    }
+
+    /// The labels of the set's first alert.
+    pub fn alert(&self, set: &Set) -> Labels {
+        let pairs =
+            self.labels.iter().filter_map(|label| Some((label.name, &*label.values[set.values(label).next()?])));
+        pairs.filter(|(_, value)| !value.is_empty()).collect()
+    }
+}
+
+fn named(matcher: &Matcher) -> Vec<String> {
+    match matcher.literals() {
+        Some(literals) => literals.iter().map(str::to_owned).collect(),
+        None if matcher.op().is_regex() => re2::examples(matcher.value()),
+        None => vec![matcher.value().to_owned()],
+    }
+}

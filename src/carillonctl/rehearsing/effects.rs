@@ -1,0 +1,188 @@
+//! What a new configuration changes for a receiver, and which of these changes are worse. `diff` and `replay` share it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use super::{length, name_of};
+use crate::{
+    alert::{Labels, label_set},
+    carillonctl::{configuration::routes::targets, terminal::wrapped},
+    config::{Config, Route},
+    integrations::IntegrationConfig,
+    pipeline::on_call::has_heartbeat_name,
+};
+
+/// A route that repeats this often is taken for a heartbeat, whatever its names.
+const HEARTBEAT_MAX: Duration = Duration::from_secs(300);
+/// Receivers that one line names.
+const NAMED_MAX: usize = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Weight {
+    /// The receiver loses the alert, or gets it later. Or it gets no "resolved", a slower heartbeat, or a broken message.
+    Worse,
+    /// The alert goes to other receivers, and nobody loses a notification.
+    Rerouted,
+    Harmless,
+}
+
+impl Weight {
+    pub fn of_delay(old: Duration, new: Duration, delay_max: Duration) -> Self {
+        if new > old.saturating_add(delay_max) { Weight::Worse } else { Weight::Harmless }
+    }
+}
+
+/// One change for one alert: a sentence around the name of a receiver.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Effect {
+    pub weight: Weight,
+    before: &'static str,
+    after: String,
+    receiver: String,
+    /// Another alert that must fire for this to happen.
+    beside: Option<Labels>,
+}
+
+impl Effect {
+    pub fn new(weight: Weight, before: &'static str, receiver: &str, after: impl Into<String>) -> Self {
+        Effect { weight, before, after: after.into(), receiver: receiver.to_owned(), beside: None }
+    }
+
+    pub fn beside(self, other: &Labels) -> Self {
+        Effect { beside: Some(other.clone()), ..self }
+    }
+
+    pub fn text(&self) -> String {
+        self.text_for(&self.receiver)
+    }
+
+    fn text_for(&self, receivers: &str) -> String {
+        let beside = self.beside.as_ref().map(|other| format!(", as while {} fires", label_set(other)));
+        format!("{}{receivers}{}{}", self.before, self.after, beside.unwrap_or_default())
+    }
+
+    fn line_for(&self, receivers: &str) -> String {
+        let mark = match self.weight {
+            Weight::Worse => '!',
+            Weight::Rerouted => '+',
+            Weight::Harmless => '-',
+        };
+        wrapped(&format!("{mark} {}", self.text_for(receivers)), "  ")
+    }
+}
+
+/// The effects for each alert.
+#[derive(Default)]
+pub struct Effects(pub BTreeMap<Labels, BTreeSet<Effect>>);
+
+impl Effects {
+    pub fn add(&mut self, alert: &Labels, effect: Effect) {
+        self.0.entry(alert.clone()).or_default().insert(effect);
+    }
+
+    /// The alerts with an effect that is more than harmless.
+    pub fn failing(&self) -> impl Iterator<Item = &Labels> {
+        self.0.keys().filter(|alert| self.fails(alert))
+    }
+
+    pub fn fails(&self, alert: &Labels) -> bool {
+        self.0.get(alert).and_then(BTreeSet::first).is_some_and(|worst| worst.weight != Weight::Harmless)
+    }
+
+    /// Each change once, the worst first, with its receivers and the alert that has the fewest labels.
+    pub fn folded(&self) -> String {
+        let mut equal: BTreeMap<_, Vec<(&Labels, &Effect)>> = BTreeMap::new();
+        for (alert, effects) in &self.0 {
+            for effect in effects {
+                equal.entry((effect.weight, effect.before, &effect.after)).or_default().push((alert, effect));
+            }
+        }
+        let lines = equal.into_values().filter_map(|cases| {
+            let size =
+                |(alert, effect): &&(&Labels, &Effect)| alert.len() + effect.beside.as_ref().map_or(0, Labels::len);
+            let (example, effect) = cases.iter().min_by_key(size)?;
+            let alerts: BTreeSet<_> = cases.iter().map(|(alert, _)| alert).collect();
+            let receivers = some_of(&cases.iter().map(|(_, effect)| &*effect.receiver).collect());
+            let which = match alerts.len() {
+                1 => format!("for {}", label_set(example)),
+                count => format!("for {count} alerts, such as {}", label_set(example)),
+            };
+            Some(format!("{}    {}", effect.line_for(&receivers), wrapped(&which, "    ")))
+        });
+        lines.collect()
+    }
+
+    /// Each alert with its effects.
+    pub fn listed(&self) -> String {
+        let mut text = String::new();
+        for (alert, effects) in &self.0 {
+            text += &wrapped(&label_set(alert), "    ");
+            text.extend(effects.iter().map(|effect| effect.line_for(&effect.receiver)));
+        }
+        text
+    }
+
+    /// Adds what a receiver that still gets the alert loses after the first notification: the end, or heartbeats.
+    pub fn add_ends_and_heartbeats(&mut self, configs: [&Config; 2], alert: &Labels) {
+        for (receiver, [old, new]) in by_receiver(configs, alert) {
+            let period = |routes: &[&Route]| routes.iter().copied().map(repeat_period).min();
+            let (Some(before), Some(after)) = (period(&old), period(&new)) else { continue };
+            let has_name = has_heartbeat_name(receiver) || alert.get("alertname").is_some_and(has_heartbeat_name);
+            if before != after {
+                let is_worse = after > before && (has_name || before <= HEARTBEAT_MAX);
+                let (weight, what) =
+                    if is_worse { (Weight::Worse, "the heartbeat to ") } else { (Weight::Harmless, "the message to ") };
+                let every = format!(" is repeated every {}, not {}", length(after), length(before));
+                self.add(alert, Effect::new(weight, what, receiver, every));
+            }
+            let [old, new] = configs.map(|config| integrations(config, receiver));
+            for (name, _) in old.iter().filter(|(_, old)| old.send_resolved) {
+                if new.get(name).is_some_and(|new| !new.send_resolved) {
+                    self.add(
+                        alert,
+                        Effect::new(Weight::Worse, "no longer resolved at ", &format!("{receiver} {name}"), ""),
+                    );
+                }
+            }
+        }
+    }
+}
+
+/// `a`, `a and b`, or `a, b, c, d and 7 more`.
+pub fn some_of(names: &BTreeSet<&str>) -> String {
+    let mut named: Vec<&str> = names.iter().copied().take(NAMED_MAX).collect();
+    let last = match names.len() - named.len() {
+        0 => named.pop().unwrap_or_default().to_owned(),
+        more => format!("{more} more"),
+    };
+    if named.is_empty() { last } else { format!("{} and {last}", named.join(", ")) }
+}
+
+/// A repeat waits for a flush of its group.
+fn repeat_period(route: &Route) -> Duration {
+    let flushes = route.repeat_interval.as_millis().div_ceil(route.group_interval.as_millis().max(1));
+    route.group_interval.saturating_mul(u32::try_from(flushes).unwrap_or(u32::MAX))
+}
+
+/// The integrations of a receiver, by name.
+pub fn integrations<'c>(config: &'c Config, receiver: &str) -> BTreeMap<String, &'c IntegrationConfig> {
+    let all = config.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+    all.map(|integration| (name_of(integration), integration)).collect()
+}
+
+pub fn notifies(config: &Config, route: &Route) -> bool {
+    config.receiver(&route.receiver).is_some_and(|receiver| !receiver.integrations.is_empty())
+}
+
+/// The alert's old and new routes, for each receiver that has an integration.
+pub fn by_receiver<'c>(configs: [&'c Config; 2], alert: &Labels) -> BTreeMap<&'c str, [Vec<&'c Route>; 2]> {
+    let mut found: BTreeMap<_, [Vec<_>; 2]> = BTreeMap::new();
+    for (side, config) in configs.into_iter().enumerate() {
+        for route in targets(&config.route, alert).into_iter().filter(|route| notifies(config, route)) {
+            found.entry(&*route.receiver).or_default()[side].push(route);
+        }
+    }
+    found
+}

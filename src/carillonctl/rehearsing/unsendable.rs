@@ -1,0 +1,115 @@
+//! Finds the messages that the old configuration can build and the new one cannot.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::ControlFlow,
+    sync::Arc,
+    time::Duration,
+};
+
+use chrono::TimeDelta;
+
+use super::{
+    effects::{Effect, Effects, Weight, by_receiver},
+    name_of,
+    rendered::Renderer,
+    with_label,
+};
+use crate::{
+    alert::Labels,
+    app::rehearsal::{self, Event, Firing, Script, Sent},
+    carillonctl::{Context, error::CtlError},
+    config::{Config, Loaded, Route},
+};
+
+/// Alerts that are rendered for each way to a receiver.
+const SAMPLES_MAX: usize = 3;
+/// These values are valid as a recipient, as a channel and in a URL.
+const VALUES: [&str; 2] = ["one@example.org", "other@example.org"];
+
+/// An alert, a receiver with its integration, and whether the message is about firing alerts.
+type Message = (Labels, String, bool);
+
+/// # Errors
+/// The server would refuse one of the configurations.
+pub async fn add_to(
+    effects: &mut Effects,
+    [old, new]: [&Loaded; 2],
+    alerts: &BTreeSet<Labels>,
+    context: &Context,
+) -> Result<(), CtlError> {
+    let samples = samples([&old.config, &new.config], alerts);
+    let failing = failures(new, sent(new, &samples, context)?).await?;
+    if failing.is_empty() {
+        return Ok(());
+    }
+    let failed_before = failures(old, sent(old, &samples, context)?).await?;
+    for ((sample, target, _), error) in failing.iter().filter(|(message, _)| !failed_before.contains_key(message)) {
+        if let Some(alert) = samples.get(sample) {
+            effects.add(
+                alert,
+                Effect::new(Weight::Worse, "the message to ", target, format!(" cannot be built: {error}")),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The alerts to render, each with the compared alert that it stands for. They have the labels that they are grouped by, and
+/// differ in those that only the old file groups by, since templates rely on the common labels of a group.
+fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
+    let (mut samples, mut counts) = (BTreeMap::new(), BTreeMap::new());
+    for alert in alerts {
+        for (receiver, routes) in by_receiver(configs, alert) {
+            let [old, new] =
+                routes.each_ref().map(|all| all.iter().flat_map(|route| &route.group_by).collect::<BTreeSet<_>>());
+            let route_labels = routes.map(|all| all.iter().map(|route| &route.labels).collect::<Vec<_>>());
+            let count: &mut usize = counts.entry((receiver, old.clone(), new.clone(), route_labels)).or_default();
+            *count += 1;
+            if *count > SAMPLES_MAX {
+                continue;
+            }
+            let lacking = old.union(&new).filter(|name| alert.get(name).is_none());
+            let filled = lacking.fold(alert.clone(), |alert, name| with_label(&alert, name, VALUES[0]));
+            samples.extend(old.difference(&new).map(|name| (with_label(&filled, name, VALUES[1]), alert)));
+            let arrives = by_receiver(configs, &filled).contains_key(receiver);
+            samples.insert(if arrives { filled } else { alert.clone() }, alert);
+        }
+    }
+    samples
+}
+
+/// The notifications when all samples fire and then end, with nothing muted.
+fn sent(loaded: &Loaded, samples: &BTreeMap<Labels, &Labels>, context: &Context) -> Result<Vec<Sent>, CtlError> {
+    fn hurried(route: &Route) -> Arc<Route> {
+        let (routes, minute) = (route.routes.iter().map(|child| hurried(child)).collect(), Duration::from_secs(60));
+        Arc::new(Route { group_wait: minute, group_interval: minute, routes, ..route.clone() })
+    }
+    let mut loaded = rehearsal::unmuted(loaded);
+    Arc::make_mut(&mut loaded.config).route = hurried(&loaded.config.route);
+    let (start, annotations) =
+        (context.clock.now(), Labels::from_pairs([("description", "A sample"), ("summary", "A sample")]));
+    let until = Some(start + TimeDelta::seconds(90));
+    let firing =
+        |labels: &Labels| Firing { labels: labels.clone(), annotations: annotations.clone(), from: start, until };
+    let firings = samples.keys().map(firing).collect();
+    let (script, mut all) =
+        (Script { start, end: start + TimeDelta::minutes(3), firings, ..Script::default() }, Vec::new());
+    rehearsal::rehearse(&loaded, context.mode, &script, |event| {
+        all.extend(if let Event::Sent(sent) = event { Some(*sent) } else { None });
+        ControlFlow::Continue(())
+    })?;
+    Ok(all)
+}
+
+async fn failures(loaded: &Loaded, all: Vec<Sent>) -> Result<BTreeMap<Message, String>, CtlError> {
+    let (renderer, mut found) = (Renderer::of(loaded)?, BTreeMap::new());
+    for sent in all {
+        let Some(error) = renderer.failure(&sent).await else { continue };
+        let target = format!("{} {}", sent.notification.receiver, name_of(&sent.integration));
+        for alert in &sent.notification.alerts {
+            found.insert((alert.labels.clone(), target.clone(), sent.notification.is_firing()), error.clone());
+        }
+    }
+    Ok(found)
+}
