@@ -24,6 +24,7 @@ mod baseline;
 mod budgets;
 mod chance;
 mod child;
+mod diff;
 mod faults;
 mod flushes;
 mod idle;

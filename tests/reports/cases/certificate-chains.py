@@ -2,7 +2,19 @@
 
 import dataclasses
 
-from certs import CA, NAMES, answers, bundle, calling, file, issue, notify, serve, serving, web
+from certs import (
+    CA,
+    NAMES,
+    answers,
+    bundle,
+    calling,
+    file,
+    issue,
+    notify,
+    serve,
+    serving,
+    web,
+)
 from lib import check, done
 
 old, new, other = (issue(None, CA) for _ in range(3))

@@ -1,0 +1,302 @@
+//! Holds `carillonctl diff --exit-code` against rehearsals of the pipeline, for random edits of random configurations.
+//!
+//! `MUTATIONS` sets their number and `SEED` the first. Alerts start and end on whole hours, as time intervals do, so that a
+//! delay which is allowed cannot turn into a loss.
+
+use std::{collections::BTreeMap, ops::ControlFlow, path::Path};
+
+use carillon::{
+    alert::{Labels, matcher::ParseMode},
+    app::rehearsal::{Event, Firing, Script, rehearse},
+    base::clock::{Clock, Time},
+    carillonctl::{self, Action, CtlError, read_command_line},
+    config::{self, LoadOptions},
+};
+use chrono::{Datelike as _, DurationRound as _, TimeDelta};
+use serde_json::{Value, json};
+
+use crate::chance::Rng;
+
+const NAMES: [&str; 4] = ["alertname", "team", "severity", "env"];
+const HOURS: u64 = 6;
+const ROUTE_KEYS: [&str; 12] = [
+    "receiver",
+    "matchers",
+    "match",
+    "match_re",
+    "continue",
+    "group_by",
+    "group_wait",
+    "group_interval",
+    "repeat_interval",
+    "mute_time_intervals",
+    "active_time_intervals",
+    "routes",
+];
+const ROOT_KEYS: [&str; 6] = ["receiver", "group_by", "group_wait", "group_interval", "repeat_interval", "routes"];
+const RULE_KEYS: [&str; 7] = [
+    "source_matchers",
+    "target_matchers",
+    "equal",
+    "source_match",
+    "target_match",
+    "source_match_re",
+    "target_match_re",
+];
+const INTERVAL_KEYS: [&str; 6] = ["times", "weekdays", "days_of_month", "months", "years", "location"];
+
+struct Maker {
+    chance: Rng,
+    /// A midnight within the time that `diff` looks at. The calendar keys of intervals are drawn around it.
+    start: Time,
+    routes_left: usize,
+}
+
+impl Maker {
+    fn list(&mut self, most: u64, mut one: impl FnMut(&mut Self) -> Value) -> Value {
+        (0..self.chance.between(1, most)).map(|_| one(self)).collect()
+    }
+
+    /// The first two keys are usual, and the others rare.
+    fn block(&mut self, keys: &[&str]) -> Value {
+        let mut block = json!({});
+        for (index, key) in keys.iter().enumerate() {
+            let percent = if index < 2 {
+                90
+            } else if key.contains("match") {
+                5
+            } else {
+                25
+            };
+            if self.chance.chance(percent) {
+                block[key] = self.value(key);
+            }
+        }
+        block
+    }
+
+    fn value(&mut self, key: &str) -> Value {
+        let day = self.start + TimeDelta::days(self.chance.pick(&[0, 0, 400]));
+        let chance = &mut self.chance;
+        match key {
+            "receiver" => json!(chance.pick(&["pager", "chat", "mail", "nobody"])),
+            "continue" => json!(chance.chance(80)),
+            "group_by" if chance.chance(15) => json!(["..."]),
+            "group_by" | "equal" => NAMES.into_iter().chain(["instance"]).filter(|_| chance.chance(35)).collect(),
+            "group_wait" => json!(chance.pick(&["10s", "1m", "20m"])),
+            "group_interval" => json!(chance.pick(&["4m", "7m", "31m"])),
+            "repeat_interval" => json!(chance.pick(&["1h", "4h"])),
+            "mute_time_intervals" | "active_time_intervals" => json!([chance.pick(&["early", "late"])]),
+            "times" => {
+                json!([{"start_time": format!("0{}:00", chance.below(3)), "end_time": format!("0{}:00", 3 + chance.below(3))}])
+            }
+            "weekdays" => json!([day.format("%A").to_string()]),
+            "days_of_month" => json!([day.day().to_string()]),
+            "months" => json!([day.month().to_string()]),
+            "years" => json!([day.year().to_string()]),
+            "location" => json!(chance.pick(&["UTC", "Africa/Lagos", "Asia/Tokyo"])),
+            "routes" if self.routes_left == 0 => json!([]),
+            "routes" => {
+                self.routes_left -= 1;
+                self.list(4, |maker| maker.block(&ROUTE_KEYS))
+            }
+            "inhibit_rules" => self.list(2, |maker| maker.block(&RULE_KEYS)),
+            _ if key.ends_with("match") => json!({chance.pick(&NAMES): chance.pick(&["a", "b"])}),
+            _ if key.ends_with("match_re") => json!({chance.pick(&NAMES): chance.pick(&["a|b", "a.*"])}),
+            _ => self.list(2, |Maker { chance, .. }| {
+                let test = chance.pick(&[
+                    "=a",
+                    "=a",
+                    "=b",
+                    "=c",
+                    "=\"\"",
+                    "!=a",
+                    "=~\"a|b\"",
+                    "=~\"a.*\"",
+                    "=~\".+\"",
+                    "!~\"b|c\"",
+                ]);
+                json!(format!("{}{test}", chance.pick(&NAMES)))
+            }),
+        }
+    }
+
+    fn config(&mut self) -> Value {
+        let mut route = self.block(&ROOT_KEYS[..5]);
+        (route["receiver"], route["routes"]) = (json!("chat"), self.value("routes"));
+        let hook = |name| json!({"name": name, "webhook_configs": [{"url": "http://127.0.0.1:1/"}]});
+        let intervals =
+            ["early", "late"].map(|name| json!({"name": name, "time_intervals": [self.block(&INTERVAL_KEYS)]}));
+        let receivers = [hook("pager"), hook("chat"), hook("mail"), json!({"name": "nobody"})];
+        json!({"route": route, "inhibit_rules": self.value("inhibit_rules"), "time_intervals": intervals, "receivers": receivers})
+    }
+
+    /// Sets, removes or edits one key of one block.
+    fn mutate(&mut self, config: &mut Value) {
+        self.routes_left = 1;
+        let (mut block, mut keys): (_, &[&str]) = match self.chance.below(10) {
+            0 => (config, &["inhibit_rules"]),
+            1 | 2 => (&mut config["inhibit_rules"][0], &RULE_KEYS),
+            3 => (&mut config["time_intervals"][0]["time_intervals"][0], &INTERVAL_KEYS),
+            _ => (&mut config["route"], &ROOT_KEYS),
+        };
+        while let Some(count @ 1..) =
+            block.get("routes").and_then(Value::as_array).map(Vec::len).filter(|_| self.chance.chance(80))
+        {
+            (block, keys) = (&mut block["routes"][self.chance.below(count)], &ROUTE_KEYS);
+        }
+        let key = self.chance.pick(keys);
+        match (self.chance.below(5), &mut block[key], self.value(key)) {
+            (0, ..) => drop(block.as_object_mut().unwrap().remove(key)),
+            (1, Value::Array(items), _) if items.len() > 1 => items.rotate_left(1),
+            (2, Value::Array(items), _) => drop(items.pop()),
+            (3, Value::Array(items), Value::Array(more)) => drop(items.splice(..0, more.into_iter().take(1))),
+            (_, old, new) => *old = new,
+        }
+    }
+
+    /// Writes the same in other ways: in another order, with expressions for plain values, and with defaults spelt out.
+    fn reword(&mut self, key: &str, value: &mut Value) {
+        match value {
+            Value::String(text) if key.ends_with("matchers") && self.chance.chance(50) => {
+                *text = text.replace("!=a", "!~a").replace("=b", "=~b")
+            }
+            Value::String(text) if text == "early" => *text = "renamed".to_owned(),
+            Value::String(text) if text == "1m" => *text = "60s".to_owned(),
+            Value::Array(items) => {
+                if key != "routes" && self.chance.chance(50) {
+                    items.reverse();
+                }
+                items.iter_mut().for_each(|item| self.reword(key, item));
+            }
+            Value::Object(fields) => {
+                let inherited: Vec<_> =
+                    ROOT_KEYS[..5].iter().filter_map(|key| Some((*key, fields.get(*key)?.clone()))).collect();
+                for child in fields.get_mut("routes").and_then(Value::as_array_mut).into_iter().flatten() {
+                    for (key, value) in inherited.iter().filter(|(key, _)| *key != "group_by") {
+                        child.as_object_mut().unwrap().entry(*key).or_insert(value.clone());
+                    }
+                }
+                fields.iter_mut().for_each(|(key, value)| self.reword(key, value));
+            }
+            _ => {}
+        }
+    }
+
+    fn life(&mut self, alerts: usize) -> Script {
+        let (start, chance) = (self.start, &mut self.chance);
+        let hour = |count: u64| start + TimeDelta::hours(count.cast_signed());
+        let firing = |index: usize| {
+            let (instance, from) = (index.to_string(), chance.between(0, HOURS - 2));
+            let labels = NAMES.map(|name| (name, chance.pick(&["a", "a", "b", "c", "ax", "z", ""])));
+            let labels =
+                labels.into_iter().filter(|(_, value)| !value.is_empty()).chain([("instance", &*instance)]).collect();
+            Firing {
+                labels,
+                annotations: Labels::default(),
+                from: hour(from),
+                until: Some(hour(chance.between(from + 1, HOURS))),
+            }
+        };
+        Script { start, end: hour(HOURS), firings: (0..alerts).map(firing).collect(), ..Script::default() }
+    }
+}
+
+fn load(config: &Value) -> Option<config::Loaded> {
+    config::parse(&config.to_string(), Path::new(""), &LoadOptions::default()).ok()
+}
+
+/// When each receiver first hears of each alert.
+fn notified(config: &Value, life: &Script) -> BTreeMap<(Labels, String), Time> {
+    let mut first = BTreeMap::new();
+    let played = rehearse(&load(config).unwrap(), ParseMode::default(), life, |event| {
+        if let Event::Sent(sent) = event {
+            let sent = sent.notification;
+            for alert in sent.alerts.iter().filter(|alert| !alert.resolved_at(sent.now)) {
+                first.entry((alert.labels.clone(), sent.receiver.to_string())).or_insert(sent.now);
+            }
+        }
+        ControlFlow::Continue(())
+    });
+    played.map(|()| first).unwrap()
+}
+
+/// The longest wait of an alert for this receiver in a group that is open, under the quickest of its routes.
+fn group_interval(route: &config::Route, alert: &Labels, receiver: &str) -> Option<TimeDelta> {
+    let matching: Vec<_> = route.routes.iter().filter(|child| child.matchers.matches(alert)).collect();
+    let count = matching.iter().position(|child| !child.continue_).map_or(matching.len(), |last| last + 1);
+    let own = TimeDelta::from_std(route.group_interval).ok().filter(|_| count == 0 && *route.receiver == *receiver);
+    own.or_else(|| matching[..count].iter().filter_map(|child| group_interval(child, alert, receiver)).min())
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Harm {
+    None,
+    /// An alert waited for the next flush of its group under the old file too, and happened to meet an earlier one.
+    OtherFlush,
+    LostOrLate,
+}
+
+fn harm(old: &Value, new: &Value, life: &Script) -> (Harm, String) {
+    let (after, route) = (notified(new, life), load(old).unwrap().config.route.clone());
+    let of_alert = |(key, before): ((Labels, String), Time)| {
+        let (hour, allowed) = (before.duration_trunc(TimeDelta::hours(1)).unwrap(), TimeDelta::minutes(10));
+        let start = life.firings.iter().find(|firing| firing.labels == key.0).unwrap().from;
+        let opened_its_group = [10, 30, 60, 1200].contains(&(before - start).num_seconds());
+        let harm = match after.get(&key) {
+            Some(at) if *at <= before + allowed => Harm::None,
+            Some(at) if !opened_its_group && *at <= hour + group_interval(&route, &key.0, &key.1).unwrap() => {
+                Harm::OtherFlush
+            }
+            _ => Harm::LostOrLate,
+        };
+        (harm, format!("{key:?} from {start}: {before}, then {:?}", after.get(&key)))
+    };
+    notified(old, life).into_iter().map(of_alert).max().unwrap_or((Harm::None, String::new()))
+}
+
+fn passes(old: &Value, new: &Value) -> bool {
+    let folder = tempfile::tempdir().unwrap();
+    let files = [("old", old), ("new", new)].map(|(name, config)| {
+        std::fs::write(folder.path().join(name), config.to_string()).unwrap();
+        folder.path().join(name).display().to_string()
+    });
+    let line = ["diff", "--exit-code"].map(str::to_owned).into_iter().chain(files);
+    let Ok(Action::Run(cli)) = read_command_line(line, || Ok(BTreeMap::new())) else {
+        panic!("the command line is wrong")
+    };
+    match carillonctl::run(*cli, &mut Vec::new()) {
+        Ok(()) => true,
+        Err(CtlError::GoElsewhere(_)) => false,
+        Err(other) => panic!("{other}\n{old}\n{new}"),
+    }
+}
+
+#[test]
+fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
+    let number = |name, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let start = Clock::system().now().duration_trunc(TimeDelta::days(1)).unwrap() + TimeDelta::days(2);
+    let (first, mut counts, mut wrong) = (number("SEED", 0), BTreeMap::new(), Vec::new());
+    for seed in first..first + number("MUTATIONS", 30) {
+        let mut maker = Maker { chance: Rng::new(seed, 0), start, routes_left: 3 };
+        let old = maker.config();
+        assert!(load(&old).is_some(), "{old}");
+        let (mut new, mut same) = (old.clone(), old.clone());
+        while new == old || load(&new).is_none() {
+            new = old.clone();
+            maker.mutate(&mut new);
+        }
+        maker.reword("", &mut same);
+        wrong.extend((!passes(&old, &same)).then(|| format!("SEED={seed}: a false alarm\n{old}\n{same}")));
+        let (harm, example) =
+            [4, 10, 40].map(|alerts| harm(&old, &new, &maker.life(alerts))).into_iter().max().unwrap();
+        let has_passed = passes(&old, &new);
+        wrong.extend(
+            (has_passed && harm == Harm::LostOrLate).then(|| format!("SEED={seed}: missed {example}\n{old}\n{new}")),
+        );
+        *counts.entry((harm, if has_passed { "passed" } else { "failed" })).or_insert(0) += 1;
+    }
+    println!("{counts:?}");
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(counts.contains_key(&(Harm::LostOrLate, "failed")));
+}
