@@ -10,6 +10,7 @@ from harness import stamp
 
 from . import gen, host
 from .host import Load, Sink
+from .ordinary import ordinary
 from .server import Server, cluster
 
 HOUR_WAIT = dict(group_wait="1h", group_interval="1h", repeat="24h")
@@ -635,6 +636,7 @@ def scaling(binary, full):
 
 
 ALL = {
+    "ordinary": ordinary,
     "http": http,
     "ingest-new": ingest_new,
     "ingest-refresh": ingest_refresh,
