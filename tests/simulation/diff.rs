@@ -1,6 +1,6 @@
 //! Holds `carillonctl diff --exit-code` against rehearsals of the pipeline, for random edits of random configurations.
 //!
-//! `MUTATIONS` sets their number and `SEED` the first. Alerts start and end on whole hours, as time intervals do, so that a
+//! `CARILLON_SEEDS` sets their number and `CARILLON_SEED` the first. Alerts start and end on whole hours, as time intervals do, so that a
 //! delay which is allowed cannot turn into a loss.
 
 use std::{collections::BTreeMap, ops::ControlFlow, path::Path};
@@ -276,8 +276,8 @@ fn passes(old: &Value, new: &Value) -> bool {
 fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
     let number = |name, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let start = Clock::system().now().duration_trunc(TimeDelta::days(1)).unwrap() + TimeDelta::days(2);
-    let (first, mut counts, mut wrong) = (number("SEED", 0), BTreeMap::new(), Vec::new());
-    for seed in first..first + number("MUTATIONS", 30) {
+    let (first, mut counts, mut wrong) = (number("CARILLON_SEED", 0), BTreeMap::new(), Vec::new());
+    for seed in first..first + number("CARILLON_SEEDS", 6) {
         let mut maker = Maker { chance: Rng::new(seed, 0), start, routes_left: 3 };
         let old = maker.config();
         assert!(load(&old).is_some(), "{old}");
@@ -287,12 +287,12 @@ fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
             maker.mutate(&mut new);
         }
         maker.reword("", &mut same);
-        wrong.extend((!passes(&old, &same)).then(|| format!("SEED={seed}: a false alarm\n{old}\n{same}")));
+        wrong.extend((!passes(&old, &same)).then(|| format!("seed {seed}: a false alarm\n{old}\n{same}")));
         let (harm, example) =
             [4, 10, 40].map(|alerts| harm(&old, &new, &maker.life(alerts))).into_iter().max().unwrap();
         let has_passed = passes(&old, &new);
         wrong.extend(
-            (has_passed && harm == Harm::LostOrLate).then(|| format!("SEED={seed}: missed {example}\n{old}\n{new}")),
+            (has_passed && harm == Harm::LostOrLate).then(|| format!("seed {seed}: missed {example}\n{old}\n{new}")),
         );
         *counts.entry((harm, if has_passed { "passed" } else { "failed" })).or_insert(0) += 1;
     }

@@ -7,11 +7,10 @@ use std::{
 
 use super::{length, name_of};
 use crate::{
-    alert::{Labels, label_set},
+    alert::{Labels, has_heartbeat_name, label_set},
     carillonctl::{configuration::routes::targets, terminal::wrapped},
     config::{Config, Route},
     integrations::IntegrationConfig,
-    pipeline::on_call::has_heartbeat_name,
 };
 
 /// A route that repeats this often is taken for a heartbeat, whatever its names.
@@ -43,15 +42,21 @@ pub struct Effect {
     receiver: String,
     /// Another alert that must fire for this to happen.
     beside: Option<Labels>,
+    /// It gets a line of its own for each receiver, with an example of that receiver.
+    is_apart: bool,
 }
 
 impl Effect {
     pub fn new(weight: Weight, before: &'static str, receiver: &str, after: impl Into<String>) -> Self {
-        Effect { weight, before, after: after.into(), receiver: receiver.to_owned(), beside: None }
+        Effect { weight, before, after: after.into(), receiver: receiver.to_owned(), beside: None, is_apart: false }
     }
 
     pub fn beside(self, other: &Labels) -> Self {
         Effect { beside: Some(other.clone()), ..self }
+    }
+
+    pub fn apart(self) -> Self {
+        Effect { is_apart: true, ..self }
     }
 
     pub fn text(&self) -> String {
@@ -96,7 +101,8 @@ impl Effects {
         let mut equal: BTreeMap<_, Vec<(&Labels, &Effect)>> = BTreeMap::new();
         for (alert, effects) in &self.0 {
             for effect in effects {
-                equal.entry((effect.weight, effect.before, &effect.after)).or_default().push((alert, effect));
+                let own = effect.is_apart.then_some(&effect.receiver);
+                equal.entry((effect.weight, effect.before, &effect.after, own)).or_default().push((alert, effect));
             }
         }
         let lines = equal.into_values().filter_map(|cases| {

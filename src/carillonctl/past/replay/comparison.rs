@@ -47,7 +47,7 @@ impl Comparison {
                     let name = format!("{receiver} {kind}[{index}]");
                     all.effects.add(
                         &firing.labels,
-                        Effect::new(Weight::Worse, "no longer sent to ", &name, format!(": {why}")),
+                        Effect::new(Weight::Worse, "no longer sent to ", &name, format!(": {why}")).apart(),
                     );
                     continue;
                 };

@@ -77,7 +77,8 @@ impl<'c> Comparison<'c> {
                 .filter(|_| !routes[side].is_empty())
                 .collect::<BTreeSet<_>>()
         });
-        let effect = |weight, words, name: &String| Effect::new(weight, words, &format!("{receiver} {name}"), "");
+        let effect =
+            |weight, words, name: &String| Effect::new(weight, words, &format!("{receiver} {name}"), "").apart();
         let was_silent = self.configs[0].receiver(receiver).is_some_and(|known| known.integrations.is_empty());
         let weight = if old.is_empty() && !was_silent { Weight::Rerouted } else { Weight::Harmless };
         let lost = old.difference(&new).map(|name| effect(Weight::Worse, "no longer sent to ", name));

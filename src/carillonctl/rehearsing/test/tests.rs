@@ -64,9 +64,11 @@ fn a_failure_shows_the_timeline_with_reasons() {
     let expected = r#"FAIL both (t.yml:4)
     10s    on-call    firing 1    first notification
   - 30s    operators  firing 1    expected, not sent
-    30s    operators  muted 1     {alertname="A", severity="warning"} inhibited by {alertname="A", severity="critical"} (inhibit_rules[0])
+    30s    operators  muted 1     {alertname="A", severity="warning"} inhibited by {alertname="A",
+                                  severity="critical"} (inhibit_rules[0])
     5m10s  on-call    resolved 1  all alerts resolved
-  + 5m30s  operators  firing 1    sent, not expected: first notification, {alertname="A", severity="warning"}
+  + 5m30s  operators  firing 1    sent, not expected: first notification, {alertname="A",
+                                  severity="warning"}
 1 of 1 tests failed.
 "#;
     assert_eq!(run("", tests), (expected.to_owned(), false));
