@@ -403,18 +403,16 @@ async fn a_post_without_times_that_is_handled_after_an_end_from_the_same_pause_f
 }
 
 #[test]
-fn the_senders_last_word_ends_an_alert_whatever_its_date() {
+fn an_end_in_the_past_counts_whatever_its_date_and_an_earlier_end_that_is_ahead_does_not() {
     let long_ago = Posted { start_given: false, ..post("a", 0, -9_000, -9_000) };
-    // From a clock that is ahead, and with a fixed old date.
-    for end in [|start| post("a", 0, start, start + 12), |_| post("a", 0, -9_000, -9_000)] {
-        let alerts = store(0);
-        for start in [0, 100, 200] {
-            alerts.put(&[post("a", 0, start, 9_000)], at(start));
-            let end = Posted { start_given: end(start).ends_at > long_ago.ends_at, ..end(start) };
-            assert!(change(&alerts, &end, start + 10).is_some_and(Change::is_news), "{end:?}");
-            let is_over = |now| alerts.get(end.fingerprint).unwrap().resolved_at(at(start + now));
-            assert_eq!([11, 12].map(is_over), [!end.start_given, true], "{end:?}");
-        }
+    let alerts = store(0);
+    for start in [0, 100, 200] {
+        let is_over = |now| alerts.get(long_ago.fingerprint).unwrap().resolved_at(at(start + now));
+        alerts.put(&[post("a", 0, start, 9_000)], at(start));
+        alerts.put(&[post("a", 0, start, start + 12)], at(start + 5));
+        assert!(!is_over(12), "Alertmanager keeps the later end");
+        assert_eq!(change(&alerts, &long_ago, start + 20), Some(Change::Resolved));
+        assert!(is_over(20));
     }
 }
 
