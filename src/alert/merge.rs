@@ -26,6 +26,9 @@ pub enum Change {
     Refired,
     /// Something that notifications show is different: annotations, generator URL, start.
     Changed,
+    /// Only the annotations or the generator URL of an alert that is posted often are different. They are at every post of a
+    /// Prometheus pair, or of a rule that prints its value, and the next post brings them back after a crash.
+    Reworded,
     /// Only a disk knew it, and a sender or a peer has confirmed it. With `is_news` it has also [`Change::Changed`].
     Confirmed { is_news: bool },
     /// The disk and the peers need this refresh: the end has moved far, or the alert has turned out not to be an event.
@@ -35,7 +38,28 @@ pub enum Change {
 }
 
 impl Change {
-    /// Whether the change has to be written to disk and sent to peers.
+    /// Whether the change has to be written to disk.
+    #[must_use]
+    pub fn is_stored(self) -> bool {
+        self.is_news() && self != Change::Reworded
+    }
+
+    /// The change of an alert whose start, period and state are as before.
+    pub(super) fn of_refresh(alert: &Alert, has_other_text: bool, is_extended: bool, now: Time) -> Self {
+        let is_posted_often = || {
+            !alert.timeout
+                && !alert.generator_url.is_empty()
+                && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFE)
+        };
+        match (has_other_text, is_extended) {
+            (true, false) if is_posted_often() => Change::Reworded,
+            (true, _) => Change::Changed,
+            (false, true) => Change::Extended,
+            (false, false) => Change::Refreshed,
+        }
+    }
+
+    /// Whether the change has to be sent to peers.
     #[must_use]
     pub fn is_news(self) -> bool {
         !matches!(self, Change::Confirmed { is_news: false } | Change::Refreshed)
@@ -113,16 +137,12 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
         Change::Refired
     } else if new.explicit && (!old.explicit || old.ends_at != new.ends_at || old.period != new.period) {
         Change::Resolved
-    } else if old.starts_at != new.starts_at
-        || old.generator_url != new.generator_url
-        || old.annotations != new.annotations
-        || old.period != new.period
-    {
+    } else if old.starts_at != new.starts_at || old.period != new.period {
         Change::Changed
-    } else if is_extension(old.ends_at, new, now) || (old.is_event() && !new.is_event() && !new.explicit) {
-        Change::Extended
     } else {
-        Change::Refreshed
+        let has_other_text = old.generator_url != new.generator_url || old.annotations != new.annotations;
+        let is_extended = is_extension(old.ends_at, new, now) || (old.is_event() && !new.is_event() && !new.explicit);
+        Change::of_refresh(new, has_other_text, is_extended, now)
     }
 }
 

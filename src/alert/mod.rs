@@ -1,6 +1,7 @@
 //! Labels, fingerprints, matchers, and the alert with its merge rule. No I/O and no clock.
 
 mod bounds;
+mod heartbeat;
 mod intern;
 mod labels;
 pub mod matcher;
@@ -21,6 +22,7 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 
 pub use bounds::Bounds;
+pub use heartbeat::has_heartbeat_name;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
 pub use merge::{Change, change_between, merge};

@@ -102,7 +102,7 @@ impl Meaning {
         if self == Meaning::NewFiring {
             alert.accepted_at = now;
         }
-        let is_rewritten = take_text(alert, posted, texts) || alert.starts_at != start;
+        let (has_other_text, has_other_start) = (take_text(alert, posted, texts), alert.starts_at != start);
         alert.zones = Zones {
             start: if start == posted.starts_at { posted.zones.start } else { alert.zones.start },
             ..posted.zones
@@ -112,9 +112,8 @@ impl Meaning {
         match self {
             Meaning::Continues | Meaning::NewFiring => Change::Refired,
             Meaning::Ends if !was_explicit || alert.ends_at != old_end => Change::Resolved,
-            _ if is_rewritten || self == Meaning::Shortens => Change::Changed,
-            _ if is_extension(old_end, alert, now) => Change::Extended,
-            _ => Change::Refreshed,
+            _ if has_other_start || self == Meaning::Shortens => Change::Changed,
+            _ => Change::of_refresh(alert, has_other_text, is_extension(old_end, alert, now), now),
         }
     }
 }

@@ -12,7 +12,12 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 use redb::{Builder, Database, DatabaseError, StorageBackend, backends::FileBackend};
 
-use super::{OpenError, journal::JOURNAL_BYTES, overlay::Overlay, write_buffer::WriteBuffer};
+use super::{
+    OpenError,
+    journal::{JOURNAL_BYTES, PAGE},
+    overlay::Overlay,
+    write_buffer::WriteBuffer,
+};
 
 /// The database file inside the storage path.
 pub const DATABASE: &str = "carillon.redb";
@@ -334,7 +339,10 @@ impl Disk for Directory {
         if length < JOURNAL_BYTES {
             // Written, not just extended: then later writes change no metadata, and succeed on a full disk.
             file.seek(SeekFrom::End(0))?;
-            file.write_all(&vec![0; JOURNAL_BYTES - length])?;
+            // One large write would be cached as one large page, which each small write then dirties as a whole.
+            for start in (length..JOURNAL_BYTES).step_by(PAGE.len()) {
+                file.write_all(&PAGE[..PAGE.len().min(JOURNAL_BYTES - start)])?;
+            }
             file.sync_all()?;
             self.sync_names();
         }

@@ -219,18 +219,23 @@ impl Engine {
         Ok(())
     }
 
-    /// Passes each record of a table to `take`.
+    /// Passes each record of a table to `take`, in the order of the keys.
     pub fn load(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
         let Some(database) = self.database.as_ref().or(self.copy.as_ref()) else { return Ok(()) };
         let newer = self.unapplied.iter().filter(|((of, _), _)| *of == table);
-        let newer: BTreeMap<&[u8], &Value> = newer.map(|((_, key), value)| (&**key, value)).collect();
-        let mut take_unless_newer =
-            |key: &[u8], value: &[u8]| if newer.contains_key(key) { Ok(()) } else { take(key, value) };
-        guarded(|| read_each(database, table, &mut take_unless_newer))
+        let mut newer = newer.map(|((_, key), value)| (&**key, value)).peekable();
+        let mut take_merged = |key: &[u8], stored: &[u8]| {
+            while let Some((other, value)) = newer.next_if(|(other, _)| *other <= key) {
+                take_value(other, value, take)?;
+                if other == key {
+                    return Ok(());
+                }
+            }
+            take(key, stored)
+        };
+        guarded(|| read_each(database, table, &mut take_merged))
             .map_err(|error| OpenError::Damaged { path: self.disk.path_of(DATABASE), reason: error.to_string() })??;
-        newer
-            .into_iter()
-            .try_for_each(|(key, value)| if let Value::Bytes(bytes) = value { take(key, bytes) } else { Ok(()) })
+        newer.try_for_each(|(key, value)| take_value(key, value, take))
     }
 
     /// Compacts the file if it is more than [`FREE_FACTOR`] times its content. redb alone frees only the file's end.
@@ -402,6 +407,18 @@ fn checked(mut database: Database) -> Result<Database, EngineError> {
         );
     }
     Ok(database)
+}
+
+fn take_value(key: &[u8], value: &Value, take: Take<'_>) -> Result<(), OpenError> {
+    match value {
+        Value::Bytes(bytes) => take(key, bytes),
+        Value::Record(record) => {
+            let mut bytes = Vec::new();
+            record.encode(&mut bytes);
+            take(key, &bytes)
+        }
+        Value::Deleted => Ok(()),
+    }
 }
 
 fn read_applied(database: &Database) -> Result<u64, EngineError> {

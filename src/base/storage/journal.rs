@@ -1,4 +1,5 @@
-//! The journal: a short file to which urgent changes are appended before they reach the database.
+//! The journal: a short file to which urgent changes, and alerts that come few at a time, are
+//! appended before they reach the database.
 //!
 //! A commit of the database rewrites a dozen pages, a frame here is one small write, which cuts the cost of a silence
 //! to a third. The writer writes each frame at once, so that the change survives the end of the process. A moment later
@@ -21,6 +22,8 @@ use super::{Changes, Disk, Table, Value, queue};
 
 /// Size of the file in bytes.
 pub(super) const JOURNAL_BYTES: usize = 1 << 20;
+/// An empty page of the file.
+pub(super) static PAGE: [u8; 4096] = [0; 4096];
 /// A larger batch goes into the database directly.
 const FRAME_BYTES_MAX: usize = JOURNAL_BYTES / 8;
 /// Number, length and checksum.
@@ -154,9 +157,7 @@ fn read_bytes(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 
 /// Overwrites what lies behind the last valid frame, so that it cannot become valid again.
 fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
-    // In parts, since the allocator would keep the memory for all of it.
-    let zeros = vec![0; 1 << 15];
-    let mut found = zeros.clone();
+    let (zeros, mut found) = (&PAGE, PAGE);
     let mut is_changed = false;
     for at in (offset..JOURNAL_BYTES).step_by(zeros.len()) {
         let length = zeros.len().min(JOURNAL_BYTES - at);

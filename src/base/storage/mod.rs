@@ -5,8 +5,8 @@
 //! for the disk only if they await [`Durable`]:
 //!
 //! - Silences and log entries are appended to a short [`JOURNAL`] first. Syncing it costs a third of a transaction.
-//! - Alerts, and changes that are only in the journal, go into the redb file [`DATABASE`] a moment later, many in one
-//!   transaction.
+//! - Alerts follow a moment later. A few go into the journal too. Many go into the redb file [`DATABASE`] in one
+//!   transaction, together with all that is only in the journal.
 //!
 //! When a commit fails (disk full, read-only, broken) the store is degraded: callers get the reason, the records stay
 //! queued, and the writer reopens the file and tries again until it works.

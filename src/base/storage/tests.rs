@@ -479,3 +479,19 @@ async fn a_file_in_place_of_the_directory_stops_the_start() {
     std::fs::write(&file, b"").unwrap();
     assert!(matches!(Store::open(&file.join("data"), metrics()), Err(OpenError::Create { .. })));
 }
+
+#[tokio::test(start_paused = true)]
+async fn alerts_in_the_journal_are_loaded_in_the_order_of_their_keys() {
+    let store = Store::in_memory(metrics()).unwrap();
+    let many = (0..100u8).map(|key| (Box::from([key]), Value::Bytes(Box::from([0]))));
+    store.write(Table::Alerts, many.collect()).await.unwrap();
+    store.put(Table::Alerts, [1], vec![7]).await.unwrap();
+    store.delete(Table::Alerts, [2]).await.unwrap();
+    let mut loaded = Vec::new();
+    let mut take = |key: &[u8], value: &[u8]| {
+        loaded.push((key[0], value[0]));
+        Ok(())
+    };
+    store.load_each(Table::Alerts, &mut take).unwrap();
+    assert_eq!((&loaded[..3], loaded.len()), (&[(0, 0), (1, 7), (3, 0)][..], 99));
+}

@@ -21,6 +21,8 @@ use crate::base::{
 
 /// How long alerts wait for others, to share a transaction.
 const ALERTS_DELAY: Duration = Duration::from_millis(100);
+/// So many alerts go into the journal, where they cost a page or two. More are worth a transaction of their own.
+const JOURNALED_ALERTS_MAX: usize = 32;
 /// How long log entries wait for others, to share a sync of the journal. They survive the end of the process by then.
 /// After a loss of power, notifications of the last moments may be sent again.
 const LOG_DELAY: Duration = Duration::from_millis(10);
@@ -220,11 +222,18 @@ impl Shared {
         let waiters = std::mem::take(&mut batch.waiters);
         let mut journal = self.journal.lock();
         journal.write(std::mem::take(&mut batch.unwritten));
+        let alerts = || batch.changes.iter().filter(|(table, ..)| !table.is_urgent());
+        let is_small = batch.stale.is_empty() && alerts().count() <= JOURNALED_ALERTS_MAX;
+        if is_small {
+            let mut few = Unwritten::default();
+            few.add(Table::Alerts, &alerts().map(|(_, key, value)| (key.clone(), value.clone())).collect());
+            journal.write(few);
+        }
         batch.journaled = journal.take();
         drop(journal);
         let result = if batch.changes.is_empty() && batch.stale.is_empty() && !self.is_degraded() {
             Ok(()) // Everything was on disk already.
-        } else if self.sync_journal(&batch) {
+        } else if is_small && self.sync_journal(&batch) {
             self.engine.lock().note_journaled(std::mem::take(&mut batch));
             Ok(())
         } else {
@@ -248,8 +257,7 @@ impl Shared {
 
     /// Returns whether this made the whole batch durable.
     fn sync_journal(&self, batch: &Batch) -> bool {
-        let is_urgent = batch.stale.is_empty() && batch.changes.iter().all(|(table, ..)| table.is_urgent());
-        let Some(file) = batch.journaled.file.as_ref().filter(|_| is_urgent) else { return false };
+        let Some(file) = &batch.journaled.file else { return false };
         let is_synced = file.sync_data().is_ok();
         if !is_synced {
             self.journal.lock().close();

@@ -318,7 +318,9 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
 
 fn confirmed(change: Change) -> Change {
     match change {
-        Change::Refreshed | Change::Extended | Change::Changed => Change::Confirmed { is_news: change.is_news() },
+        Change::Refreshed | Change::Extended | Change::Changed | Change::Reworded => {
+            Change::Confirmed { is_news: change.is_news() }
+        }
         _ => change,
     }
 }

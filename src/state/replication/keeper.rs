@@ -100,16 +100,18 @@ impl AlertKeeper {
 
     /// Queues the alerts that posts changed, for the disk and for the peers.
     pub fn persist_changes(&self, changes: &[(Arc<Entry>, Change)]) {
-        let changed = || changes.iter().filter(|(_, change)| change.is_news()).map(|(entry, _)| entry);
+        let changed = |counts: fn(Change) -> bool| {
+            changes.iter().filter(move |(_, change)| counts(*change)).map(|(entry, _)| entry)
+        };
         changes.iter().for_each(|(entry, _)| self.outbox.note(entry.fingerprint()));
-        changed().for_each(|entry| self.outbox.push_alert(entry));
-        self.write(changed());
+        changed(Change::is_news).for_each(|entry| self.outbox.push_alert(entry));
+        self.write(changed(Change::is_stored));
     }
 
     /// Writes what a peer's record changed.
     pub fn persist_merged(&self, entry: &Arc<Entry>, change: Change) {
         self.outbox.note(entry.fingerprint());
-        if change.is_news() {
+        if change.is_stored() {
             self.write(std::iter::once(entry));
         }
     }

@@ -1,0 +1,10 @@
+//! Recognises heartbeats: alerts that always fire, so that their absence can raise an alarm.
+
+/// Whether this is a usual name of an alert that always fires, or of its receiver.
+#[must_use]
+pub fn has_heartbeat_name(name: &str) -> bool {
+    let letters = || name.bytes().filter(|byte| !b"-_ '".contains(byte)).map(|byte| byte.to_ascii_lowercase());
+    ["watchdog", "heartbeat", "deadmansswitch", "deadmanswitch", "deadmanssnitch"]
+        .iter()
+        .any(|usual| letters().eq(usual.bytes()))
+}
