@@ -1,5 +1,7 @@
 # Rules for Prometheus about Carillon itself. Those that Alertmanager's own mixin has work as well: the names are kept.
 # `job` is whatever the scrape configuration calls the nodes; all of one job are taken as one cluster.
+# A window is much shorter than its rule's `for`, so that a short episode cannot fire a rule after it is over. Rules without `for`
+# report a loss at once. The annotation `manual` names the section that says what to do.
 groups:
   - name: carillon
     rules:
@@ -18,27 +20,31 @@ groups:
         annotations:
           summary: Prometheus sees no node
           description: No node answers scrapes. Whether they can notify anybody is not known; check whether the Watchdog arrives.
+          manual: docs/troubleshooting.md#no-page-came
 
+      # A refused notification is tried again only at the next flush, by default after 5 minutes.
       - alert: CarillonNotificationsFail
         expr: |
-          sum by (job, instance, integration) (rate(alertmanager_notification_requests_failed_total[10m]))
-            > 0.1 * sum by (job, instance, integration) (rate(alertmanager_notification_requests_total[10m]))
-        for: 10m
+          sum by (job, instance, integration) (rate(alertmanager_notification_requests_failed_total[6m]))
+            > 0.1 * sum by (job, instance, integration) (rate(alertmanager_notification_requests_total[6m]))
+        for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
           description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are retried while their alerts fire; the log says why it fails."
+          manual: docs/troubleshooting.md#no-page-came
 
       - alert: CarillonNothingDelivered
         expr: |
-          sum by (job, integration) (increase(alertmanager_notification_requests_total[30m])) > 0
-            and sum by (job, integration) (increase(alertmanager_notification_requests_failed_total[30m]))
-              >= sum by (job, integration) (increase(alertmanager_notification_requests_total[30m]))
-        for: 10m
+          sum by (job, integration) (increase(alertmanager_notification_requests_total[6m])) > 0
+            and sum by (job, integration) (increase(alertmanager_notification_requests_failed_total[6m]))
+              >= sum by (job, integration) (increase(alertmanager_notification_requests_total[6m]))
+        for: 15m
         labels: {severity: critical}
         annotations:
           summary: "Nothing is delivered by {{ $labels.integration }}"
-          description: "Every attempt of the last half hour failed, on every node. People are not notified through this integration."
+          description: "Every attempt of the last 15 minutes failed, on every node. People are not notified through this integration."
+          manual: docs/troubleshooting.md#no-page-came
 
       # Every node counts the same firings.
       - alert: CarillonAlertsNeverDelivered
@@ -47,14 +53,16 @@ groups:
         annotations:
           summary: Some alerts were never delivered
           description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
+          manual: docs/troubleshooting.md#no-page-came
 
       - alert: CarillonNotificationsWait
-        expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[10m])) > 0
+        expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[6m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: "Notifications queue up on {{ $labels.instance }}"
           description: Attempts wait for others to end, because too many are under way. A receiver is slow or hangs.
+          manual: docs/troubleshooting.md#no-page-came
 
       - alert: CarillonNotificationsForced
         expr: increase(alertmanager_notifications_forced_total[30m]) > 0
@@ -62,13 +70,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} had to force a notification"
           description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
+          manual: docs/troubleshooting.md#a-page-came-twice
 
       - alert: CarillonAlertsRefused
-        expr: increase(alertmanager_alerts_refused_total[10m]) + increase(alertmanager_alerts_evicted_total[10m]) > 0
+        expr: increase(alertmanager_alerts_refused_total[5m]) + increase(alertmanager_alerts_evicted_total[5m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no room for all alerts"
           description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+          manual: docs/troubleshooting.md#alerts-are-refused
 
       - alert: CarillonAlertMemoryNearlyFull
         expr: alertmanager_alerts_memory_bytes / (alertmanager_alerts_memory_limit_bytes > 0) > 0.8
@@ -77,6 +87,7 @@ groups:
         annotations:
           summary: "Alerts take over 80% of their memory on {{ $labels.instance }}"
           description: Beyond it, alerts of the largest alertname are refused. Raise the memory limit or --alerts.max-memory.
+          manual: docs/troubleshooting.md#alerts-are-refused
 
       - alert: CarillonStoreDegraded
         expr: alertmanager_store_degraded == 1
@@ -85,23 +96,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its disk"
           description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or mend the volume.
+          manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonStoreFallsBehind
-        expr: alertmanager_store_queue_length > 20000 or increase(alertmanager_store_queue_full_total[10m]) > 0
+        expr: alertmanager_store_queue_length > 20000 or increase(alertmanager_store_queue_full_total[3m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is too slow"
           description: "{{ $value }} records wait to be written, or found no room in the queue."
+          manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonSnapshotFails
         expr: |
-          increase(alertmanager_silences_maintenance_errors_total[1h]) > 0
-            or increase(alertmanager_nflog_maintenance_errors_total[1h]) > 0
+          increase(alertmanager_silences_maintenance_errors_total[20m]) > 0
+            or increase(alertmanager_nflog_maintenance_errors_total[20m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not write Alertmanager's snapshot files"
           description: Nothing is lost, but going back to Alertmanager would find old state.
+          manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonMembersMissing
         expr: |
@@ -112,6 +126,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not see all nodes"
           description: "It sees {{ $value }}. Nodes that do not see each other each do the whole work: notifications may come twice."
+          manual: docs/troubleshooting.md#nodes-do-not-join
 
       - alert: CarillonPeerGone
         expr: alertmanager_cluster_peer_up == 0
@@ -119,7 +134,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} misses {{ $labels.peer }}"
-          description: Until it is back, an alert that ran out is called resolved 15 minutes later than usual.
+          description: Until it is back, an alert that ran out may be called resolved 15 minutes later than usual.
+          manual: docs/troubleshooting.md#an-incident-stays-open
 
       - alert: CarillonUdpBlocked
         expr: |
@@ -130,6 +146,7 @@ groups:
         annotations:
           summary: "No UDP from {{ $labels.peer }} to {{ $labels.instance }}"
           description: The nodes go on over TCP, a little slower. Open UDP on the cluster port in both directions.
+          manual: docs/troubleshooting.md#nodes-do-not-join
 
       - alert: CarillonPeerLags
         expr: alertmanager_cluster_peer_unacknowledged_deltas > 1000
@@ -138,6 +155,7 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} does not keep up with {{ $labels.instance }}"
           description: "{{ $value }} changes are not acknowledged."
+          manual: docs/troubleshooting.md#nodes-do-not-join
 
       - alert: CarillonNotSettled
         expr: alertmanager_cluster_settled == 0
@@ -146,6 +164,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not exchanged state with its peers"
           description: It runs, but knows only what it found on its own disk.
+          manual: docs/troubleshooting.md#nodes-do-not-join
 
       - alert: CarillonClockOff
         expr: abs(alertmanager_cluster_clock_correction_seconds) > 2
@@ -154,6 +173,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off"
           description: "By {{ $value }} s against the majority of the nodes. It works with their time; mend its time synchronisation."
+          manual: docs/troubleshooting.md#a-page-came-twice
 
       - alert: CarillonClocksDisagree
         expr: max by (job, instance) (abs(alertmanager_cluster_peer_clock_offset_seconds)) > 2 unless on (job) (abs(alertmanager_cluster_clock_correction_seconds) > 2)
@@ -162,14 +182,16 @@ groups:
         annotations:
           summary: "The clocks of {{ $labels.instance }} and a peer differ"
           description: "By {{ $value }} s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation."
+          manual: docs/troubleshooting.md#a-page-came-twice
 
       - alert: CarillonStrangers
-        expr: sum by (job, instance, reason) (increase(alertmanager_cluster_strangers_total[15m])) > 10
+        expr: sum by (job, instance, reason) (increase(alertmanager_cluster_strangers_total[5m])) > 3
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is called by strangers ({{ $labels.reason }})"
           description: "seal: a node has another secret, or none. label: another cluster's --cluster.label. version: a node too old or too new. foreign: no node at all, such as an Alertmanager among the peers."
+          manual: docs/troubleshooting.md#nodes-do-not-join
 
       - alert: CarillonNameTwice
         expr: increase(alertmanager_cluster_peer_name_conflicts_total[15m]) > 0
@@ -177,13 +199,15 @@ groups:
         annotations:
           summary: "Two nodes have one name (seen by {{ $labels.instance }})"
           description: A data directory was copied, or --cluster.peer-name is the same twice. The younger node is refused.
+          manual: docs/troubleshooting.md#nodes-do-not-join
 
       - alert: CarillonStandsStill
-        expr: increase(alertmanager_cluster_gaps_total[30m]) > 3
+        expr: increase(alertmanager_cluster_gaps_total[30m]) > 3 and increase(alertmanager_cluster_gaps_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} stands still again and again"
           description: For over a second each time. It has too little CPU, or the machine pauses.
+          manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonReloadFailed
         expr: max_over_time(alertmanager_config_last_reload_successful[5m]) == 0
@@ -192,6 +216,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} did not take its new configuration"
           description: The old one is in effect. The log says what is wrong; amtool check-config finds it beforehand.
+          manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonConfigurationsDiffer
         expr: count by (job) (count_values by (job) ("hash", alertmanager_config_hash)) > 1
@@ -200,6 +225,7 @@ groups:
         annotations:
           summary: "The nodes of {{ $labels.job }} have different configurations"
           description: Groups of one are not those of another, and notifications may come twice.
+          manual: docs/troubleshooting.md#a-page-came-twice
 
       # Normal for the minute of a rolling change.
       - alert: CarillonAlertsNotShared
@@ -209,26 +235,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not take the alerts of a peer"
           description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
+          manual: docs/troubleshooting.md#a-page-came-twice
 
       - alert: CarillonRequestsRefused
         expr: |
-          sum by (job, instance) (increase(alertmanager_http_limit_reached_total[10m])) > 0
-            or sum by (job, instance) (increase(alertmanager_http_concurrency_limit_exceeded_total[10m])) > 0
+          sum by (job, instance) (increase(alertmanager_http_limit_reached_total[3m])) > 0
+            or sum by (job, instance) (increase(alertmanager_http_concurrency_limit_exceeded_total[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses requests"
           description: Too many connections, queries or large bodies at once. alertmanager_http_limit_reached_total says which.
+          manual: docs/troubleshooting.md#alerts-are-refused
 
       - alert: CarillonLimitReached
         expr: |
-          sum by (job, instance, limit) (increase(alertmanager_limit_reached_total{limit!="live_pages"}[15m])) > 0
-            or sum by (job, instance, limit) (increase(alertmanager_cluster_limit_reached_total[15m])) > 0
+          sum by (job, instance, limit) (increase(alertmanager_limit_reached_total{limit!="live_pages"}[5m])) > 0
+            or sum by (job, instance, limit) (increase(alertmanager_cluster_limit_reached_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is at its limit of {{ $labels.limit }}"
           description: Something came faster than it can be worked off. Comparing states repairs what peers missed.
+          manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonDescriptorsRunOut
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) alertmanager_build_info
@@ -237,3 +266,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has few file descriptors left"
           description: Raise the limit (LimitNOFILE= in the unit), or find who holds so many connections.
+          manual: docs/troubleshooting.md#a-node-is-in-trouble

@@ -18,6 +18,7 @@ tests:
             exp_annotations:
               summary: a cannot write to its disk
               description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or mend the volume.
+              manual: docs/troubleshooting.md#a-node-is-in-trouble
 
   - name: a node that sees two of three is reported, those of a whole cluster are not
     interval: 1m
@@ -44,6 +45,7 @@ tests:
             exp_annotations:
               summary: c does not see all nodes
               description: "It sees 2. Nodes that do not see each other each do the whole work: notifications may come twice."
+              manual: docs/troubleshooting.md#nodes-do-not-join
 
   - name: one integration that delivers nothing is reported, one that fails now and then is not
     interval: 1m
@@ -63,7 +65,8 @@ tests:
           - exp_labels: {severity: critical, job: am, integration: email}
             exp_annotations:
               summary: Nothing is delivered by email
-              description: Every attempt of the last half hour failed, on every node. People are not notified through this integration.
+              description: Every attempt of the last 15 minutes failed, on every node. People are not notified through this integration.
+              manual: docs/troubleshooting.md#no-page-came
       - eval_time: 45m
         alertname: CarillonNotificationsFail
         exp_alerts:
@@ -71,6 +74,7 @@ tests:
             exp_annotations:
               summary: email fails on a
               description: Over a tenth of the attempts to deliver by email fail. Undelivered notifications are retried while their alerts fire; the log says why it fails.
+              manual: docs/troubleshooting.md#no-page-came
 
   - name: two configurations in one cluster are reported
     interval: 1m
@@ -87,6 +91,7 @@ tests:
             exp_annotations:
               summary: The nodes of am have different configurations
               description: Groups of one are not those of another, and notifications may come twice.
+              manual: docs/troubleshooting.md#a-page-came-twice
 
   - name: a refusal is reported at once, and memory that stays nearly full if it has a limit
     interval: 1m
@@ -107,6 +112,7 @@ tests:
             exp_annotations:
               summary: a has no room for all alerts
               description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+              manual: docs/troubleshooting.md#alerts-are-refused
       - eval_time: 16m
         alertname: CarillonAlertMemoryNearlyFull
         exp_alerts:
@@ -114,6 +120,7 @@ tests:
             exp_annotations:
               summary: Alerts take over 80% of their memory on a
               description: Beyond it, alerts of the largest alertname are refused. Raise the memory limit or --alerts.max-memory.
+              manual: docs/troubleshooting.md#alerts-are-refused
 
   - name: one forced notification is reported at once, and for half an hour
     interval: 1m
@@ -132,6 +139,7 @@ tests:
             exp_annotations:
               summary: a had to force a notification
               description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
+              manual: docs/troubleshooting.md#a-page-came-twice
       - eval_time: 36m
         alertname: CarillonNotificationsForced
 
@@ -152,6 +160,7 @@ tests:
             exp_annotations:
               summary: a does not take the alerts of a peer
               description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
+              manual: docs/troubleshooting.md#a-page-came-twice
 
   - name: a firing that all nodes gave up is reported once, for an hour
     interval: 1m
@@ -170,6 +179,7 @@ tests:
             exp_annotations:
               summary: Some alerts were never delivered
               description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
+              manual: docs/troubleshooting.md#no-page-came
       - eval_time: 66m
         alertname: CarillonAlertsNeverDelivered
 
@@ -190,3 +200,4 @@ tests:
             exp_annotations:
               summary: The clocks of a and a peer differ
               description: By 45 s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation.
+              manual: docs/troubleshooting.md#a-page-came-twice

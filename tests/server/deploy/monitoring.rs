@@ -10,7 +10,12 @@ use super::{
     yaml,
 };
 
-pub const FILES: &[&str] = &["monitoring/alerts.yml", "monitoring/alerts_test.yml", "monitoring/dashboard.json"];
+pub const FILES: &[&str] = &[
+    "monitoring/alerts.yml",
+    "monitoring/alerts_test.yml",
+    "monitoring/episodes_test.yml",
+    "monitoring/dashboard.json",
+];
 
 /// Names of metrics in an expression.
 fn metrics_in(expr: &str, found: &mut BTreeSet<String>) {
@@ -84,6 +89,17 @@ fn every_rule_has_a_name_a_severity_and_annotations() {
         let name = rule["alert"].as_str().unwrap().to_owned();
         assert!(["critical", "warning", "none"].contains(&rule["labels"]["severity"].as_str().unwrap()), "{name}");
         assert!(rule["annotations"]["summary"].is_string(), "{name}");
+        if name != "Watchdog" {
+            assert!(
+                read("monitoring/episodes_test.yml").contains(&format!("name: {name}\n")),
+                "{name} has no episodes"
+            );
+            let (page, section) = rule["annotations"]["manual"].as_str().unwrap().split_once('#').unwrap();
+            assert!(
+                read(&format!("../{page}")).to_lowercase().contains(&format!("## {}\n", section.replace('-', " "))),
+                "{name}"
+            );
+        }
         assert!(names.insert(name));
     }
     let tests = yaml("monitoring/alerts_test.yml");
@@ -121,6 +137,7 @@ fn promtool_takes_the_rules_and_they_fire_when_they_should() {
     for arguments in [
         ["check", "rules", "monitoring/alerts.yml"],
         ["test", "rules", "monitoring/alerts_test.yml"],
+        ["test", "rules", "monitoring/episodes_test.yml"],
         ["check", "rules", "docker/rules.yml"],
     ] {
         let Some(mut command) = super::tool(program.to_str().unwrap()) else { return };
