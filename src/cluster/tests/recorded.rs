@@ -29,6 +29,11 @@ pub const SECOND: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-88cf9f5/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-88cf9f5/sealed.txt"),
 };
+/// Of f27c0ab.
+pub const THIRD: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-f27c0ab/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-f27c0ab/sealed.txt"),
+};
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
@@ -76,19 +81,20 @@ impl Recording {
 
 #[test]
 fn released_messages_are_read_and_written_unchanged() {
-    [FIRST, SECOND].iter().for_each(read_and_write);
+    [FIRST, SECOND, THIRD].iter().for_each(read_and_write);
 }
 
 #[test]
 fn released_sealed_datagrams_and_frames_are_opened() {
-    [FIRST, SECOND].iter().for_each(open_sealed);
+    [FIRST, SECOND, THIRD].iter().for_each(open_sealed);
 }
 
 fn read_and_write(recording: &Recording) {
     let (mut kinds, mut identities) = (BTreeSet::new(), BTreeSet::new());
     for (bytes, message) in recording.messages() {
-        // The addressee was appended since.
-        let appended: &[u8] = if matches!(message, Message::Hello(_)) { &[0] } else { &[] };
+        // Hellos have had an addressee since f27c0ab.
+        let appended: &[u8] =
+            if matches!(message, Message::Hello(_)) && recording.plain != THIRD.plain { &[0] } else { &[] };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
         kinds.insert(bytes[0]);
         match message {

@@ -116,6 +116,7 @@ struct World {
     nodes: Vec<Option<Node>>,
     disks: Vec<MemoryDisk>,
     skews: Vec<i64>,
+    names: [&'static str; 3],
 }
 
 fn ip(node: usize) -> IpAddr {
@@ -125,6 +126,10 @@ fn ip(node: usize) -> IpAddr {
 impl World {
     /// Three nodes that are one cluster; `group_wait` 10 s, `group_interval` 30 s, one alert a group.
     async fn new(skews: [i64; 3]) -> Self {
+        Self::named(["n0", "n1", "n2"], skews).await
+    }
+
+    async fn named(names: [&'static str; 3], skews: [i64; 3]) -> Self {
         let clock = Clock::simulated(Time::from_timestamp(START, 0).unwrap());
         let began = clock.monotonic();
         let pager = Arc::new(Pager {
@@ -142,6 +147,7 @@ impl World {
             nodes: Vec::new(),
             disks: (0..3).map(|_| MemoryDisk::new()).collect(),
             skews: skews.to_vec(),
+            names,
         };
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
         world.pass(10.0).await;
@@ -161,7 +167,8 @@ impl World {
         };
         let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
         let peers: String = peers.collect();
-        let flags = format!("--cluster.peer-name=n{index} --cluster.listen-address={}:{PORT}{peers}", ip(index));
+        let flags =
+            format!("--cluster.peer-name={} --cluster.listen-address={}:{PORT}{peers}", self.names[index], ip(index));
         let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         let whole = whole.start().await.unwrap();
         let api = &whole.api;

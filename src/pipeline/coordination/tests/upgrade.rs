@@ -25,7 +25,7 @@ fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
 
 #[test]
 fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
-    [recorded::FIRST, recorded::SECOND].iter().for_each(read_and_write);
+    [recorded::FIRST, recorded::SECOND, recorded::THIRD].iter().for_each(read_and_write);
 }
 
 fn read_and_write(recording: &recorded::Recording) {
@@ -58,8 +58,14 @@ async fn a_node_of_88cf9f5_joins_shares_its_state_and_is_not_repeated() {
     replay(&recorded::SECOND).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_of_f27c0ab_joins_shares_its_state_and_is_not_repeated() {
+    replay(&recorded::THIRD).await;
+}
+
 async fn replay(recording: &recorded::Recording) {
-    let world = World::new([recording.time() - START; 3]).await;
+    // The recorded node addresses its peer by name.
+    let world = World::named(["b", "c", "d"], [recording.time() - START; 3]).await;
     let (old, to) = (world.net.host(ip(9)), SocketAddr::new(ip(0), PORT));
     let udp = old.bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
     let mut streams = BTreeMap::new();
