@@ -14,6 +14,10 @@ use crate::{
 /// A name is stored with each silence, and logged.
 const NAME_BYTES_MAX: usize = 320;
 
+/// Proxies add one of these. A service mesh adds only `X-Forwarded-Proto`, also to the posts of Prometheus.
+const FORWARDING_HEADERS: [&str; 5] =
+    ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-user", "x-real-ip"];
+
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
@@ -31,6 +35,8 @@ pub enum Role {
     Full,
     ReadOnly,
     SendOnly,
+    /// No login has this role: a trusted proxy has passed the request on without naming its user.
+    Unnamed,
 }
 
 /// The sender of a request. The default has no name and may do anything.
@@ -56,6 +62,8 @@ impl Visitor {
             |proxy: &&TrustedProxy| from.is_some_and(|from| proxy.networks.iter().any(|net| net.contains(&from)));
         let proxy = options.proxy.as_ref().filter(is_trusted);
         let proxied = proxy.map(|proxy| user_name(proxy, headers)).transpose()?.flatten();
+        let is_unnamed = proxied.is_none() && proxy.is_some_and(|proxy| is_forwarded(proxy, headers));
+        let role = if is_unnamed && role == Role::Full { Role::Unnamed } else { role };
         let name = proxied.map(str::to_owned).or(login);
         let groups = proxy.filter(|_| proxied.is_some()).into_iter().flat_map(|proxy| groups(proxy, headers));
         let names: Vec<&str> = groups.chain(name.as_deref()).collect();
@@ -73,7 +81,10 @@ impl Visitor {
     pub fn may(&self, need: Need) -> Result<(), String> {
         let User { name, is_author: is_proxied, rights } = &self.user;
         match (self.role, need) {
-            (Role::SendOnly, Need::PostAlerts) | (Role::Full | Role::ReadOnly, Need::Read) => Ok(()),
+            (Role::SendOnly, Need::PostAlerts) | (Role::Full | Role::ReadOnly | Role::Unnamed, Need::Read) => Ok(()),
+            (Role::Unnamed, _) => {
+                Err("The proxy has named no user in --web.user-header, so this request may only read.".to_owned())
+            }
             (Role::SendOnly, _) => Err("This login may only post alerts.".to_owned()),
             (Role::ReadOnly, _) => Err("This login may read only.".to_owned()),
             (Role::Full, Need::Silence) if rights.are_none() => Err(self.user.refusal("").to_string()),
@@ -87,6 +98,11 @@ impl Visitor {
             (Role::Full, _) => Ok(()),
         }
     }
+}
+
+fn is_forwarded(proxy: &TrustedProxy, headers: &HeaderMap) -> bool {
+    let own = proxy.groups_header.iter().chain([&proxy.user_header]).map(http::HeaderName::as_str);
+    own.chain(FORWARDING_HEADERS).any(|name| headers.contains_key(name))
 }
 
 fn user_name<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> Result<Option<&'h str>, String> {
@@ -106,5 +122,48 @@ fn user_name<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> Result<Option<
 fn groups<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> impl Iterator<Item = &'h str> {
     let values = proxy.groups_header.iter().flat_map(|header| headers.get_all(header));
     let lists = values.filter_map(|value| std::str::from_utf8(value.as_bytes()).ok());
-    lists.flat_map(|list| list.split(',')).map(str::trim)
+    lists.flat_map(split_groups)
+}
+
+/// Proxies join groups by commas, and do not quote the commas inside a name. A part of a name must not pass for a group.
+fn split_groups(list: &str) -> Vec<&str> {
+    let parts: Vec<&str> = list.split(',').collect();
+    // A proxy that puts a space after its commas does so after each.
+    let is_spaced =
+        parts.iter().skip(1).all(|part| part.starts_with(' ')) && parts.iter().all(|part| !part.trim().contains(' '));
+    let is_common_name = |part: &str| part.trim_start().get(..3).is_some_and(|start| start.eq_ignore_ascii_case("cn="));
+    let has_directory_names = parts.iter().any(|part| is_common_name(part));
+    let is_one_name = |left: &&str, right: &&str| match () {
+        () if left.ends_with('\\') => true,
+        // A directory name, such as CN=dba,OU=Groups,DC=example.
+        () if right.contains('=') && !is_common_name(right) => has_directory_names,
+        () if is_common_name(right) => is_common_name(left),
+        () => right.starts_with(' ') && !is_spaced,
+    };
+    let mut start = 0;
+    let names = parts.chunk_by(is_one_name).filter_map(|name| {
+        let from = start;
+        start += name.iter().map(|part| part.len() + 1).sum::<usize>();
+        list.get(from..start - 1).map(str::trim)
+    });
+    names.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comma_inside_a_name_does_not_end_it() {
+        for names in [
+            &["all", "sre"][..],
+            &["team=a", "team=b"],
+            &["friends of ops, sre"],
+            &["all", "ops, sre", "Domain Users"],
+            &["all", "CN=dba,CN=Users,DC=org", r"cn=ops\,sre,ou=Groups,dc=org", "db"],
+        ] {
+            assert_eq!(split_groups(&names.join(",")), names);
+        }
+        assert_eq!(split_groups("all, sre"), ["all", "sre"]);
+    }
 }

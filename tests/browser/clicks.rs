@@ -185,7 +185,7 @@ fn acknowledge_and_hand_back(night: &Night<'_>) {
 
     night.go(&format!("/why/{}", night.fingerprint("cart-1")));
     night.click(".verdict .btn", "Acknowledge");
-    w.see_text("h1", "minh is on it");
+    w.see_text(".verdict h2", "minh is on it");
     w.see_text(".verdict .btn", "Hand back");
     let silence = &night.silences("active")[0];
     assert_eq!(night.clicks(), 1);

@@ -27,7 +27,9 @@ fn a_week_answers_its_questions_in_two_clicks() {
         window.see_text(".g.one", "flapping");
         let above = "return [...document.querySelectorAll('.g.one, li.a')].filter(row => row.getBoundingClientRect().bottom <= innerHeight).length";
         assert!(window.run(above, &[]).as_u64() >= Some(4), "fewer than four alerts are on the first screen");
-        assert_eq!(window.text(&window.see(".one > .g-acts")), "Acknowledge");
+        window.see_text(".one > .g-acts", "Acknowledge");
+        let columns = "return new Set([...document.querySelectorAll('.g summary > .t:not(:empty)')].map(cell => cell.getBoundingClientRect().left)).size";
+        assert_eq!(window.run(columns, &[]), 1, "the labels of all rows begin in one column");
         look("alerts");
 
         window.click(&window.see_text("header a", "Report"));

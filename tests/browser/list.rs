@@ -88,6 +88,13 @@ fn the_tools_of_the_list_work() {
     page.keeps_up_on_a_wall_screen(&hook);
     assert_eq!(window.console_errors(), Vec::<String>::new());
 
+    // A sign-on proxy refuses new requests, and leaves the stream open.
+    window.run("window.signedIn = fetch; window.fetch = async () => new Response('', { status: 403 })", &[]);
+    fire(&server, "Unseen", "critical", 1);
+    window.see_text("#lost", "signed out");
+    assert_eq!(window.run("return document.querySelector('#lost').offsetHeight === innerHeight", &[]), true);
+    window.run("window.fetch = signedIn", &[]);
+
     server.kill();
     window.run("const now = Date.now; Date.now = () => now() + 11000", &[]);
     window.see_text("#lost", "The server does not answer");

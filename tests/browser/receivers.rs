@@ -63,14 +63,14 @@ fn names_all_receivers(status_of_mail: u16) {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
-    see(&server, &format!("/why/{alert}"), ": pager (webhook/0). Not delivered to mail.");
+    see(&server, &format!("/why/{alert}"), ": pager (webhook[0]). Not delivered to mail.");
     see(&server, &format!("/silences/new?from={alert}"), "No longer notified: pager, mail.");
     see(&server, &format!("/silences/new?from={alert}"), "but currently fails");
     see(&server, "/alerts?view=flat", "pager  notified");
     assert!(!see(&server, "/alerts?view=flat", "mail  not delivered").contains("notifies nobody"));
     server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": Utc::now().to_rfc3339()}]));
-    see(&server, &format!("/why/{alert}"), "mail webhook/0: not delivered");
-    see(&server, &format!("/why/{alert}"), "pager webhook/0: notified");
+    see(&server, &format!("/why/{alert}"), "mail webhook[0]: not delivered");
+    see(&server, &format!("/why/{alert}"), "pager webhook[0]: notified");
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn an_undelivered_alert_stays_in_the_headline_after_a_restart() {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let why = format!("/why/{}", fire(&server));
-    see(&server, &why, ": pager (webhook/0). Not delivered to mail.");
+    see(&server, &why, ": pager (webhook[0]). Not delivered to mail.");
     server.stop();
 
     let server = Server::start(dir.path(), &[]);
@@ -88,7 +88,7 @@ fn an_undelivered_alert_stays_in_the_headline_after_a_restart() {
     see(&server, &why, "waits for the alert to be posted again. The next try is at");
     mail.answer(200);
     fire(&server);
-    see(&server, &why, "pager (webhook/0), mail (webhook/0).");
+    see(&server, &why, "pager (webhook[0]), mail (webhook[0]).");
     assert!(!server.text("/alerts").contains("Not delivered"));
 }
 
@@ -98,12 +98,12 @@ fn an_alert_that_fires_again_is_not_shown_as_notified() {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let why = format!("/why/{}", fire(&server));
-    see(&server, &why, "pager (webhook/0), mail (webhook/0).");
+    see(&server, &why, "pager (webhook[0]), mail (webhook[0]).");
     server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": Utc::now().to_rfc3339()}]));
     mail.wait("the resolution", |received| (received.len() == 2).then_some(()));
     mail.answer(500);
     fire(&server);
-    see(&server, &why, ": pager (webhook/0). Not delivered to mail.");
+    see(&server, &why, ": pager (webhook[0]). Not delivered to mail.");
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
-    see(&server, &format!("/why/{alert}"), "pager (webhook/0), mail (webhook/0).");
+    see(&server, &format!("/why/{alert}"), "pager (webhook[0]), mail (webhook[0]).");
     let page = see(&server, &format!("/why/{alert}"), "pager (already notified)");
     assert_in_four_hours(&page, "gets a repeat at ");
     // Only a silence of at least `group_interval` causes a notification at its end.

@@ -367,7 +367,7 @@ impl User<'_> {
         w.click_on(".one summary");
         let why = w.see_text(".a-body .btn", "Why");
         w.click(&why);
-        w.see_text("h1", "Notified at");
+        w.see_text(".verdict h2", "Notified at");
         w.see_text(".steps", "oncall-db");
         w.see_text(".ev", "Delivered to");
         w.screenshot("why-notified");
@@ -379,7 +379,7 @@ impl User<'_> {
         let why = self.window.all("a[href*='why/']");
         let href = w.run("return arguments[0].href", &[why[0].argument()]);
         w.go(href.as_str().unwrap());
-        w.see_text("h1", "Not delivered to broken");
+        w.see_text(".verdict h2", "Not delivered to broken");
         w.screenshot("why-failing");
         w.see_text(".verdict .btn.go", "Show the receiver");
         self.go("/why");
@@ -389,7 +389,7 @@ impl User<'_> {
         w.see_text(".chip", "InstanceUnreachable");
         w.click(&w.see_text(".finding summary", "InstanceUnreachable"));
         w.click_on(".finding[open] .btn");
-        w.see_text("h1", "inhibited by");
+        w.see_text(".verdict h2", "inhibited by");
         w.see_text(".steps .stop", "HostDown");
         w.screenshot("why-suppressed");
     }
@@ -517,7 +517,7 @@ impl User<'_> {
         w.see_text(".chip", "PostgresDown");
         w.click(&w.see_text(".finding summary", "PostgresDown"));
         w.click_on(".finding[open] .btn");
-        w.see_text("h1", "Notified at");
+        w.see_text(".verdict h2", "Notified at");
         w.see_text(".ev", "Delivered to");
         w.see_text(".steps", "The order is");
         w.screenshot("why-three");

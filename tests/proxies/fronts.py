@@ -74,4 +74,12 @@ def apache(addresses):
     return running(["apache2ctl", "-D", "FOREGROUND"], "/etc/apache2/sites-enabled/site.conf", "\n".join(lines), 80)
 
 
+def oauth2_proxy(flags, users):
+    """Users sign in with the password `password`, so the identity provider is never asked."""
+    passwords = "".join(subprocess.check_output(["htpasswd", "-nbB", user, "password"], text=True).strip() + "\n" for user in users)
+    own = ["--http-address=127.0.0.1:4180", "--provider=github", "--client-id=none", "--client-secret=none", "--email-domain=*",
+           "--cookie-secure=false", f"--cookie-secret={os.urandom(16).hex()}", "--htpasswd-file=/run/htpasswd"]
+    return running(["oauth2-proxy", *flags, *own], "/run/htpasswd", passwords, 4180)
+
+
 FRONTS = {"haproxy": haproxy, "nginx": nginx, "nginx-proxy-params": nginx_with_proxy_params, "apache": apache}

@@ -24,6 +24,9 @@ pub struct ReportArgs {
     /// Print the shift as text to hand over: the last 12 hours, or those of --since.
     #[arg(long, conflicts_with_all = ["csv", "until"])]
     shift: bool,
+    /// Count heartbeats such as Watchdog too. JSON and CSV do, unless --no-heartbeats is given.
+    #[arg(long)]
+    heartbeats: bool,
     /// Count only alerts that match, as in `alert query`.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
@@ -37,6 +40,8 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
     let mut query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
     query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
     query.extend([("by", terms.by.clone()), ("night", period.night.clone()), ("tz", terms.zone.name().to_owned())]);
+    let is_for_programs = !args.shift && (period.csv || context.globals.output == Output::Json);
+    query.push(("heartbeats", (args.heartbeats || (is_for_programs && !context.is_given("heartbeats"))).to_string()));
     let server = context.server().await?;
     if args.shift {
         let from = period.since.as_ref().map(|text| moment("since", text, now)).transpose()?;
@@ -82,6 +87,9 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
     }
     let terms = period.terms()?;
     print_period(report, &terms, out)?;
+    if report.heartbeats_left_out > 0 {
+        writeln!(out, "Heartbeats are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
+    }
     if report.receivers.is_empty() {
         return Ok(writeln!(out, "\nNobody was notified.")?);
     }

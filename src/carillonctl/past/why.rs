@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io::Write};
 
 use serde::Deserialize;
 
-use super::zone;
+use super::{moment, zone};
 use crate::{
     alert::{Labels, label_set},
     carillonctl::{
@@ -16,6 +16,7 @@ use crate::{
         table::Table,
         terminal::{Paint, wrapped},
     },
+    go::text::format_api_time,
 };
 
 /// More alerts are only listed.
@@ -29,6 +30,9 @@ pub struct WhyArgs {
     /// The zone of times, such as Europe/Berlin. By default this machine's.
     #[arg(long = "time-zone", value_name = "ZONE")]
     zone: Option<String>,
+    /// Show all events from this moment on: so long ago, or a time such as 2026-01-02T03:04:05Z.
+    #[arg(long, value_name = "WHEN")]
+    since: Option<String>,
     /// A fingerprint, or name=value, name!=value, name=~regex or name!~regex; the first may be an alertname instead.
     #[arg(value_name = "MATCHER", required = true)]
     matchers: Vec<String>,
@@ -66,12 +70,17 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
     if zone.parse::<crate::base::time_zones::Tz>().is_err() {
         return Err(CtlError::Text(format!("--time-zone: {zone:?} is no name like Europe/Berlin")));
     }
+    let since = args.since.as_ref().map(|text| moment("since", text, context.clock.now())).transpose()?;
+    let period = since.map(|since| ("since", format_api_time(since)));
+    let form = if since.is_some() { Output::Extended } else { context.globals.output };
+    let query: Vec<Pair> = [("format", "json".to_owned()), ("tz", zone)].into_iter().chain(period.clone()).collect();
     let alerts = match args.matchers.as_slice() {
         [one] if one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
             BTreeMap::from([(one.clone(), Labels::default())])
         }
         matchers => {
-            find(&server, &parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?).await?
+            find(&server, period, &parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?)
+                .await?
         }
     };
     if alerts.is_empty() {
@@ -86,15 +95,13 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
     }
     let mut texts = Vec::new();
     for fingerprint in alerts.keys() {
-        texts.push(
-            server.own(&format!("/why/{fingerprint}"), &[("format", "json".to_owned()), ("tz", zone.clone())]).await?,
-        );
+        texts.push(server.own(&format!("/why/{fingerprint}"), &query).await?);
     }
     for (index, text) in texts.iter().enumerate() {
         let answer =
             serde_json::from_str(text).map_err(|_| CtlError::Text("the server is too old for this".to_owned()))?;
         if context.globals.output != Output::Json {
-            write!(out, "{}{}", if index > 0 { "\n" } else { "" }, describe(&answer, context.globals.output))?;
+            write!(out, "{}{}", if index > 0 { "\n" } else { "" }, describe(&answer, form))?;
         }
     }
     if context.globals.output == Output::Json {
@@ -106,6 +113,7 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
 /// By fingerprint: the alerts that match now, or else those of the newest decisions.
 async fn find(
     server: &Server,
+    period: Option<Pair>,
     matchers: &[crate::alert::matcher::Matcher],
 ) -> Result<BTreeMap<String, Labels>, CtlError> {
     #[derive(Deserialize)]
@@ -139,7 +147,7 @@ async fn find(
             .collect());
     }
     let query: Vec<Pair> =
-        texts.into_iter().map(|text| ("filter", text)).chain([("limit", "500".to_owned())]).collect();
+        texts.into_iter().map(|text| ("filter", text)).chain([("limit", "500".to_owned())]).chain(period).collect();
     let page: Page =
         serde_json::from_str(&server.own("/api/v2/carillon/decisions", &query).await?).map_err(CtlError::NotJson)?;
     let listed = page

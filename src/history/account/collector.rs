@@ -178,7 +178,13 @@ impl Collector {
             silence_ended: decision.silence_ended.clone(),
         };
         match sender {
-            Some(_) => drop(self.witnessed.insert((target, at), notified)),
+            Some(_) => {
+                // Witnesses differ in the alerts that they still had, and come in any order.
+                let (key, size) = ((target, at), |seen: &Notified| (seen.firing.len(), seen.resolved.len()));
+                if self.witnessed.get(&key).is_none_or(|known| size(known) < size(&notified)) {
+                    self.witnessed.insert(key, notified);
+                }
+            }
             None => self.account.notifications.push(notified),
         }
     }
@@ -218,6 +224,8 @@ impl Collector {
         for notified in &account.notifications {
             witnessed.remove(&(Arc::clone(&notified.target), notified.at));
         }
+        account.note_gaps(nodes, witnessed.keys().map(|(_, at)| *at));
+        account.alerts.values_mut().for_each(|past| past.firings = joined(&past.firings));
         account.notifications.extend(witnessed.into_values());
         account.notifications.retain(|notified| notified.at >= account.from);
         account.notifications.sort_by(|a, b| a.order().cmp(&b.order()));
@@ -226,16 +234,14 @@ impl Collector {
             let earlier = by_target.entry(Arc::as_ptr(&account.notifications[index].target)).or_default();
             if earlier
                 .last()
-                .is_some_and(|before| account.notifications[index].repeats(&account.notifications[*before]))
+                .is_some_and(|before| account.notifications[index].repeats(&account.notifications[*before], &account))
             {
                 account.notifications[index].why = Why::RepeatIntervalElapsed;
             }
             earlier.push(index);
         }
         account.failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
-        account.alerts.values_mut().for_each(|past| past.firings = joined(&past.firings));
         account.never_delivered = each_once(std::mem::take(&mut account.never_delivered), &account, &by_target);
-        account.note_gaps(nodes);
         account
     }
 }
@@ -246,10 +252,14 @@ impl Notified {
     }
 
     /// For a notification whose sender's record is missing.
-    fn repeats(&self, before: &Notified) -> bool {
+    fn repeats(&self, before: &Notified, account: &Account) -> bool {
+        let is_same_firing = |past: &Past| past.firing_at(self.at) == past.firing_at(before.at);
         self.why == Why::NotifiedElsewhere
             && self.resolved.is_empty()
-            && self.firing.iter().all(|alert| before.firing.contains(alert))
+            && self
+                .firing
+                .iter()
+                .all(|alert| before.firing.contains(alert) && account.alerts.get(alert).is_none_or(is_same_firing))
     }
 }
 

@@ -20,7 +20,7 @@ pub use self::{
 };
 use super::decision_log::{Answered, Muted, NodeAnswer, Query, Reader, Slot, Why};
 use crate::{
-    alert::{Fingerprint, FingerprintMap, Labels},
+    alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
     base::{blocking, clock::Time},
 };
 
@@ -48,7 +48,7 @@ pub enum Gap {
     Short,
     /// Only the time from [`Account::from`] on fits into memory.
     TooLarge,
-    /// This node did not answer, or keeps no record. What it sent is known from the others.
+    /// This node did not answer, or its record is off or younger. What it sent is known from the others.
     Node(Arc<str>, Answered),
     /// Some groups had more alerts than a decision lists.
     Unlisted,
@@ -148,13 +148,32 @@ impl Account {
         if is_large { blocking::run(finish) } else { finish() }
     }
 
-    fn note_gaps(&mut self, nodes: &[NodeAnswer]) {
+    /// Removes the notifications of heartbeats, and returns how many had a firing alert. Their failures stay.
+    pub fn leave_out_heartbeats(&mut self) -> usize {
+        let is_named = |alert: &Fingerprint| {
+            self.alerts.get(alert).and_then(|past| past.labels.get("alertname")).is_some_and(has_heartbeat_name)
+        };
+        let is_heartbeat = |sent: &mut Notified| {
+            has_heartbeat_name(&sent.target.receiver) || sent.firing.iter().chain(&sent.resolved).all(is_named)
+        };
+        self.notifications.extract_if(.., is_heartbeat).filter(|sent| sent.is_firing).count()
+    }
+
+    /// `witnessed` has the times of the notifications that their senders have no record of.
+    fn note_gaps(&mut self, nodes: &[NodeAnswer], witnessed: impl Iterator<Item = Time>) {
         let answered = nodes.iter().filter(|node| node.state == Answered::Yes);
         let oldest = answered.filter_map(|node| node.oldest).min().unwrap_or(self.until).min(self.until);
+        // An older release dates its first file a moment after its first decision.
+        let oldest = self.notifications.iter().map(|sent| sent.at).fold(oldest, Time::min);
         if oldest > self.from && !nodes.is_empty() {
             self.from = oldest;
             self.gaps.retain(|gap| *gap != Gap::TooLarge);
             self.gaps.push(Gap::Short);
+        }
+        if let Some(first) = witnessed.filter(|at| *at >= self.from).min() {
+            let younger =
+                nodes.iter().filter(|node| node.state == Answered::Yes && node.oldest.is_none_or(|at| at > first));
+            self.gaps.extend(younger.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
         }
         let missing = nodes.iter().filter(|node| node.state != Answered::Yes);
         self.gaps.extend(missing.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
@@ -171,12 +190,19 @@ impl Gap {
                 format!("There is too much for one answer, so it begins at {from}. Narrow it with a filter.")
             }
             Gap::Node(node, state) => {
-                let state = if *state == Answered::Off { "keeps no record" } else { "did not answer" };
+                let state = match state {
+                    Answered::Yes => "has no record of the first part of this period",
+                    Answered::No => "did not answer",
+                    Answered::Off => "keeps no record",
+                };
                 format!(
                     "{node} {state}: what it sent is counted as the other nodes saw it, and its failed attempts are missing."
                 )
             }
-            Gap::Unlisted => "Of a large group only 256 alerts are recorded and counted.".to_owned(),
+            Gap::Unlisted => {
+                "Of a large group only 256 alerts are recorded and counted, first those that caused a message."
+                    .to_owned()
+            }
         }
     }
 }

@@ -47,6 +47,8 @@ pub struct Report {
     pub gaps: Vec<String>,
     /// Acknowledgements before this time are no longer kept.
     pub acknowledgements_from: Option<Time>,
+    /// Notifications of heartbeats that no figure counts.
+    pub heartbeats_left_out: usize,
     pub total: Row,
     /// For each integration.
     pub receivers: Vec<Row>,
@@ -282,6 +284,7 @@ impl Report {
             night: terms.night.to_string(),
             gaps: gaps.map(|gap| gap.text(&terms.time(account.from))).collect(),
             acknowledgements_from: Some(kept_from).filter(|kept_from| *kept_from > from.max(account.from)),
+            heartbeats_left_out: 0,
             total: row(total, ""),
             receivers: receivers.collect(),
             by: terms.by.clone(),

@@ -36,7 +36,7 @@ impl Bounds {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
     number: u64,
-    /// Time of its first decision, in milliseconds since 1970.
+    /// When its part of the record begins, in milliseconds since 1970.
     began: i64,
     pub bytes: u64,
 }

@@ -212,13 +212,15 @@ impl Decisions {
         let mut log = Log::open(Arc::clone(disk), Arc::clone(metrics), bounds);
         log.expire(clock.now());
         let (id, newest) = log.newest().map_or((0, None), |(id, at)| (id, Some(at)));
+        // A new record is complete from now on, not only from its first decision.
+        let began = log.oldest().is_none().then(|| clock.now());
         let inner = Arc::new(Inner {
             clock: clock.clone(),
             metrics: Arc::clone(metrics),
             node,
             mode,
             age_max,
-            queue: Mutex::new(Queue { id, newest, ..Queue::default() }),
+            queue: Mutex::new(Queue { id, newest, began, begins_file: began.is_some(), ..Queue::default() }),
             runs: Mutex::default(),
             activity: Mutex::new(ActivityIndex::since(clock.now())),
             recent: Mutex::default(),
@@ -449,10 +451,10 @@ impl Inner {
         queue.close_block();
         let spare = std::mem::take(&mut queue.spare);
         let blocks = std::mem::replace(&mut queue.blocks, spare);
-        let began = queue.began.take().unwrap_or(now);
         if blocks.is_empty() {
             return (blocks, None);
         }
+        let began = queue.began.take().unwrap_or(now);
         queue.dictionary.forget_ended_groups();
         let begins = queue.begins_file.then_some(began);
         queue.begins_file = begins.is_none() && log.is_full_with(blocks.len(), now);

@@ -5,7 +5,6 @@
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chrono::TimeDelta;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -137,7 +136,7 @@ impl Reader {
     }
 
     /// Passes on, in no order, what an account of the past needs: all decisions of this node, and what the others sent or
-    /// failed to send. They add their other decisions where those may be all that is left. `query` has no outcomes.
+    /// failed to send. They add their other decisions if some node lacks a part of the period. `query` has no outcomes.
     pub async fn all(&self, query: &Query, each: impl FnMut(Decision)) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
         let _turn = self.turns.acquire().await;
@@ -146,12 +145,9 @@ impl Reader {
         let attempts = Query { outcomes: ATTEMPTS.into(), ..query.clone() };
         let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(attempts, &each));
         let begins = |node: &NodeAnswer| node.oldest.map_or(Time::MAX_UTC, |at| at.max(query.since.unwrap_or(at)));
-        let is_younger = others.iter().any(|peer| begins(&own) - begins(peer) > TimeDelta::minutes(10));
-        let is_missing = others.iter().any(|peer| peer.state != Answered::Yes);
-        let is_wanted =
-            |outcome: &Outcome| if is_younger { !ATTEMPTS.contains(outcome) } else { *outcome == Outcome::Deferred };
-        if is_younger || is_missing {
-            let outcomes = Outcome::ALL.into_iter().filter(is_wanted).collect();
+        // Every node then reads the same decisions, and so gives the same figures.
+        if others.iter().any(|peer| peer.state != Answered::Yes || begins(peer) != begins(&own)) {
+            let outcomes = Outcome::ALL.into_iter().filter(|outcome| !ATTEMPTS.contains(outcome)).collect();
             let again = self.all_of_peers(Query { outcomes, ..query }, &each).await;
             let has_failed =
                 |peer: &&mut NodeAnswer| again.iter().any(|it| it.node == peer.node && it.state == Answered::No);

@@ -1,4 +1,4 @@
-//! Notifying beside Alertmanagers, which cannot be asked and know no claims (docs/mixed-cluster.md). This node waits
+//! Notifying beside Alertmanagers, which cannot be asked and know no claims (docs/developing/mixed-cluster.md). This node waits
 //! for their positions, and reads their state before it sends.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};

@@ -70,7 +70,7 @@ impl Membership {
         self.roster.load_full()
     }
 
-    /// Beside Alertmanagers this node may have to go last (docs/mixed-cluster.md).
+    /// Beside Alertmanagers this node may have to go last (docs/developing/mixed-cluster.md).
     pub fn position(&self) -> Position {
         let (roster, alertmanagers) = (self.roster.load(), self.alertmanagers.lock().len());
         let before = roster.live.iter().filter(|name| **name < roster.me).count();

@@ -62,6 +62,8 @@ pub(super) struct Request {
     pub reason: Option<Reason>,
     /// The silence whose end made the notification due.
     pub silence_ended: Option<SilenceId>,
+    /// See [`Content::causes`].
+    pub causes: Vec<AlertHash>,
     /// Sorted.
     pub alerts: Vec<AlertHash>,
     /// See [`Content::log_only`].
@@ -185,6 +187,15 @@ impl Request {
         let mut alerts: Vec<AlertHash> = content.firing().chain(content.resolved()).collect();
         alerts.sort_unstable();
         let silence_ended = content.silence_ended.clone();
-        Request { reason: content.reason, silence_ended, alerts, log_only: content.log_only, sent, began, episode }
+        Request {
+            reason: content.reason,
+            silence_ended,
+            causes: content.causes.clone(),
+            alerts,
+            log_only: content.log_only,
+            sent,
+            began,
+            episode,
+        }
     }
 }

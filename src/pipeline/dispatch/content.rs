@@ -14,6 +14,7 @@ use super::{
 use crate::{
     alert::{Alert, HOLD, Labels, Phase, Source},
     base::clock::{Time, delta},
+    history::decision_log::ALERTS_MAX,
     pipeline::notify::{
         HandedOver, Memory, Notification, Reason,
         due::{Dedup, Fact, Standing, Terms, Told},
@@ -31,6 +32,8 @@ pub(super) struct Content {
     pub reason: Option<Reason>,
     /// The silence whose end made it due again.
     pub silence_ended: Option<SilenceId>,
+    /// In a group that is too large for the decision log, the first alerts that have caused the message.
+    pub causes: Vec<AlertHash>,
     pub notification: Notification,
     /// Only resolved alerts are due and `send_resolved` is off: the log is written, and nothing is sent.
     pub log_only: bool,
@@ -113,6 +116,7 @@ impl Composer {
         let mut content = Content {
             reason,
             silence_ended,
+            causes: Vec::new(),
             notification: self.notification(target, reason, seen.as_deref(), found.now),
             log_only: false,
             is_takeover: reason.is_some(),
@@ -188,6 +192,9 @@ impl Content {
                 Some(Reason::RepeatIntervalElapsed) => standing == Standing::Firing,
                 _ => standing.is_end(),
             };
+            if is_cause && found.facts.len() > ALERTS_MAX && self.causes.len() < ALERTS_MAX {
+                self.causes.push(hash);
+            }
             self.is_takeover &= !is_cause || member.entry.source() == Source::Peer;
             let alert = Alert { ends_at, explicit: ends_at.is_some() && phase == Phase::Ended, ..member.entry.alert() };
             if ends_at.is_none() && phase.is_over() {

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use self::expected::{Action, Heartbeat};
 pub use self::{
     expected::{ExpectedAlert, ExpectedState, expected_alerts},
-    routes::{Expectations, MISSING_ALERT, RouteFault, has_heartbeat_name},
+    routes::{Expectations, MISSING_ALERT, RouteFault},
 };
 use crate::{
     alert::{Change, Entry, FingerprintMap, Labels},

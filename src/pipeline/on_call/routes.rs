@@ -46,15 +46,6 @@ impl RouteFault {
 #[derive(Debug, Default)]
 pub struct Expectations(BTreeMap<String, Vec<Matchers>>);
 
-/// Whether this is a usual name of an alert that always fires, or of its receiver.
-#[must_use]
-pub fn has_heartbeat_name(name: &str) -> bool {
-    let letters = || name.bytes().filter(|byte| !b"-_ '".contains(byte)).map(|byte| byte.to_ascii_lowercase());
-    ["watchdog", "heartbeat", "deadmansswitch", "deadmanswitch", "deadmanssnitch"]
-        .iter()
-        .any(|usual| letters().eq(usual.bytes()))
-}
-
 impl Expectations {
     pub fn of(root: &Route) -> Self {
         let mut expectations = Expectations::default();

@@ -75,7 +75,9 @@ impl Rights {
         matches!(self, Rights::Within(rules) if rules.is_empty())
     }
 
-    fn rules(&self) -> &[Arc<[Matcher]>] {
+    /// Empty also for a user who may silence everything.
+    #[must_use]
+    pub fn rules(&self) -> &[Arc<[Matcher]>] {
         match self {
             Rights::All => &[],
             Rights::Within(rules) => rules,

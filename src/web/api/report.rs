@@ -33,8 +33,13 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     }
     let words = parameters.all("word").map(str::to_lowercase).collect();
     let query = Query { matchers, words, receiver, since: Some(since), until, ..Query::default() };
-    let account = Account::read(&handles.decisions, &query, now).await;
+    let has_heartbeats: bool = text("heartbeats")
+        .map_or(Ok(true), str::parse)
+        .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))?;
+    let mut account = Account::read(&handles.decisions, &query, now).await;
+    let heartbeats_left_out = if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
+    let report = Report { heartbeats_left_out, ..report };
     if format == "json" {
         return Ok(json_body(StatusCode::OK, Body::whole(format!("{}\n", serde_json::json!(report)))));
     }

@@ -35,7 +35,7 @@ use crate::{
     },
 };
 
-const V1_LOG_INTERVAL: Duration = Duration::from_mins(1);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Answers requests. Shared by all connections.
 pub(super) struct Service {
@@ -50,8 +50,8 @@ pub(super) struct Service {
     guard: Option<Guard>,
     access: AccessOptions,
     reload: mpsc::Sender<ReloadRequest>,
-    /// By route, and whether it was a POST.
-    v1_logged_at: Mutex<HashMap<(&'static str, bool), Instant>>,
+    /// When each warning was last logged. Those about API v1 go by route, and by whether it was a POST.
+    warned_at: Mutex<HashMap<(&'static str, bool), Instant>>,
 }
 
 /// What the web configuration file demands of requests.
@@ -93,7 +93,7 @@ impl Service {
             clock,
             metrics,
             reload,
-            v1_logged_at: Mutex::default(),
+            warned_at: Mutex::default(),
         }
     }
 
@@ -203,6 +203,13 @@ impl Service {
         answer
     }
 
+    fn is_warning_due(&self, key: (&'static str, bool)) -> bool {
+        let (now, mut warned) = (self.clock.monotonic(), self.warned_at.lock());
+        let is_due = warned.get(&key).is_none_or(|at| now >= *at + WARNING_INTERVAL);
+        warned.extend(is_due.then_some((key, now)));
+        is_due
+    }
+
     /// Finds out who sent the request, and refuses it unless they may make it.
     async fn authorized<B>(&self, mut request: Request<B>, login: (Option<String>, Role)) -> Answer
     where
@@ -215,9 +222,12 @@ impl Service {
         };
         let (method, path) = (request.method(), request.uri().path());
         if let Err(text) = visitor.may(self.routes.need(method, path)) {
+            if visitor.role == Role::Unnamed && self.is_warning_due(("unnamed", false)) {
+                tracing::warn!(path, %method, "refused a change that a trusted proxy passed on without --web.user-header");
+            }
             return match self.routes.target(method, path) {
                 // Clients of the API decode its errors as JSON.
-                Target::Api(_) if visitor.role == Role::Full => api::forbidden(&text),
+                Target::Api(_) if matches!(visitor.role, Role::Full | Role::Unnamed) => api::forbidden(&text),
                 _ => pages::error(StatusCode::FORBIDDEN, &text),
             };
         }
@@ -332,10 +342,7 @@ impl Service {
 
     /// A sender that posts here loses all its alerts, and often does not say so.
     fn log_v1(&self, method: &Method, label: &'static str) {
-        let (now, key) = (self.clock.monotonic(), (label, method == Method::POST));
-        let mut logged = self.v1_logged_at.lock();
-        if logged.get(&key).is_none_or(|at| now >= *at + V1_LOG_INTERVAL) {
-            logged.insert(key, now);
+        if self.is_warning_due((label, method == Method::POST)) {
             tracing::warn!(path = format!("/api/v1{label}"), %method,
                 "v1 API received a request on a removed endpoint: let the client use /api/v2");
         }

@@ -296,7 +296,7 @@ impl Display for LabelLink<'_> {
 /// A label that can be clicked, its value cut to what a table holds.
 #[must_use]
 pub fn cut_link(name: &str, value: &str, href: &str) -> Html {
-    Html::of(LabelLink { name, value: &cut(value, 56), href })
+    Html::of(LabelLink { name, value: &cut(value, 256), href })
 }
 
 /// The chevron of what can be opened.

@@ -23,7 +23,7 @@ const SPANS: [(&str, &str, i64); 5] = [
     ("168h", "Last week", 168),
     ("336h", "Last 2 weeks", 336),
 ];
-const PARAMETERS: [&str; 8] = ["filter", "receiver", "outcome", "by", "night", "since", "from", "to"];
+const PARAMETERS: [&str; 9] = ["heartbeats", "filter", "receiver", "outcome", "by", "night", "since", "from", "to"];
 
 /// For `search_bar.html`.
 pub struct Search<'r> {

@@ -179,6 +179,11 @@ pub struct Moment {
 impl HtmlSafe for Moment {}
 
 impl Moment {
+    #[must_use]
+    pub fn at(&self) -> Time {
+        self.at
+    }
+
     /// The text without the element.
     #[must_use]
     pub fn text(&self) -> &str {

@@ -39,7 +39,7 @@ async fn the_default_text_shows_what_is_shared_once() {
         sent(DingTalk, "", &update()).await.1,
         format!(
             "#### [FIRING:2] High\n\np99 &lt; 2s &amp; more  \n🔥 **a** 1h 51m 51s  \n🔥 **b** 1h 51m 51s  \njob=api  \n{links} · \
-             [Acknowledge](http://am/silences/acknowledge?filter=%7Balertname%3D%22High%22%2Cjob%3D%22api%22%7D) · \
+             [Acknowledge](http://am/silences/acknowledge?receiver=team&by=alertname&filter=%7Balertname%3D%22High%22%2Cjob%3D%22api%22%7D) · \
              [Silence](http://am/silences/new?filter=%7Balertname%3D%22High%22%2Cjob%3D%22api%22%7D)"
         )
     );

@@ -1,6 +1,6 @@
 //! Turns flushes and attempts into entries of the decision log.
 
-use std::{mem, sync::Arc, time::Duration};
+use std::{cmp::Reverse, collections::BTreeSet, mem, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -85,7 +85,7 @@ impl DecisionWriter {
             self.decisions.note(&mut run, signature, now, || {
                 let mut decision = decision(Outcome::Muted, Why::Muted, group, &route, None);
                 decision.tick = Some(tick);
-                self.with_alerts(decision, state, now, &|_, _| None)
+                self.with_alerts(decision, state, now, &[], &|_, _| None)
             });
             *state.run(None) = run;
             return;
@@ -99,7 +99,7 @@ impl DecisionWriter {
                 let repeat_interval = delta(route.route.repeat_interval);
                 decision.until = entry.and_then(|entry| entry.due_at.checked_add_signed(repeat_interval));
                 decision.tick = Some(tick);
-                self.with_alerts(decision, state, now, &|_, _| None)
+                self.with_alerts(decision, state, now, &[], &|_, _| None)
             });
             *state.run(place) = run;
         }
@@ -163,7 +163,8 @@ impl DecisionWriter {
                 _ => now,
             })
         };
-        let make = || self.with_alerts(decision, &state, moment.now, &sent_as);
+        let make =
+            || self.with_alerts(decision, &state, moment.now, request.map_or(&[], |request| &request.causes), &sent_as);
         match signature {
             _ if is_witnessed => {}
             Some(signature) => self.decisions.note(&mut run, signature, moment.now, make),
@@ -199,7 +200,7 @@ impl DecisionWriter {
             decision.tick = Some(entry.due_at);
             decision.claim = Some(Claim { holder, phase: Phase::Notified });
             decision.log = Some(Logged { notifications: entry.log_count, at: entry.notified_at });
-            self.with_alerts(decision, state, self.clock.now(), &sent_as)
+            self.with_alerts(decision, state, self.clock.now(), &[], &sent_as)
         });
         true
     }
@@ -258,6 +259,7 @@ impl DecisionWriter {
         mut decision: Box<Decision>,
         state: &GroupState,
         now: Time,
+        causes: &[AlertHash],
         sent_as: &dyn Fn(AlertHash, Status) -> Option<Status>,
     ) -> Box<Decision> {
         let route = &state.route;
@@ -267,7 +269,21 @@ impl DecisionWriter {
         let names = interval.map(|(_, names)| names).unwrap_or_default();
         let mut last: Option<(Mute, Arc<Muted>)> = None;
         decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
-        for member in state.members.iter() {
+        let mut members: Vec<_> = state.members.iter().collect();
+        if members.len() > ALERTS_MAX {
+            // Only the first are listed: the causes of the message, then the other sent alerts, the newest first.
+            let causes: BTreeSet<_> = causes.iter().collect();
+            members.sort_by_cached_key(|member| {
+                let is_sent = sent_as(member.hash, Status::Firing).is_some();
+                Reverse((
+                    causes.contains(&member.hash),
+                    is_sent,
+                    !member.muted,
+                    member.entry.lock().accepted_at.timestamp(),
+                ))
+            });
+        }
+        for member in members {
             let entry = &member.entry;
             let (starts_at, ends_at) = {
                 let alert = entry.lock();

@@ -64,7 +64,7 @@ pub struct Outlook {
     pub limit: Option<Duration>,
     /// A lower bound of how often peers have failed to deliver this notification.
     pub failures: u32,
-    /// Live Alertmanagers have been notifying this open group, and so go first (docs/mixed-cluster.md).
+    /// Live Alertmanagers have been notifying this open group, and so go first (docs/developing/mixed-cluster.md).
     pub follows_alertmanagers: bool,
     /// What the Alertmanagers before this node add to its wait, by the members of this moment.
     pub delay: Duration,

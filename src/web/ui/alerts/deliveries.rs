@@ -86,7 +86,7 @@ fn push(out: &mut String, writer: &RowWriter<'_>, delivery: &Delivery, part: Opt
         DeliveryState::Notified { .. } => (" ok", Icon("ok", "good"), "notified"),
         DeliveryState::Failing { .. } => (" fail", Icon("fail", "crit"), "not delivered"),
         DeliveryState::Sending => ("", Icon("wait", "info"), "sending now"),
-        DeliveryState::Waiting | DeliveryState::NotSent => ("", Icon("wait", "info"), "not sent yet"),
+        DeliveryState::Waiting | DeliveryState::NotSent => ("", Icon("wait", "info"), "due"),
         DeliveryState::Muted => ("", Icon("muted", "suppressed"), "muted by time"),
         DeliveryState::NoIntegration => ("", Icon("none", "dim"), "notifies nobody: it has no integration"),
     };
@@ -104,10 +104,9 @@ fn push(out: &mut String, writer: &RowWriter<'_>, delivery: &Delivery, part: Opt
 fn when(time: &LocalTime, delivery: &Delivery) -> String {
     match delivery.kind {
         DeliveryState::Notified { at, unsent: 0, .. } => format!(" {}", time.short(at)),
-        DeliveryState::Notified { at, unsent, .. } => format!(" {} ({} not sent yet)", time.short(at), number(unsent)),
+        DeliveryState::Notified { at, unsent, .. } => format!(" {} ({} more due)", time.short(at), number(unsent)),
         DeliveryState::Failing { since, .. } => format!(" since {}", time.short(since)),
-        DeliveryState::Waiting => format!(", first check {}", time.clock(delivery.next_flush)),
-        DeliveryState::NotSent => format!(", next check {}", time.clock(delivery.next_flush)),
+        DeliveryState::Waiting | DeliveryState::NotSent => format!(" {}", time.short(delivery.next_flush)),
         DeliveryState::Sending | DeliveryState::Muted | DeliveryState::NoIntegration => String::new(),
     }
 }

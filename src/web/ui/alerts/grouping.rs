@@ -99,10 +99,15 @@ impl ListGroup<'_> {
     }
 
     fn sort_key(&self, sort: Sort) -> SortKey {
-        let (_, rank, Reverse(newest)) =
+        let (state, rank, Reverse(newest)) =
             self.members.iter().map(Member::order).min().unwrap_or((AlertState::Active, 0, Reverse(0)));
-        SortKey::new(sort, rank, newest, self.labels.get("alertname").unwrap_or_default(), self.id)
+        SortKey::new(sort, urgency(rank, state), newest, self.labels.get("alertname").unwrap_or_default(), self.id)
     }
+}
+
+/// Within a severity, what nobody is on comes first.
+fn urgency(rank: u8, state: AlertState) -> u8 {
+    2 * rank + u8::from(state == AlertState::Acknowledged)
 }
 
 /// The groups of all pages, in no order. `matching` is the result of [`matching`].
@@ -190,7 +195,7 @@ impl<'s> GroupPage<'s> {
 pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
     let keyed = |member: &Member<'s>| {
         let is_last = !member.is_firing() && query.filter.states.is_empty();
-        let rank = member.alert.severity.rank() + if is_last { 10 } else { 0 };
+        let rank = urgency(member.alert.severity.rank(), member.state()) + if is_last { 20 } else { 0 };
         (SortKey::new(query.sort, rank, member.since(), member.alert.name(), member.id()), *member)
     };
     let wanted = matching.iter().filter(|member| member.is_wanted(&query.filter));

@@ -1,6 +1,6 @@
 //! The Alerts page: firing alerts, their notifications, and suppressed alerts with the reason.
 //!
-//! A page has 50 groups or rows (`grouping`); the counts (`overview`) cover all pages. Acknowledged and suppressed
+//! A page has 50 groups or rows (`grouping`); the counts (`overview`) cover all pages. Suppressed
 //! groups are folded at the bottom.
 
 pub(super) mod actions;
@@ -171,7 +171,10 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         return plain(StatusCode::NOT_FOUND, "The group is gone.");
     };
     group.sort();
-    render(StatusCode::OK, &RowsFragment { group: RowWriter::new(cx, dispatcher, &query).group(&group, true) })
+    render(
+        StatusCode::OK,
+        &RowsFragment { group: RowWriter::new(cx, dispatcher, &query).group(&group, true, &Title::of(&group)) },
+    )
 }
 
 fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
@@ -201,7 +204,7 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
 fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     let (query, snapshot) = (writer.query, writer.snapshot);
     let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
-    let mut list = List::default();
+    let (mut list, heads) = (List::default(), Title::among_groups(page.iter()));
     let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
     let mut room = CRITICAL_ROWS_MAX;
@@ -215,12 +218,12 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
         let is_confirmed = query.created.is_some()
             && group.members.iter().filter(|member| member.is_just_acknowledged(query)).count() == 1;
         let opens = group.members.len() > 1 && (is_short || fits || is_confirmed);
-        list.groups.push(writer.group(group, opens || query.open.contains(&group.id)));
+        list.groups.push(writer.group(group, opens || query.open.contains(&group.id), &heads));
     }
 
     let section = &page.suppressed;
     list.suppressed = (!section.items.is_empty()).then(|| Suppressed {
-        groups: section.items.iter().map(|group| writer.group(group, query.open.contains(&group.id))).collect(),
+        groups: section.items.iter().map(|group| writer.group(group, query.open.contains(&group.id), &heads)).collect(),
         more: section.next.is_some().then(|| {
             let more = count(section.total - section.items.len(), "more group", "more groups");
             (query.in_states(writer.request, &[AlertState::Silenced, AlertState::Inhibited, AlertState::Muted]), more)
@@ -249,8 +252,8 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &title);
         let (labels, more) = title.fitting(member.alert.labels(), TABLE_LABELS_WIDTH);
-        row.more_labels = more;
-        row.title =
+        row.line.more_labels = more;
+        row.line.labels =
             labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
         (row, writer.status_cell(*member))
     });

@@ -36,7 +36,9 @@ use crate::{
 };
 
 /// The room for labels in a closed row, in characters.
-const LABELS_WIDTH: usize = 54;
+const LABELS_WIDTH: usize = 50;
+/// Characters of a label's value in a row. The names of Kubernetes objects and of hosts fit.
+const VALUE_MAX: usize = 256;
 /// Characters of the summary in a closed row.
 const SUMMARY_MAX: usize = 400;
 /// An annotation becomes a button if it is a URL and its name contains one of these words.
@@ -54,20 +56,30 @@ pub struct RowWriter<'s> {
     pub history: &'s Reader,
 }
 
+/// For `line.html`: the columns that groups and alerts have alike.
+#[derive(Default)]
+pub struct Line {
+    /// It is critical, and nobody is on it.
+    pub is_critical: bool,
+    pub mark: Html,
+    /// The alert name, unless the group above shows it.
+    pub name: Option<Html>,
+    pub text: Html,
+    /// The labels that distinguish it, and how many others it has.
+    pub labels: Vec<Html>,
+    pub more_labels: usize,
+    pub time: Html,
+    /// Its notifications, or why there are none.
+    pub status: Html,
+}
+
 /// For `group.html`.
 pub struct GroupView {
     pub id: String,
-    pub is_critical: bool,
     pub is_open: bool,
-    pub mark: Html,
-    pub name: Html,
+    pub line: Line,
     /// Without tags.
     pub plain_name: String,
-    pub labels: Vec<Html>,
-    /// The text of the first alert, while the group is closed.
-    pub hint: String,
-    pub meta: Html,
-    pub time: Html,
     /// The alert of a group of one. The head of the group is its row.
     pub only: Option<RowView>,
     pub rows: Vec<RowView>,
@@ -85,21 +97,11 @@ pub struct GroupView {
 /// For `row.html`.
 pub struct RowView {
     pub id: String,
-    pub mark: Html,
-    /// The alert name, unless the group shows it.
-    pub name: Option<Html>,
-    /// The labels that distinguish it.
-    pub title: Vec<Html>,
-    /// How many labels neither it nor its group shows.
-    pub more_labels: usize,
+    pub line: Line,
     /// Without tags.
     pub plain_title: String,
     pub since: Moment,
-    pub ago: String,
-    pub time: Html,
-    pub text: Html,
-    /// Why the alert is suppressed, without and with links.
-    pub by: Option<Html>,
+    /// Why the alert is suppressed, with links.
     pub by_linked: Option<Html>,
     pub annotations: Vec<(Html, Html)>,
     pub labels: Vec<Html>,
@@ -120,12 +122,11 @@ impl<'s> RowWriter<'s> {
         &self.request.time
     }
 
-    /// The members must be in order. `open`: with its rows.
-    pub fn group(&self, group: &ListGroup<'_>, open: bool) -> GroupView {
+    /// The members must be in order. `open`: with its rows. `heads` chooses among the labels of the page's groups.
+    pub fn group(&self, group: &ListGroup<'_>, open: bool, heads: &Title<'_>) -> GroupView {
         let (id, first, total) = (group.id.to_string(), group.members.first(), group.members.len());
         let mut rows = Vec::new();
-        let only =
-            first.filter(|_| total == 1).map(|only| self.row(only.alert, only.group, only.state(), &Title::of(group)));
+        let only = first.filter(|_| total == 1).map(|only| self.row(only.alert, only.group, only.state(), heads));
         if open && only.is_none() {
             let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
             let others = group.members.iter().filter(|member| !is_pinned(member));
@@ -142,17 +143,16 @@ impl<'s> RowWriter<'s> {
         });
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
         let (name, plain_name) = title::group_name(group);
-        let labels = group.labels.iter().filter(|(name, _)| *name != "alertname");
+        let mut line = first
+            .map(|first| self.line(*first, &group.members, heads.of_head(group, LABELS_WIDTH)))
+            .unwrap_or_default();
+        if let Some(first) = first.filter(|first| first.alert.name() != title::usual_name(group)) {
+            line.text = Html(format!("<bdi>{}</bdi>: {}", Breakable(first.alert.name()), line.text));
+        }
         GroupView {
-            is_critical: first.is_some_and(|first| first.is_active() && first.alert.severity == Severity::Critical),
             is_open: open,
-            mark: first.map(|first| first.alert.severity.mark()).unwrap_or_default(),
-            name,
+            line: Line { name: Some(name), status: self.meta(group), ..line },
             plain_name,
-            labels: labels.map(|(name, value)| Html::of(label(name, &cut(value, 56)))).collect(),
-            hint: first.map(|first| cut(&summary(&first.alert.entry.lock().annotations), 200)).unwrap_or_default(),
-            meta: self.meta(group),
-            time: self.strip(group.members.iter().take(ROWS_MAX).map(|member| member.alert)),
             only,
             rows,
             more,
@@ -168,11 +168,27 @@ impl<'s> RowWriter<'s> {
         }
     }
 
-    fn strip<'a>(&self, alerts: impl Iterator<Item = &'a ShownAlert>) -> Html {
-        strip::of_row(
-            self.time().now,
-            alerts.map(|alert| (self.history.recent_firings(alert.entry.fingerprint()), alert.starts_at)),
-        )
+    /// The line of `members`, without name and status. `first` is the most urgent of them.
+    fn line(
+        &self,
+        first: Member<'_>,
+        members: &[Member<'_>],
+        (pairs, more_labels): (Vec<(&str, &str)>, usize),
+    ) -> Line {
+        let (time, alert) = (self.time(), first.alert);
+        let firings =
+            members.iter().take(ROWS_MAX).map(|each| (self.history.recent_firings(each.id()), each.alert.starts_at));
+        let since = members.iter().map(|each| each.alert.starts_at).min().unwrap_or(alert.starts_at);
+        let age = format!("<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
+        Line {
+            is_critical: first.is_active() && alert.severity == Severity::Critical,
+            mark: alert.severity.mark(),
+            text: Html::of(Prose(&cut(&summary(&alert.entry.lock().annotations), SUMMARY_MAX))),
+            labels: pairs.into_iter().map(tinted_label).collect(),
+            more_labels,
+            time: Html(strip::of_row(time.now, firings).0 + &age),
+            ..Line::default()
+        }
     }
 
     fn why(&self, alert: &ShownAlert) -> String {
@@ -216,7 +232,7 @@ impl<'s> RowWriter<'s> {
     fn acknowledged_by(&self, silence: &Silence) -> String {
         let href = self.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done();
         let name = if silence.created_by.is_empty() { "somebody" } else { &*silence.created_by };
-        let note = silence.acknowledgement().filter(|note| !matches!(*note, "" | "acknowledged"));
+        let note = note_of(silence);
         format!(
             "<a href=\"{}\"><b><bdi>{}</bdi> is on it</b></a> since {}{}",
             Plain(&href),
@@ -269,7 +285,7 @@ impl<'s> RowWriter<'s> {
             let _ = write!(
                 out,
                 "{} <a href=\"{}#intervals\">{named}</a>",
-                if outside { "outside" } else { "by interval" },
+                if outside { "outside" } else { "during" },
                 Plain(&href)
             );
             let intervals: Vec<&TimeInterval> =
@@ -301,16 +317,13 @@ impl<'s> RowWriter<'s> {
         links.extend(is_web_url(&content.generator_url).then(|| ("Source", content.generator_url.to_string())));
         RowView {
             id: member.id().to_string(),
-            mark: alert.severity.mark(),
-            name: name.map(|name| Html(format!("<bdi>{}</bdi>", Breakable(name)))),
-            title: pairs.iter().map(|(name, value)| Html::of(label(name, &cut(value, 120)))).collect(),
-            more_labels,
+            line: Line {
+                name: name.map(|name| Html(format!("<bdi>{}</bdi>", Breakable(name)))),
+                status: reason.as_ref().map(without_links).unwrap_or_default(),
+                ..self.line(member, &[member], (pairs, more_labels))
+            },
             plain_title: shown_text(&cut(plain_title.trim(), 120)),
             since: self.time().short(alert.starts_at),
-            ago: self.time().ago(alert.starts_at),
-            time: self.strip([alert].into_iter()),
-            text: Html::of(Prose(&text)),
-            by: reason.as_ref().map(without_links),
             by_linked: reason,
             annotations: annotations(&others),
             labels: alert
@@ -325,6 +338,12 @@ impl<'s> RowWriter<'s> {
             links,
         }
     }
+}
+
+/// Equal values have the same colour, so that the eye finds what rows share.
+fn tinted_label((name, value): (&str, &str)) -> Html {
+    let tint = xxhash_rust::xxh64::xxh64(value.as_bytes(), 0) % 8;
+    Html(format!("<span data-tint=\"{tint}\">{}</span>", label(name, &cut(value, VALUE_MAX))))
 }
 
 /// For use inside clickable elements.
@@ -352,9 +371,20 @@ fn split_annotations(annotations: &Labels, summary: &str) -> (Vec<(&'static str,
     (links, Labels::from_pairs(others))
 }
 
+/// What the author of an acknowledgement has written, if anything.
+pub fn note_of(silence: &Silence) -> Option<&str> {
+    silence.acknowledgement().filter(|note| !matches!(*note, "" | "acknowledged"))
+}
+
 /// A silence's comment and author.
 pub fn silence_summary(silence: &Silence) -> Html {
-    let comment = silence.comment.trim();
+    let comment = silence.acknowledgement().unwrap_or(&silence.comment).trim();
+    if silence.acknowledgement().is_some() && note_of(silence).is_none() {
+        return Html(format!(
+            "<bdi>{}</bdi>",
+            Shown(&cut(if silence.created_by.is_empty() { "somebody" } else { &silence.created_by }, 40))
+        ));
+    }
     let what = if comment.is_empty() { "no comment".to_owned() } else { format!("“{}”", Shown(&cut(comment, 60))) };
     if silence.created_by.is_empty() {
         Html(what)

@@ -149,7 +149,7 @@ async fn watch(listeners: Listeners) {
         let now = Some(state_hash(&snapshot, &listeners.dispatcher));
         let event = if now != known {
             Some(CHANGED)
-        } else if idle_checks + 1 >= IDLE_CHECKS_MAX {
+        } else if idle_checks + 1 >= IDLE_CHECKS_MAX || listeners.cache.is_large() {
             Some(KEEP_ALIVE)
         } else {
             None

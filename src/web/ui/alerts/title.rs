@@ -3,7 +3,10 @@
 //! The title is the alert name, even if the route does not group by it. If there are several names, each row begins
 //! with its own.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    cmp::Reverse,
+    collections::{HashMap, HashSet},
+};
 
 use super::grouping::{ListGroup, Member, ROWS_MAX};
 use crate::{
@@ -39,22 +42,41 @@ pub struct Title<'s> {
     hidden: Vec<&'s str>,
     /// How many of the rows have each label.
     counts: HashMap<(&'s str, &'s str), usize>,
-    rows: usize,
+    rows: Vec<&'s Labels>,
 }
 
 impl<'s> Title<'s> {
     /// Shows all labels except `names`.
     pub fn without(names: &[&'s str]) -> Self {
-        Title { hidden: names.to_vec(), counts: HashMap::new(), rows: 0 }
+        Title { hidden: names.to_vec(), counts: HashMap::new(), rows: Vec::new() }
     }
 
     /// Prefers the labels that few of `rows` share.
     pub fn among(rows: &[Member<'s>]) -> Self {
+        Title::of_labels(rows.iter().map(|member| member.alert.labels()).collect())
+    }
+
+    /// For the heads of these groups.
+    pub fn among_groups(groups: impl Iterator<Item = &'s ListGroup<'s>>) -> Self {
+        Title::of_labels(groups.map(|group| &group.labels).collect())
+    }
+
+    pub fn of_labels(rows: Vec<&'s Labels>) -> Self {
         let mut counts = HashMap::new();
-        for pair in rows.iter().flat_map(|member| member.alert.labels().iter()) {
-            *counts.entry(pair).or_default() += 1;
+        rows.iter().flat_map(|labels| labels.iter()).for_each(|pair| *counts.entry(pair).or_default() += 1);
+        Title { hidden: Vec::new(), counts, rows }
+    }
+
+    /// The labels of a group's head, and how many more it has. A group of one also names the affected thing.
+    pub fn of_head<'l>(&self, group: &'l ListGroup<'_>, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
+        let mut pairs: Vec<_> = group.labels.iter().filter(|(name, _)| *name != "alertname").collect();
+        if pairs.len() > ROW_LABELS {
+            return self.fitting(&group.labels, width);
         }
-        Title { hidden: Vec::new(), counts, rows: rows.len() }
+        let mut own = if let [only] = group.members.as_slice() { identifying(only.alert.labels()) } else { Vec::new() };
+        own.retain(|pair| !pairs.contains(pair));
+        pairs.extend(own.first());
+        (pairs, own.len().saturating_sub(1))
     }
 
     /// Also leaves out what the head of the group shows.
@@ -72,7 +94,8 @@ impl<'s> Title<'s> {
         labels.get("alertname").filter(|_| !self.hidden.contains(&"alertname"))
     }
 
-    /// The labels that fit into `width` characters, at least one, and how many more the alert has.
+    /// The labels that fit into `width` characters, and how many more the alert has. Those that tell it from the other
+    /// rows are shown even if they do not fit.
     pub fn fitting<'l>(&self, labels: &'l Labels, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
         let (mut pairs, mut used) = (self.labels(labels), 0);
         let fit = pairs
@@ -82,7 +105,14 @@ impl<'s> Title<'s> {
                 used <= width
             })
             .count();
-        pairs.truncate(fit.clamp(1, ROW_LABELS));
+        let (mut alike, mut index) = (self.rows.clone(), 0);
+        alike.retain(|other| other.get("alertname") == labels.get("alertname"));
+        pairs.retain(|(name, value)| {
+            let before = alike.len();
+            alike.retain(|other| other.get(name) == Some(value));
+            index += 1;
+            index <= fit.clamp(1, ROW_LABELS) || alike.len() < before
+        });
         let is_shown = |name: &str| {
             matches!(name, "alertname" | "severity")
                 || self.hidden.contains(&name)
@@ -95,7 +125,7 @@ impl<'s> Title<'s> {
     /// The labels of a row, the most telling first.
     fn labels<'l>(&self, labels: &'l Labels) -> Vec<(&'l str, &'l str)> {
         let shared_by = |pair: (&str, &str)| self.counts.get(&pair).copied().unwrap_or(0);
-        let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows;
+        let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows.len();
         let mut pairs = identifying(labels);
         pairs.retain(|(name, _)| !self.hidden.contains(name));
         if pairs.iter().any(differs) {
@@ -136,7 +166,7 @@ pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String 
 
 /// The group's title, with and without tags.
 pub fn group_name(group: &ListGroup<'_>) -> (Html, String) {
-    let name = group.members.first().map(|member| member.alert.name()).unwrap_or_default();
+    let name = usual_name(group);
     if name.is_empty() {
         return (Html("<span class=\"dim\">no alertname</span>".to_owned()), "without alertname".to_owned());
     }
@@ -148,6 +178,17 @@ pub fn group_name(group: &ListGroup<'_>) -> (Html, String) {
             (Html(format!("{html} <span class=\"dim\">{more}</span>")), format!("{text} {more}"))
         }
     }
+}
+
+/// The name that most of the group's firing alerts have; of several such, that of the most urgent alert.
+pub fn usual_name<'g>(group: &'g ListGroup<'_>) -> &'g str {
+    group.labels.get("alertname").unwrap_or_else(|| {
+        let mut counts = HashMap::new();
+        for (index, member) in group.members.iter().enumerate() {
+            counts.entry((member.is_firing(), member.alert.name())).or_insert((0, Reverse(index))).0 += 1;
+        }
+        counts.into_iter().max_by_key(|((is_firing, _), count)| (*is_firing, *count)).map_or("", |((_, name), _)| name)
+    })
 }
 
 fn name_count(group: &ListGroup<'_>) -> usize {

@@ -5,6 +5,8 @@ const alertList = $('#alert-list'), newsButton = $('[data-news]');
 const isWall = !!alertList?.hasAttribute('data-wall');
 /** How long a wall screen names a new critical alert. */
 const WALL_NEWS_MS = 300000;
+/** The server sends an event every 5 s. Without one, a page asks by itself, and then says that it is out of date. */
+const QUIET_MS = 7000, STALE_MS = 10000;
 let wallNewsTimer;
 
 /** The ids of <details> that the user has opened (true) or closed (false). */
@@ -42,7 +44,7 @@ function ageText(since) {
 function markGone(el, isGone) {
   if (isGone === el.hasAttribute('data-gone')) return;
   el.toggleAttribute('data-gone', isGone);
-  if (isGone) $('.meta, .by, .c-by', el)?.replaceChildren(make('b', { className: 'gone-word' }, 'not here any more'));
+  if (isGone) $('.meta, .c-by', el)?.replaceChildren(make('b', { className: 'gone-word' }, 'not here any more'));
 }
 
 /** Calls `update` for each shown element that still exists. Returns how many of `current` are new. */
@@ -62,7 +64,7 @@ function updateRow(row, now) {
   const reason = $('.by', now);
   putContent($('.reason, .c-by', row), reason);
   for (const link of $$('a', reason)) link.replaceWith(...link.childNodes);
-  putContent($('summary > .by', row), reason);
+  putContent($('summary > .meta', row), reason);
 }
 
 /** The rows to ask about: as many as a URL can hold, and only whole groups. */
@@ -87,7 +89,9 @@ function updateInPlace(update, rows) {
 }
 
 async function replaceList() {
-  putContent($('#results'), $('#results', await fragment(location.href)));
+  const results = $('#results', await fragment(location.href));
+  if (!results) throw new Error('another page');
+  putContent($('#results'), results);
 }
 
 /** Names the critical alerts of `now` that `before` lacks. Both list only the newest, down to a cutoff. */
@@ -128,12 +132,24 @@ async function applyUpdate(update, rows) {
 
 function followServer() {
   const lost = $('#lost'), isPaused = () => !alertList.isConnected || (document.hidden && !isWall);
-  let answeredAt = Date.now(), askedAt = 0, eventAt = 0, version = '', stream, isRunning = false, runAgain = false;
+  let freshAt = Date.now(), askedAt = 0, failure, version = '', stream, isRunning = false, runAgain = false;
 
-  function showAlive() {
-    answeredAt = Date.now();
+  function showFresh() {
+    freshAt = Date.now();
+    failure = null;
     lost.hidden = true;
     $('[data-live-at]').textContent = 'live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' });
+  }
+
+  /** A page that was paused gets the time of one request before it counts as out of date. */
+  function showIfStale() {
+    const isStuck = failure || (isRunning && Date.now() - askedAt > 3000);
+    if (!failure?.isSignedOut && !(isStuck && Date.now() - freshAt > STALE_MS)) return;
+    if (lost.hidden && isWall) soundAlarm('The wall screen is out of date');
+    lost.hidden = false;
+    $('[data-age]', lost).textContent = ageText(freshAt);
+    $('[data-signed-out]', lost).hidden = !failure?.isSignedOut;
+    $('[data-no-answer]', lost).hidden = !!failure?.isSignedOut;
   }
 
   async function requestUpdate() {
@@ -143,6 +159,7 @@ function followServer() {
     url.searchParams.set('alerts', rows.map(row => row.dataset.a).join('.'));
     const update = await fragment(url);
     if (!update) return;
+    if (!$('[data-version]', update)) throw Object.assign(new Error('another page'), { isSignedOut: !!$('form', update) });
     await applyUpdate(update, rows);
     // The update does not cover all rows, so a wall screen never skips one.
     if (!isWall) version = $('[data-version]', update).dataset.version;
@@ -156,10 +173,9 @@ function followServer() {
     askedAt = Date.now();
     try {
       await requestUpdate();
-      showAlive();
-    } catch {
-      lost.hidden = Date.now() - answeredAt < 10000;
-      $('[data-age]', lost).textContent = ageText(answeredAt);
+      showFresh();
+    } catch (error) {
+      failure = error;
     }
     isRunning = false;
     if (runAgain) refresh();
@@ -169,19 +185,22 @@ function followServer() {
   function listen() {
     if (isPaused()) { stream?.close(); stream = null; return; }
     stream ??= Object.assign(new EventSource(at('ui/stream')), {
-      onerror: () => { eventAt = 0; },
       onmessage: event => {
-        eventAt = Date.now();
         // The random delay spreads the requests of many pages.
         if (event.data === 'news') setTimeout(refresh, Math.random() * 100);
-        else if (lost.hidden) showAlive();
+        // The stream outlives a session, so it vouches only for a page that has all updates.
+        else if (!failure && !isRunning) showFresh();
       },
     });
   }
 
   // A page that gets no events polls.
   setInterval(() => {
-    if (Date.now() - askedAt > 30000 || Date.now() - eventAt > 15000 || !lost.hidden) refresh();
+    const isQuiet = failure || Date.now() - freshAt > QUIET_MS;
+    if (!isRunning && Date.now() - askedAt > (isQuiet ? 3000 : 30000)) refresh();
+    showIfStale();
+  }, 1000);
+  setInterval(() => {
     for (const time of $$('.since time')) time.nextElementSibling.textContent = ageText(time.dateTime);
   }, 5000);
   addEventListener('visibilitychange', listen);

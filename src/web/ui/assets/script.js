@@ -11,8 +11,10 @@ const store = { get: k => { try { return localStorage.getItem(k); } catch { retu
 const say = text => { const el = $('#say'); if (el) el.textContent = text; };
 const parse = html => new DOMParser().parseFromString(html, 'text/html').body;
 async function fragment(url) {
-  const answer = await fetch(url, { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(30000) });
-  if (!answer.ok) throw new Error(String(answer.status));
+  const answer = await fetch(url, { headers: { Accept: 'text/html' }, redirect: 'manual', signal: AbortSignal.timeout(30000) });
+  // A sign-on proxy refuses an ended session, or redirects it to its login.
+  const isSignedOut = answer.type === 'opaqueredirect' || [401, 403].includes(answer.status);
+  if (!answer.ok) throw Object.assign(new Error(String(answer.status)), { isSignedOut });
   return answer.status === 204 ? null : parse(await answer.text());
 }
 

@@ -150,7 +150,7 @@ fn orders(dispatcher: &Dispatcher, group: &Group, request: &PageRequest) -> Vec<
     let integrations = dispatcher.integration_statuses(&group.info);
     integrations
         .iter()
-        .map(|integration| (format!("{}/{}", integration.kind, integration.index), order(integration, &request.time)))
+        .map(|integration| (format!("{}[{}]", integration.kind, integration.index), order(integration, &request.time)))
         .collect()
 }
 

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::{
     lines::{Lines, alternatives},
-    selection::{REPLICA_LABELS, SELECTED_MAX, Scope, matched, value},
+    selection::{REPLICA_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, value},
 };
 use crate::web::ui::{
     alerts::{
-        grouping::{self, ListGroup},
+        grouping::{self, ListGroup, Member},
         list_query::ListQuery,
         title,
     },
@@ -21,7 +21,7 @@ use crate::web::ui::{
 const VALUES_MAX: usize = 32;
 
 pub struct GroupScopes<'s> {
-    /// The members that the list showed.
+    /// The members that the list showed, as far as the user may silence them.
     pub alerts: Vec<&'s ShownAlert>,
     /// The lines of the chosen scope; `None` if it is exactly `alerts`. Blank while the user has to choose.
     pub lines: Option<Lines>,
@@ -37,10 +37,16 @@ impl<'s> GroupScopes<'s> {
         let id = u64::from_str_radix(from.strip_prefix("g-")?, 16).ok()?;
         let query = ListQuery::read(request, cx.mode);
         let groups = grouping::groups(&query, snapshot, &grouping::matching(&query.filter, snapshot));
-        let group = groups.into_iter().find(|group| group.id.0 == id)?;
+        let mut group = groups.into_iter().find(|group| group.id.0 == id)?;
+        let is_own = |member: &Member<'_>| request.user.rights.cover(member.alert.labels());
+        if group.members.iter().any(is_own) {
+            group.members.retain(is_own);
+        }
         let alerts: Vec<_> = group.members.iter().map(|member| member.alert).collect();
 
-        let (similar, whole) = wider_lines(&query, &group, &alerts);
+        let (mut similar, mut whole) = wider_lines(&query, &group, &alerts);
+        limit_to_rights(cx, &mut similar);
+        limit_to_rights(cx, &mut whole);
         let similar_count = matched(cx, similar.chosen());
         let mut choices = Vec::new();
         if alerts.len() <= SELECTED_MAX {

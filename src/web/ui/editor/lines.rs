@@ -60,14 +60,15 @@ impl Line {
         self.op.as_str()
     }
 
-    /// The line's label. A long list of alternatives is shown as a count.
+    /// The line's label. A long list of alternatives is shown by its first two.
     pub fn shown(&self, all: &Lines) -> Html {
         if self.limits_label_names() {
             return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
         }
         let alternatives = self.value.matches('|').count() + 1;
         let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
-            format!("{alternatives} values")
+            let first: Vec<&str> = self.value.split('|').take(2).collect();
+            format!("{} or {} more", crate::web::ui::html::cut(&first.join("|"), 100), alternatives - 2)
         } else {
             crate::web::ui::html::cut(&self.value, 120)
         };

@@ -112,6 +112,7 @@ impl Preview {
             let k = tally.by_line.get(index).copied().unwrap_or_default();
             line.effect = match (line.on, &line.error) {
                 (_, Some(_)) => String::new(),
+                (true, _) if request.user.rights.depend_on(&line.name) => "your rights need it".to_owned(),
                 (true, _) if k == 0 => {
                     if n > 0 && chosen > 1 && !is_exact {
                         "not needed now".to_owned()

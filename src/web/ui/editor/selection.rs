@@ -90,8 +90,11 @@ pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     lines
 }
 
-/// Adds the matchers of the user's rule, if an alert that the lines match lies within it.
+/// Adds the matchers of the user's rule, if an alert that the lines match lies within it. A blank form gets the first rule.
 pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
+    if let Some(rule) = cx.request.user.rights.rules().first().filter(|_| lines.is_blank()) {
+        return lines.0.extend(Lines::of_matchers(rule).0);
+    }
     let (rights, matchers) = (&cx.request.user.rights, compiled(cx, lines.chosen()));
     if matchers.is_empty() || rights.allow(&matchers) {
         return;

@@ -5,7 +5,11 @@ use chrono::{DurationRound as _, NaiveDateTime, TimeDelta};
 use crate::{
     base::clock::Time,
     history::account::{Account, report::Terms},
-    web::ui::{html::count, search::Search, times::LocalTime},
+    web::ui::{
+        html::count,
+        search::Search,
+        times::{LocalTime, length},
+    },
 };
 
 /// Periods up to so many hours have parts of so many minutes, each of so many bars.
@@ -17,7 +21,9 @@ pub struct Chart {
     pub bars: Vec<Bar>,
     /// Text and URL of each part, all of the same width.
     pub parts: Vec<(String, String)>,
+    /// The top of the scale, and the time that one bar stands for.
     pub most: usize,
+    pub step: String,
     /// Bars from the left that have no record.
     pub unknown: usize,
 }
@@ -49,8 +55,10 @@ impl Chart {
                 (*all, *night) = (*all + 1, *night + usize::from(terms.is_night(sent.at)));
             }
         }
-        let most = counts.iter().map(|(all, _)| *all).max().unwrap_or(0);
-        let height = |n: usize| (n * 100).div_ceil(most.max(1));
+        let most: usize = counts.iter().map(|(all, _)| *all).max().unwrap_or(0).max(1);
+        // The top and the middle of the scale are round numbers.
+        let most = most.next_multiple_of(10usize.pow(most.ilog10()).max(2));
+        let height = |n: usize| (n * 100).div_ceil(most);
         let bar = |((all, night), at): ((usize, usize), NaiveDateTime)| Bar {
             title: format!(
                 "{}: {}, {night} at night",
@@ -69,6 +77,7 @@ impl Chart {
             bars: counts.into_iter().zip(begins(step)).map(bar).collect(),
             parts: parts.iter().map(link).collect(),
             most,
+            step: length(step),
             unknown: index(account.from),
         }
     }

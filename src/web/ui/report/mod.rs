@@ -29,7 +29,7 @@ use crate::{
             Account, FLAPPING_FROM, Notified,
             report::{Report, Row, Terms},
         },
-        decision_log::Why,
+        decision_log::{Query, Why},
     },
     state::silence::Silences,
     web::api::Answer,
@@ -50,8 +50,10 @@ struct ReportPage<'r> {
     gaps: Vec<String>,
     period: String,
     report: &'r Report,
-    /// A figure, and what it counts.
-    figures: Vec<(String, String)>,
+    /// A figure, what it counts, and its value in the period before.
+    figures: Vec<(String, String, Option<String>)>,
+    /// URL and text of the link that counts heartbeats, or leaves them out.
+    heartbeats: Option<(String, String)>,
     chart: Chart,
     subjects: Vec<Subject<'r>>,
     pages_title: &'static str,
@@ -90,7 +92,11 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
             search.errors.push(format!("{name}: {why}"));
             Terms::default()
         });
-    let (terms, account, all) = (Terms { zone: request.time.zone, ..terms }, search.account(cx).await, silences.all());
+    let (terms, mut account, all) =
+        (Terms { zone: request.time.zone, ..terms }, search.account(cx).await, silences.all());
+    let has_heartbeats = request.query.text("heartbeats") == Some("true");
+    let leave_out = |account: &mut Account| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
+    let left_out = leave_out(&mut account);
     let report_from = |from: Time, terms: &Terms| Report::of(&account, from, terms, &all, silences.kept_from(now));
     let shift = |from: Time| {
         shift::text(
@@ -109,6 +115,21 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         };
     }
     let report = report_from(search.since, &terms);
+    let before = previous_period(cx, &search, &account).await.map(|mut before| {
+        leave_out(&mut before);
+        Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
+    });
+    let toggled = search.without("report", &["heartbeats"]);
+    let heartbeats = if has_heartbeats {
+        Some((toggled.done(), "Leave out heartbeats".to_owned()))
+    } else {
+        (left_out > 0).then(|| {
+            (
+                toggled.with("heartbeats", "true").done(),
+                format!("Count {} too", count(left_out, "heartbeat", "heartbeats")),
+            )
+        })
+    };
     let is_short = account.until - search.since <= TimeDelta::hours(25);
     let (pages, has_more_pages) = pages(cx, &account, |at| is_short || terms.is_night(at));
     let has = |name: &&str| {
@@ -124,14 +145,15 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         },
         gaps: report.gaps.clone(),
         period: format!("{} to {}", terms.time(report.from), terms.time(report.until)),
-        figures: figures(&report, &terms),
+        figures: figures(&report, before.as_ref(), &terms),
+        heartbeats,
         chart: Chart::of(&account, &search, &request.time, &terms),
         subjects: subjects(&search, &report),
         pages_title: if is_short { "Notifications" } else { "At night" },
         pages,
         has_more_pages,
         shift: search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT))),
-        export: export(cx, &search, &report),
+        export: export(cx, &search, &report) + if has_heartbeats { "" } else { "&heartbeats=false" },
         report: &report,
         search,
     };
@@ -142,23 +164,44 @@ fn wait(row: &Row) -> String {
     row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
 }
 
-fn figures(report: &Report, terms: &Terms) -> Vec<(String, String)> {
+/// The account of the same length of time before `account`, if the record has all of it.
+async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: &Account) -> Option<Account> {
+    let since =
+        search.since.checked_sub_signed(account.until - search.since).filter(|_| account.from == search.since)?;
+    let query = Query { since: Some(since), until: Some(search.since), ..search.query.clone() };
+    Some(Account::read(cx.decisions(), &query, account.until).await).filter(|before| before.from == since)
+}
+
+fn figures(report: &Report, before: Option<&Report>, terms: &Terms) -> Vec<(String, String, Option<String>)> {
     let total = &report.total;
-    let since = report.acknowledgements_from.map(|from| format!(", since {}", terms.time(from))).unwrap_or_default();
+    let figure = |of: fn(&Row) -> usize, words: String| {
+        (number(of(total)), words, before.map(|before| number(of(&before.total))))
+    };
+    let since = report.acknowledgements_from.map(|from| format!(" since {}", terms.time(from))).unwrap_or_default();
+    let acknowledged = match total.acknowledged {
+        0 => format!("nothing was acknowledged{since}"),
+        n => format!("median time to acknowledge, for {}{since}", count(n, "firing", "firings")),
+    };
     let mut figures = vec![
-        (number(total.firing), format!("notifications, of {}", count(total.firings, "firing", "firings"))),
-        (number(total.at_night), format!("at night, {}", report.night.replace('-', " to "))),
-        (number(total.repeats), "repeats".to_owned()),
-        (
-            number(total.flapping),
+        figure(|row| row.firing, format!("notifications, of {}", count(total.firings, "firing", "firings"))),
+        figure(|row| row.at_night, format!("at night, {}", report.night.replace('-', " to "))),
+        figure(|row| row.repeats, "repeats".to_owned()),
+        figure(
+            |row| row.flapping,
             format!("flapping alerts; {} over within 10 min", count(total.short_firings, "firing", "firings")),
         ),
-        (wait(total), format!("to acknowledge, median of {}{since}", number(total.acknowledged))),
+        (
+            wait(total),
+            acknowledged,
+            before
+                .filter(|it| it.acknowledgements_from.is_none() && it.total.acknowledged > 0)
+                .map(|it| wait(&it.total)),
+        ),
     ];
-    figures.extend((total.undelivered > 0).then(|| (number(total.undelivered), "not delivered".to_owned())));
+    figures.extend((total.undelivered > 0).then(|| figure(|row| row.undelivered, "not delivered".to_owned())));
     if total.never_delivered > 0 {
         let firings = if total.never_delivered == 1 { "firing" } else { "firings" };
-        figures.push((number(total.never_delivered), format!("{firings} never delivered")));
+        figures.push(figure(|row| row.never_delivered, format!("{firings} never delivered")));
     }
     figures
 }

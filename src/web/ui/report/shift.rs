@@ -3,16 +3,20 @@
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
 use crate::{
+    alert::{has_heartbeat_name, matcher::Matcher},
     history::account::{
         FLAPPING_FROM,
         report::{Report, Row, Terms},
     },
     state::silence::{Silence, State},
     web::ui::{
-        alerts::{filter::Filter, rows::alert_summary},
+        alerts::{
+            filter::Filter,
+            rows::{alert_summary, note_of},
+        },
         context::Context,
         html::{count, cut, shown_text},
-        snapshot::{AlertState, ShownAlert},
+        snapshot::{AlertState, Group, ShownAlert},
     },
 };
 
@@ -35,13 +39,15 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     }
 
     let is_wanted = |alert: &&ShownAlert| {
+        let is_for_people = |group: &&Group| group.has_integrations() && !has_heartbeat_name(&group.info.receiver.name);
         filter.matches(alert)
-            && snapshot.groups_of(alert).iter().any(|group| filter.matches_group(group) && group.has_integrations())
+            && !has_heartbeat_name(alert.name())
+            && snapshot.groups_of(alert).into_iter().filter(is_for_people).any(|group| filter.matches_group(group))
     };
     let mut alerts: Vec<&ShownAlert> = snapshot.alerts.iter().filter(is_wanted).collect();
     alerts.sort_by_key(|alert| (alert.severity.rank(), alert.starts_at, alert.entry.fingerprint()));
     let (mut open, mut taken) = (BTreeMap::new(), BTreeMap::new());
-    for alert in alerts {
+    for &alert in &alerts {
         match snapshot.acknowledgement(alert) {
             Some(silence) => taken.entry((silence.starts_at, &silence.id)).or_insert((alert, silence, 0)).2 += 1,
             None if alert.state() == AlertState::Active => {
@@ -62,13 +68,8 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     });
     section(&mut out, "Firing, and nobody is on it", open.collect());
     let taken = taken.into_values().map(|(alert, silence, n)| {
-        let note = cut(silence.acknowledgement().unwrap_or_default(), 120);
-        format!(
-            "{}: {} since {} ({note})",
-            named(alert, n),
-            cut(&silence.created_by, 40),
-            terms.time(silence.starts_at)
-        )
+        let note = note_of(silence).map(|note| format!(" ({})", cut(note, 120))).unwrap_or_default();
+        format!("{}: {} since {}{note}", named(alert, n), cut(&silence.created_by, 40), terms.time(silence.starts_at))
     });
     section(&mut out, "Somebody is on it", taken.collect());
 
@@ -79,7 +80,7 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         } else {
             (silence.ends_at, "ends")
         };
-        if silence.state(now) != State::Expired && at - now <= super::SHIFT {
+        if silence.state(now) != State::Expired && at - now <= super::SHIFT && concerns(cx, silence, filter, &alerts) {
             let matchers: Vec<String> = silence.matcher_sets.iter().flatten().map(ToString::to_string).collect();
             let (matchers, comment, author) =
                 (cut(&matchers.join(" "), 120), cut(&silence.comment, 80), cut(&silence.created_by, 40));
@@ -100,6 +101,19 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     let title = format!("{}, {} at night", count(total.firing, "notification", "notifications"), total.at_night);
     section(&mut out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect());
     out.trim_end().to_owned()
+}
+
+/// Whether a silence may be about the alerts of the filter. It is judged by the alerts that it matches now, or else by the values
+/// that it names.
+fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&ShownAlert]) -> bool {
+    if !filter.is_empty() && cx.snapshot.silences.contains_key(&silence.id) {
+        return alerts.iter().any(|alert| alert.silenced_by.contains(&silence.id));
+    }
+    let excludes = |own: &Matcher, wanted: &Matcher| {
+        own.name() == wanted.name()
+            && own.literals().is_some_and(|values| !values.iter().any(|value| wanted.matches_value(value)))
+    };
+    silence.matcher_sets.iter().any(|set| !set.iter().any(|own| filter.matchers().any(|wanted| excludes(own, wanted))))
 }
 
 fn section(out: &mut String, title: &str, lines: Vec<String>) {

@@ -284,7 +284,7 @@ fn grouped_by(route: &Route) -> String {
 fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
     let integrations = cx.config.receiver(&route.receiver).map(|receiver| {
         let names =
-            receiver.integrations.iter().map(|integration| format!("{}/{}", integration.kind, integration.index));
+            receiver.integrations.iter().map(|integration| format!("{}[{}]", integration.kind, integration.index));
         names.collect::<Vec<_>>().join(", ")
     });
     let integrations = integrations

@@ -10,18 +10,20 @@ use http::StatusCode;
 
 use super::{
     done::{self, Change},
+    linked::Linked,
     saving,
 };
 use crate::{
-    pipeline::on_call::{Expectations, has_heartbeat_name},
+    alert::has_heartbeat_name,
+    pipeline::on_call::Expectations,
     state::silence::{Draft, Silences},
     web::{
         api::Answer,
         ui::{
-            alerts::{filter::Filter, rows::alert_summary},
+            alerts::title::Title,
             context::Context,
             editor::{group_scopes::GroupScopes, lines::Lines, selection},
-            html::{self, Html, Shown, count, cut, listing},
+            html::{self, Html, Shown, count, cut, label, listing},
             layout::{Layout, Tab},
             request::{PageRequest, Pairs},
             response::{render, see_other},
@@ -42,11 +44,10 @@ struct AcknowledgePage {
     layout: Layout,
     subject: String,
     warnings: Vec<Html>,
-    /// The link to each alert, its summary, and who is on it already.
-    alerts: Vec<(String, String, Option<String>)>,
+    alerts: Vec<Listed>,
     unlisted: usize,
-    /// The form's hidden fields. Empty if the user may not acknowledge these alerts.
-    fields: Vec<(String, String)>,
+    may_acknowledge: bool,
+    are_ticked: bool,
     /// The matchers of "and later ones like them", and how many other alerts they match now.
     later: Vec<Html>,
     others: usize,
@@ -57,19 +58,34 @@ struct AcknowledgePage {
     cancel: String,
 }
 
+struct Listed {
+    id: String,
+    /// Its severity, its name and the labels that tell it from the others.
+    title: Html,
+    receivers: String,
+    /// Who is on it already.
+    author: Option<String>,
+}
+
 /// The page behind the link in a message, and the question before a wide acknowledgement. Changes nothing.
 pub fn page(cx: &Context<'_>) -> Answer {
-    let selected = selected(cx, &cx.request.query);
+    let Some(Linked { alerts: selected, is_uncertain }) = selected(cx, &cx.request.query) else {
+        return cx.not_found("This link is cut off or damaged. Look for the alerts on the Alerts page.");
+    };
     if selected.is_empty() {
         return cx.not_found("Nothing to acknowledge: these alerts no longer fire.");
     }
-    question(cx, &cx.request.query, &selected)
+    question(cx, &cx.request.query, &selected, is_uncertain)
 }
 
 pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let target = if request.form.has("from") || request.form.has("filter") { &request.form } else { &request.query };
-    let mut selected = selected(cx, target);
+    if !["from", "filter", "by"].into_iter().any(|name| target.has(name)) {
+        let text = "<b>No alert is ticked.</b> Go back, and tick those that you are on.";
+        return saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned())));
+    }
+    let mut selected = selected(cx, target).map(|linked| linked.alerts).unwrap_or_default();
     let Some(first) = selected.first() else {
         let text = "<b>Nothing to acknowledge:</b> the alert no longer fires.";
         return saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned())));
@@ -88,7 +104,7 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     }
     let is_sure = request.form.has("sure") || (selected.len() <= AT_ONCE_MAX && warnings(cx, &selected).is_empty());
     let Some(author) = author(request).filter(|_| is_sure && (is_later || selected.len() <= NAMED_MAX)) else {
-        return question(cx, target, &selected);
+        return question(cx, target, &selected, false);
     };
     let all = if is_later { vec![selection::later_lines(cx, &selected)] } else { exact(cx, &selected) };
     let note = request.form.text("note").unwrap_or_default();
@@ -111,13 +127,23 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     answer
 }
 
-fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert]) -> Answer {
+fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncertain: bool) -> Answer {
     let Context { request, snapshot, .. } = *cx;
-    let (mut warnings, mut fields) = (warnings(cx, selected), Vec::new());
     let own: Vec<&ShownAlert> =
         selected.iter().copied().filter(|alert| request.user.rights.cover(alert.labels())).collect();
-    if own.len() < selected.len() && request.may_write() {
-        let text = request.user.refusal("The others are left out.").to_string();
+    let mut warnings = warnings(cx, &own);
+    if is_uncertain && !own.is_empty() {
+        warnings.push(Html(
+            "<b>These alerts fire, but they may belong to other messages.</b> Tick those that you are on.".to_owned(),
+        ));
+    }
+    if own.len() < selected.len() {
+        let advice = if own.is_empty() { "None of these is such an alert." } else { "The others are left out." };
+        let text = if request.may_write() {
+            request.user.refusal(advice).to_string()
+        } else {
+            "You may only read, so you cannot acknowledge. Ask somebody who may silence these alerts.".to_owned()
+        };
         warnings.push(Html(format!("{}", Shown(&text))));
     }
     let needs_later = own.len() > NAMED_MAX;
@@ -128,15 +154,29 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert]) -> Answe
         )));
         let kept = target.iter().filter(|(name, _)| !matches!(*name, "token" | "back"));
         action = kept.fold(action, |to, (name, value)| to.with(name, value));
-    } else {
-        fields.extend(own.iter().map(|alert| ("from".to_owned(), alert.entry.fingerprint().to_string())));
+        action = action.with("filter", "{}");
     }
-    fields.extend((!own.is_empty()).then(|| ("sure".to_owned(), "1".to_owned())));
     let shown = if own.is_empty() { selected } else { &own };
-    let listed = shown.iter().take(LISTED_MAX).map(|alert| {
-        let href = request.to(&format!("why/{}", alert.entry.fingerprint())).done();
-        let author = snapshot.acknowledgement(alert).map(|silence| cut(&silence.created_by, 40));
-        (href, alert_summary(alert.labels()), author)
+    let first = || shown.iter().take(if shown.len() > NAMED_MAX { LISTED_MAX } else { NAMED_MAX });
+    let title = Title::of_labels(first().map(|alert| alert.labels()).collect());
+    let listed = first().map(|alert| {
+        let labels = title
+            .fitting(alert.labels(), 60)
+            .0
+            .into_iter()
+            .map(|(name, value)| format!(" {}", label(name, &cut(value, 256))));
+        let receivers = snapshot.groups_of(alert).into_iter().filter(|group| group.has_integrations());
+        Listed {
+            id: alert.entry.fingerprint().to_string(),
+            title: Html(format!(
+                "{} <b><bdi>{}</bdi></b>{}",
+                alert.severity.mark(),
+                Shown(alert.name()),
+                labels.collect::<String>()
+            )),
+            receivers: receivers.map(|group| &*group.info.receiver.name).collect::<Vec<_>>().join(", "),
+            author: snapshot.acknowledgement(alert).map(|silence| cut(&silence.created_by, 40)),
+        }
     });
     let later = selection::later_lines(cx, shown);
     let page = AcknowledgePage {
@@ -144,8 +184,9 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert]) -> Answe
         subject: count(shown.len(), "alert", "alerts"),
         warnings,
         alerts: listed.collect(),
-        unlisted: shown.len().saturating_sub(LISTED_MAX),
-        fields,
+        unlisted: shown.len() - first().len(),
+        may_acknowledge: !own.is_empty(),
+        are_ticked: !is_uncertain,
         others: selection::matched(cx, later.chosen()).saturating_sub(shown.len()),
         later: later.chosen().map(|line| line.shown(&later)).collect(),
         is_later: target.has("later"),
@@ -162,21 +203,20 @@ fn author(request: &PageRequest) -> Option<&str> {
     request.user.name.as_deref().or(typed).or(request.author.as_deref())
 }
 
-/// The alerts with the fingerprints in `from`, of the list's group `from=g-ID`, or else those that `filter` matches. The
+/// The alerts with the fingerprints in `from`, of the list's group `from=g-ID`, or else those of a message's link. The
 /// most severe come first.
-fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Vec<&'s ShownAlert> {
-    let mut selected: Vec<&ShownAlert> = if let Some(group) = GroupScopes::of(cx) {
-        group.alerts
+fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Option<Linked<'s>> {
+    let named = |alerts| Linked { alerts, is_uncertain: false };
+    let mut selected = if let Some(group) = GroupScopes::of(cx) {
+        named(group.alerts)
     } else if target.has("from") {
         let ids: BTreeSet<u64> = target.all("from").filter_map(|text| u64::from_str_radix(text, 16).ok()).collect();
-        ids.into_iter().filter_map(|id| cx.snapshot.find(crate::alert::Fingerprint(id))).collect()
+        named(ids.into_iter().filter_map(|id| cx.snapshot.find(crate::alert::Fingerprint(id))).collect())
     } else {
-        let filter = Filter::parse(target.all("filter"), None, std::iter::empty(), cx.mode);
-        let is_valid = !filter.items.is_empty() && filter.matchers().count() == filter.items.len();
-        cx.snapshot.alerts.iter().filter(|alert| is_valid && filter.matches(alert)).collect()
+        Linked::of(cx, target)?
     };
-    selected.sort_by_key(|alert| (alert.severity.rank(), alert.labels()));
-    selected
+    selected.alerts.sort_by_key(|alert| (alert.severity.rank(), alert.labels()));
+    Some(selected)
 }
 
 /// The reasons to ask first, other than the number of alerts.
@@ -186,11 +226,15 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     let receiver =
         |alert: &ShownAlert| cx.snapshot.groups_of(alert).first().map_or("", |group| &*group.info.receiver.name);
     let mut warnings = Vec::new();
-    let team = |alert: &&ShownAlert| alert.labels().get("team").unwrap_or_else(|| receiver(alert)).to_owned();
-    let teams: BTreeSet<String> = selected.iter().map(team).collect();
+    let teams: BTreeSet<&str> = selected.iter().filter_map(|alert| alert.labels().get("team")).collect();
+    let groups = selected
+        .iter()
+        .filter_map(|alert| cx.snapshot.groups_of(alert).into_iter().find(|group| group.has_integrations()));
+    let receivers: BTreeSet<&str> = groups.map(|group| &*group.info.receiver.name).collect();
     if teams.len() > 1 {
-        let teams = named(teams.iter().map(String::as_str).collect());
-        warnings.push(Html(format!("<b>These are the alerts of several teams:</b> {teams}.")));
+        warnings.push(Html(format!("<b>These are the alerts of several teams:</b> {}.", named(teams))));
+    } else if receivers.len() > 1 && selected.iter().any(|alert| alert.labels().get("team").is_none()) {
+        warnings.push(Html(format!("<b>These alerts go to different receivers:</b> {}.", named(receivers))));
     }
     let expected = Expectations::of(&cx.config.route);
     let is_heartbeat = |alert: &&&ShownAlert| {

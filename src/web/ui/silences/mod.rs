@@ -5,6 +5,7 @@ pub(super) mod done;
 pub(super) mod expire;
 pub(super) mod forecast;
 pub(super) mod last_silenced;
+mod linked;
 pub(super) mod reschedule;
 pub(super) mod saving;
 pub(super) mod undo;
@@ -401,7 +402,7 @@ pub async fn detail_page(
         let mut row = writer.row(alert, group, alert.state(), &title);
         if alert.silenced_by == [silence.id.clone()] {
             // Do not repeat the page's own silence in each row.
-            (row.by, row.by_linked, row.actions) = (None, None, None);
+            (row.line.status, row.by_linked, row.actions) = (Html::default(), None, None);
         }
         Some(row)
     });

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
-    state::silence::{Draft, Silence, Silences, State, Window},
+    state::silence::{Draft, Silence, Silences, State, User, Window},
     web::{
         api::Answer,
         ui::{context::Context, editor, request::PageRequest, response::see_other},
@@ -53,7 +53,8 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
     if let Err(error) = wanted.iter().try_for_each(|(old, _)| request.user.may_change(old)) {
         return saving::refused(cx, saving::refusal(&error.into()));
     }
-    let mut created = Vec::new();
+    // A copy keeps its author, and names this user only as the one who changed it.
+    let (mut created, user) = (Vec::new(), User { is_author: false, ..request.user.clone() });
     for (old, times) in &wanted {
         let copy = Draft {
             id: None,
@@ -61,7 +62,7 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
             ends_at: Some(times.ends_at),
             ..saving::draft_of(old)
         };
-        match saving::set(silences, copy, &request.user).await {
+        match saving::set(silences, copy, &user).await {
             Ok(ids) => created.extend(ids),
             Err(error) => return editor::not_restored(cx, dispatcher, old, &error),
         }

@@ -250,7 +250,7 @@ fn slot_of(now: Time, at: Time) -> usize {
 
 fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
     let key = |target: &Target| {
-        (target.receiver.clone(), format!("{}/{}", target.integration.kind, target.integration.index))
+        (target.receiver.clone(), format!("{}[{}]", target.integration.kind, target.integration.index))
     };
     let mut all: BTreeMap<Key, Attempts> = BTreeMap::new();
     for notified in &account.notifications {
@@ -280,7 +280,7 @@ fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -
     let mut rows = Vec::new();
     for receiver in &config.receivers {
         for integration in &receiver.integrations {
-            let name = format!("{}/{}", integration.kind, integration.index);
+            let name = format!("{}[{}]", integration.kind, integration.index);
             let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
             rows.push(row(&receiver.name, &name, attempts, time));
         }

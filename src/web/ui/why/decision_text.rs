@@ -94,7 +94,7 @@ fn error(decision: &Decision) -> Option<&str> {
 /// The receiver and integration, as HTML.
 fn target(decision: &Decision) -> String {
     match &decision.integration {
-        Some(slot) => format!("<bdi>{}</bdi> {}/{}", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
+        Some(slot) => format!("<bdi>{}</bdi> {}[{}]", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
         None => format!("<bdi>{}</bdi>", Shown(&decision.receiver)),
     }
 }
@@ -187,7 +187,7 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
     );
     match decision.why {
         Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: sent by {holder}")),
-        Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which holds the claim on {to}")),
+        Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which is sending to {to}")),
         Why::EarlierPosition => (Icon("wait", "info"), format!("Waits for its turn to notify {to}")),
         Why::BackOff => (Icon("wait", "warn"), format!("Waits for the back-off or rate limit of {to}")),
         Why::PeersUnreachable => (
@@ -202,7 +202,9 @@ pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
     match muted {
         Muted::Silences(ids) => {
             let links: Vec<String> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
-            ("silenced", format!(": silenced by {}", links.join(", ")))
+            let is_acknowledged = ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()));
+            let word = if is_acknowledged { "acknowledged" } else { "silenced" };
+            (word, format!(": {word} by {}", links.join(", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
             let href = cx.request.to(&format!("why/{source}")).done();

@@ -36,9 +36,10 @@ use crate::{
     alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
     base::clock::{Time, delta},
     config::Route,
+    go::text::{format_api_time, parse_time},
     history::{
         account::Account,
-        decision_log::{Cursor, Query, Reader},
+        decision_log::{Cursor, Page, Query, Reader},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -48,6 +49,8 @@ use crate::{
 /// Decisions that are read for one alert.
 const DECISIONS_MAX: usize = 100;
 const EVENTS_MAX: usize = 50;
+/// With the parameter `since`.
+const PERIOD_EVENTS_MAX: usize = 5_000;
 /// Groups of one alert that are described.
 const GROUPS_MAX: usize = 8;
 
@@ -104,6 +107,8 @@ struct Explanation<'s> {
     /// Its groups, with the state of each integration.
     groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
     account: &'s Account,
+    /// The newest decisions of all nodes.
+    found: &'s Page,
 }
 
 /// Also explains a deleted alert, as long as the decision log has it.
@@ -132,6 +137,7 @@ pub async fn page(
         &request.time,
         request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros),
     );
+    let since = request.query.text("since").and_then(|text| parse_time(text).ok());
     let whole = Query { cursor: None, ..log_query.clone() };
     let (found, mut account) =
         tokio::join!(decisions.everywhere(&log_query), Account::read(decisions, &whole, time.now));
@@ -147,9 +153,21 @@ pub async fn page(
     let history =
         decisions.is_on().then(|| Picture::of(time, &account, fingerprint, shown.map(|shown| shown.starts_at)));
     account.until = before.unwrap_or(account.until);
-    let (events, older) = story::lines(cx, &account, fingerprint, None, EVENTS_MAX);
-    let explanation =
-        Explanation { cx, request, writer: &writer, fingerprint, alert, shown, groups, account: &account };
+    let (mut events, older) =
+        story::lines(cx, &account, fingerprint, None, since.map_or(EVENTS_MAX, |_| PERIOD_EVENTS_MAX));
+    events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
+    let older = older.filter(|at| Some(*at) >= since);
+    let explanation = Explanation {
+        cx,
+        request,
+        writer: &writer,
+        fingerprint,
+        alert,
+        shown,
+        groups,
+        account: &account,
+        found: &found,
+    };
     let here = || request.to(&format!("why/{fingerprint}"));
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
@@ -207,8 +225,7 @@ impl WhyPage {
             let said: Vec<Html> = step.texts.iter().filter(|text| !text.0.starts_with("<a ")).cloned().collect();
             json!({ "title": step.title, "texts": texts(&said) })
         };
-        let event =
-            |line: &Line| json!({ "at": line.at.text(), "text": line.text.text(), "detail": line.small.text() });
+        let event = |line: &Line| json!({ "at": line.at.text(), "timestamp": format_api_time(line.at.at()), "text": line.text.text(), "detail": line.small.text() });
         json!({
             "labels": labels,
             "state": self.state.as_ref().map(Html::text),
@@ -277,7 +294,14 @@ impl Explanation<'_> {
         }
         let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
         let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
-        let pair = match (self.cx.snapshot.acknowledgement(shown), silences.max_by_key(|each| each.ends_at)) {
+        let pair = match (
+            self.cx.snapshot.acknowledgement(shown),
+            silences.max_by_key(|each| each.ends_at).map(Arc::as_ref),
+        ) {
+            (Some(silence), _) | (None, Some(silence)) if self.request.user.may_change(silence).is_err() => {
+                actions.push(editor);
+                return actions;
+            }
             (Some(silence), _) => [post("Hand back", "silences/expire", "id", silence.id.as_str()), editor],
             (None, Some(silence)) => {
                 let id = silence.id.as_str();
@@ -416,7 +440,13 @@ impl Explanation<'_> {
             );
             return Step { class: "ok", icon: "ok", title: "Not suppressed".to_owned(), texts: vec![Html(text)] };
         }
-        let mut texts = vec![Html(format!("{} {}.", capital(state.word()), self.writer.suppressed_by(shown, group)))];
+        let (named, by) = match self.cx.snapshot.acknowledgement(shown) {
+            Some(silence) => {
+                (AlertState::Acknowledged, Html(format!("by {}", decision_text::silence(self.cx, silence.id.as_str()))))
+            }
+            None => (state, self.writer.suppressed_by(shown, group)),
+        };
+        let mut texts = vec![Html(format!("{} {by}.", capital(named.word())))];
         // An inhibition still applies after the silence ends.
         if state == AlertState::Silenced && shown.inhibited_by.is_some() {
             let only = ShownAlert { silenced_by: Vec::new(), ..shown.clone() };
@@ -425,7 +455,7 @@ impl Explanation<'_> {
         if group.info.muted_by.is_some() && state != AlertState::Muted {
             texts.push(Html("Its route is muted by time as well.".to_owned()));
         }
-        Step { class: "stop", icon: state.id(), title: capital(state.word()), texts }
+        Step { class: "stop", icon: named.id(), title: capital(named.word()), texts }
     }
 
     fn node_order(&self, is_suppressed: bool) -> Step {
@@ -449,7 +479,7 @@ impl Explanation<'_> {
             .flat_map(|(_, integrations)| integrations)
             .find_map(|integration| integration.holder.as_ref());
         if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
-            texts.push(Html(format!("<bdi>{}</bdi> holds the claim.", Shown(name))));
+            texts.push(Html(format!("<bdi>{}</bdi> is sending it.", Shown(name))));
         }
         Step {
             class: if is_suppressed { "off" } else { "ok" },
@@ -466,7 +496,7 @@ impl Explanation<'_> {
         for (group, integrations) in &self.groups {
             for integration in integrations {
                 let name = format!(
-                    "<bdi>{}</bdi> {}/{}",
+                    "<bdi>{}</bdi> {}[{}]",
                     Shown(&group.info.receiver.name),
                     integration.kind,
                     integration.index

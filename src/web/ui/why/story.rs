@@ -108,7 +108,7 @@ fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
 }
 
 pub fn target(target: &Target) -> String {
-    format!("<bdi>{}</bdi> {}/{}", Shown(&target.receiver), Shown(&target.integration.kind), target.integration.index)
+    format!("<bdi>{}</bdi> {}[{}]", Shown(&target.receiver), Shown(&target.integration.kind), target.integration.index)
 }
 
 fn error(failure: &Failure) -> String {
@@ -141,7 +141,11 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
                 .filter(|update| update.act == Act::Ended)
                 .map(|update| format!(" by <bdi>{}</bdi>", Shown(&update.by)));
             let is_by_hand = by.ends_at <= by.updated_at;
-            let what = if by.acknowledgement().is_some() && is_by_hand { "Handed back" } else { "Silence ended" };
+            let what = match by.acknowledgement() {
+                Some(_) if is_by_hand => "Handed back",
+                Some(_) => "Acknowledgement ended",
+                None => "Silence ended",
+            };
             (
                 Icon("bell", "warn"),
                 format!("<b>{what}</b>{}: {}", user.unwrap_or_default(), silence(cx, by.id.as_str())),
@@ -169,7 +173,7 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
         What::Notified(notified, status, retried) => {
             let integrations = same.iter().rev().filter_map(|event| match event.what {
                 What::Notified(Notified { target, .. }, ..) => {
-                    Some(format!("{}/{}", Shown(&target.integration.kind), target.integration.index))
+                    Some(format!("{}[{}]", Shown(&target.integration.kind), target.integration.index))
                 }
                 _ => None,
             });

@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use super::Explanation;
 use crate::{
     base::clock::Time,
-    history::{account::What, decision_log::Status},
+    history::{
+        account::What,
+        decision_log::{Answered, Status, Why},
+    },
     pipeline::dispatch::IntegrationStatus,
     web::ui::{
-        alerts::receivers,
+        alerts::{receivers, rows::note_of},
         html::{Html, Icon, Shown, count, cut, listing},
         severities::Severity,
         silences::forecast::{self, Forecast},
@@ -142,8 +145,8 @@ impl Explanation<'_> {
         if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
             let time = &self.request.time;
             let (since, until) = (time.short(silence.starts_at), time.short(forecast::latest_end(silence)));
-            let note = Shown(silence.acknowledgement().unwrap_or_default());
-            texts.insert(0, Html(format!("“{note}”. Silenced until it resolves, {until} at the latest.")));
+            let note = note_of(silence).map(|note| format!("“{}”. ", Shown(note))).unwrap_or_default();
+            texts.insert(0, Html(format!("{note}Acknowledged until it resolves, {until} at the latest.")));
             let title = Html(format!("<bdi>{}</bdi> is on it since {since}.", Shown(&silence.created_by)));
             return Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title, texts };
         }
@@ -154,6 +157,25 @@ impl Explanation<'_> {
             texts.push(Html(format!("Once nothing suppresses it, {next} {names}.")));
         }
         Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: Html(format!("{title} {by}.")), texts }
+    }
+
+    /// Says what the "resolved" of an expired alert waits for, if it is held.
+    fn held(&self) -> Option<Html> {
+        let time = &self.request.time;
+        let end = self.alert.as_ref().filter(|alert| !alert.explicit)?.ends_at?;
+        if self.account.notifications.iter().any(|sent| sent.at >= end && sent.resolved.contains(&self.fingerprint)) {
+            return None;
+        }
+        let holding = self.found.decisions.iter().filter(|each| each.why == Why::PeersUnreachable && each.last >= end);
+        let until = holding.filter_map(|each| each.until).max().filter(|until| *until > time.now)?;
+        let silent: Vec<_> = self.found.nodes.iter().filter(|node| node.state == Answered::No).collect();
+        let cause = if silent.is_empty() {
+            "It waits for the alert’s sender, whose posts a node may have missed".to_owned()
+        } else {
+            let names = listing(silent.iter().map(|node| format!("<bdi>{}</bdi>", Shown(&node.node))));
+            format!("It waits for {names}, which cannot be reached and may still get the alert")
+        };
+        Some(Html(format!("The “resolved” is held until {}. {cause}.", time.short(until))))
     }
 
     /// The verdict for an alert that no longer fires.
@@ -179,6 +201,11 @@ impl Explanation<'_> {
         if texts.is_empty() {
             texts.push(Html("The record has no notification of it.".to_owned()));
         }
+        if let Some(held) = self.held() {
+            texts.insert(0, held);
+            let title = Html("It has expired, and is not notified as resolved yet.".to_owned());
+            return Verdict { class: " w", icon: Icon("wait", "warn"), title, texts };
+        }
         let has_failed = last.values().any(|(has_failed, _)| *has_failed);
         let (class, icon) = if has_failed { (" c", Icon("fail", "crit")) } else { ("", Icon("ok", "good")) };
         Verdict { class, icon, title: Html(title), texts }
@@ -186,7 +213,7 @@ impl Explanation<'_> {
 }
 
 fn integration_name(group: &Group, integration: &IntegrationStatus) -> String {
-    format!("<bdi>{}</bdi> ({}/{})", Shown(&group.info.receiver.name), integration.kind, integration.index)
+    format!("<bdi>{}</bdi> ({}[{}])", Shown(&group.info.receiver.name), integration.kind, integration.index)
 }
 
 /// Lists the receivers of the groups; `None` without groups.

@@ -138,7 +138,7 @@ pub async fn page(cx: &Context<'_>) -> Answer {
         next: (end < all.len()).then(|| {
             (
                 search.without("why", &[]).with("skip", &end.to_string()).done(),
-                format!("Next, of {}", html::number(all.len())),
+                format!("Next page ({} more)", html::number(all.len() - end)),
             )
         }),
         search,

@@ -1,0 +1,55 @@
+//! Finds the alerts that the Acknowledge link of a message is about.
+//!
+//! A link has the message's `receiver`, the names of its group labels in `by`, and its common labels as `filter`. Older links
+//! have only a filter, which is empty for a group without labels.
+
+use std::collections::BTreeSet;
+
+use crate::web::ui::{
+    alerts::filter::Filter,
+    context::Context,
+    request::Pairs,
+    snapshot::{AlertState, Group, ShownAlert},
+};
+
+pub struct Linked<'s> {
+    pub alerts: Vec<&'s ShownAlert>,
+    /// The alerts may be those of other messages, so the reader has to choose.
+    pub is_uncertain: bool,
+}
+
+impl<'s> Linked<'s> {
+    /// `None` if the link's filter cannot be read.
+    pub fn of(cx: &Context<'s>, link: &Pairs) -> Option<Self> {
+        let texts = link.all("filter").filter(|text| *text != "{}");
+        let (snapshot, filter) = (cx.snapshot, Filter::parse(texts, None, std::iter::empty(), cx.mode));
+        if filter.matchers().count() < filter.items.len() {
+            return None;
+        }
+        let by = link.last("by").or(filter.items.is_empty().then_some(""));
+        let is_named = |group: &&Group| {
+            // A template gets the receiver's name escaped as a regular expression.
+            link.text("receiver")
+                .is_none_or(|name| name.replace('\\', "") == group.info.receiver.name.replace('\\', ""))
+                && by.is_none_or(|by| {
+                    by.split(',').filter(|name| !name.is_empty()).collect::<BTreeSet<_>>()
+                        == group.info.labels.names().collect()
+                })
+        };
+        let groups = |alert: &'s ShownAlert| snapshot.groups_of(alert).into_iter().filter(is_named);
+        let matching = snapshot.alerts.iter().filter(|alert| filter.matches(alert));
+        let (mut alerts, others): (Vec<_>, Vec<_>) = matching.partition(|alert| groups(alert).next().is_some());
+        if alerts.is_empty() {
+            // A reload may have moved them.
+            return Some(Linked { alerts: others, is_uncertain: true });
+        }
+        let is_notified = |alert: &&ShownAlert| alert.is_acknowledged || alert.state() == AlertState::Active;
+        if alerts.iter().any(is_notified) {
+            alerts.retain(is_notified);
+        }
+        let own = alerts.iter().filter(|alert| cx.request.user.rights.cover(alert.labels()));
+        let receivers: BTreeSet<Vec<_>> =
+            own.map(|alert| groups(alert).map(|group| &group.info.receiver.name).collect()).collect();
+        Some(Linked { alerts, is_uncertain: receivers.len() > 1 && !link.has("receiver") })
+    }
+}
