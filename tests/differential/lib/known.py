@@ -16,7 +16,6 @@ CLASSES = {
     "between flushes": "what fires and ends between two flushes, or while it is down, is notified as resolved *",
     "at least once": "what fired and ended while its receiver took nothing is notified as resolved *",
     "missed firing": "a firing that its receiver refused is notified after its end *",
-    "fast sender": "an end that a sender with a fast clock dates ahead counts at once *",
     "back-off": "attempts go on with a growing back-off, which does not begin anew with each flush *",
     "slow receiver": "one request at a time for a group, however long it takes *",
     "silence over": "what still fires when a mute ends is not notified again before the repeat interval is over",
@@ -89,13 +88,6 @@ def was_refused(record, finding):
     return refused
 
 
-def ended_ahead(record, alert, since, until):
-    """Whether a sender whose clock is ahead posted "it ends now" for the alert in this time."""
-    skews = [sender.get("skew", 0) for sender in record["life"]["senders"]]
-    return any(since <= at <= until and sender != "hand" and end is not None and 0 < end - at <= skews[sender] + 0.05
-               for at, sender, end, _ in Truth(record).said[alert])
-
-
 def has_more(record, part, key):
     """Whether the judged program's API lists all that the other's does in this part of the views, and more."""
     first, second = (collections.Counter(filter(None, map(key, view[part] or []))) for view in record["views"])
@@ -111,8 +103,6 @@ def explain_view(record, finding, words):
         return "memory" if "restart" in words and (more_alerts or more_silences) else "one of two" if "disputed" in words and more_alerts else None
     if kind == "API: silences":
         return "memory" if "restart" in words and more_silences else None
-    if kind == "API: start" and second > first and ended_ahead(record, finding["alert"], 0, finding["at"]):
-        return "fast sender"
     # An earlier start is more of the same firing.
     if kind == "API: alert is listed" and second or kind == "API: start" and second < first:
         return "memory" if "restart" in words else "one of two" if "disputed" in words else None
@@ -143,8 +133,6 @@ def explain(record, finding, words):
         return receiver or ("group held up" if has_mutes else None)
     if kind == "false firing":
         return "missed firing" if was_refused(record, finding) else "restart page" if "restart" in words else None
-    if kind == "false end":
-        return "fast sender" if ended_ahead(record, finding["alert"], finding["at"] - 2.1, finding["at"]) else None
     if kind == "repeat missing or late":
         return "silence over" if "muted" in words else receiver
     if kind == "notified again without news":
