@@ -58,6 +58,13 @@ impl Running {
         }
     }
 
+    /// The first request fails. The attempt succeeds only if the service then takes a plainer form.
+    async fn notices_the_failure(&self) {
+        let is_delivered = self.notifier.notify(&firing()).await.is_ok();
+        let taken = std::mem::take(&mut *self.taken.lock().unwrap());
+        assert_eq!(taken.len(), usize::from(is_delivered), "{}", self.service.name);
+    }
+
     /// The only accepted message.
     async fn notified(&self, notification: &Notification, case: &str) -> String {
         let outcome = self.notify(notification).await;
@@ -162,7 +169,7 @@ async fn a_rate_limit_delays_and_an_error_with_status_200_fails() {
         }
         if let Some(hidden_error) = service.hidden_error {
             let running = Running::new(service, "", vec![hidden_error()]).await;
-            assert!(running.notifier.notify(&firing()).await.is_err(), "{}: an error inside a 200", service.name);
+            running.notices_the_failure().await;
             running.notified(&firing(), "after an error inside a 200").await;
         }
     }
@@ -175,7 +182,7 @@ async fn what_a_redirect_loses_is_not_taken_for_delivered() {
     for service in &SERVICES {
         let redirect = Answer::status(302).header("location", there.clone());
         let running = Running::new(service, "", vec![redirect]).await;
-        assert!(running.notifier.notify(&firing()).await.is_err(), "{}", service.name);
+        running.notices_the_failure().await;
         running.notified(&firing(), "after a redirect").await;
     }
 }

@@ -119,7 +119,7 @@ async fn a_busy_service_is_asked_three_times_in_one_attempt() {
         assert_eq!((vendor.seen().len(), error.retry), (3, status == 503));
         assert!(clock.monotonic() - began < Duration::from_secs(3));
     }
-    let vendor = Vendor::start(|_| Answer::status(400).body(error_body("InvalidParameter"))).await;
+    let vendor = Vendor::start(|_| Answer::status(400).body(error_body("EndpointDisabled"))).await;
     build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
     assert_eq!(vendor.seen().len(), 1);
 }

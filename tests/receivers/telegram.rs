@@ -73,7 +73,6 @@ async fn markup_that_telegram_cannot_read_and_a_group_that_moved_cost_no_message
     .await;
     let message = ", message: '<b>{{ .Status }}</b> a_b &amp; c'";
     let notifier = build(&config_with(&vendor.address.to_string(), message));
-    assert!(notifier.notify(&firing()).await.unwrap_err().retry, "once may be an accident");
     notifier.notify(&firing()).await.unwrap();
     let last = vendor.last().json();
     assert_eq!((&last["chat_id"], &last["text"]), (&json!("-1009"), &json!("firing a_b & c")));

@@ -251,7 +251,11 @@ impl Sns {
             if response.status == 403 {
                 self.cache.forget().await;
             }
-            return http_status::check_with(&response, &[], self.sender.now(), response::error_detail);
+            // SNS also answers 400 when it throttles, or when an endpoint or a key is disabled.
+            let is_of_text =
+                response::code(&response).is_none_or(|code| code.contains("Parameter") || code.contains("Validation"));
+            let outcome = http_status::check_with(&response, &[], self.sender.now(), response::error_detail);
+            return if is_of_text { outcome } else { outcome.map_err(NotifyError::not_of_text) };
         }
     }
 
