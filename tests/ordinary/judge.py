@@ -7,7 +7,18 @@ from collections import Counter
 from datetime import datetime
 from itertools import pairwise
 
-from .script import CRITICAL_REPEAT, FAULTS, FOR, GROUP_INTERVAL, GROUP_WAIT, KEY, OUTAGE, SILENCES, WATCHDOG_REPEAT, episodes
+from .script import (
+    CRITICAL_REPEAT,
+    FAULTS,
+    FOR,
+    GROUP_INTERVAL,
+    GROUP_WAIT,
+    KEY,
+    OUTAGE,
+    SILENCES,
+    WATCHDOG_REPEAT,
+    episodes,
+)
 
 
 def key(alert):

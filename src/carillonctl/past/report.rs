@@ -126,9 +126,9 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
         "At night",
         "Repeats",
         "Firings",
-        "Over within 10m",
+        "Under 10m",
         "Flapping",
-        "To acknowledge",
+        "To ack",
     ]);
     let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
     for row @ Row { firing, at_night, repeats, firings, short_firings, .. } in report.subjects.iter().take(shown) {

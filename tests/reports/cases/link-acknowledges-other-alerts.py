@@ -1,6 +1,5 @@
 """The Acknowledge link of a chat message offers the alerts of that message, and not those of another receiver."""
 import re
-
 import time
 
 from lib import Hook, Server, alert, check, done

@@ -1,8 +1,7 @@
 """All pods are replaced one by one with empty disks. The report equals what the receiver got in the period that the report
 names. It may keep the older history, or say that it begins later."""
-from datetime import datetime
-
 import time
+from datetime import datetime
 
 from lib import Hook, Server, alert, check, done, free_port, webhook
 

@@ -1,7 +1,6 @@
 """Somebody hands back the acknowledgement of a colleague by mistake, and clicks Undo. The colleague is on it again."""
 import re
 
-
 from lib import Hook, Server, alert, check, done, stamp, webhook
 
 FLAGS = ["--web.trusted-proxy=127.0.0.1", "--web.user-header=X-Forwarded-Email", "--web.groups-header=X-Forwarded-Groups",

@@ -105,9 +105,9 @@ impl ListGroup<'_> {
     }
 }
 
-/// Within a severity, what nobody is on comes first.
+/// Among critical alerts, those that nobody is on come first. The others keep their place when they are acknowledged.
 fn urgency(rank: u8, state: AlertState) -> u8 {
-    2 * rank + u8::from(state == AlertState::Acknowledged)
+    2 * rank + u8::from(rank == 0 && state == AlertState::Acknowledged)
 }
 
 /// The groups of all pages, in no order. `matching` is the result of [`matching`].

@@ -197,12 +197,9 @@ async fn alert_names_are_shown_when_grouping_by_other_labels() {
     let page = browser.page("/alerts").await;
     let heads: Vec<&str> = page.split("<h2>").skip(1).map(|rest| rest.split("</h2>").next().unwrap()).collect();
     assert!(heads[0].starts_with("<bdi>DiskFull</bdi> <span class=\"dim\">and 1 more</span>"), "{heads:?}");
-    assert!(heads[1].starts_with("<bdi>JobLate</bdi> <span class=\"ls\">"), "{heads:?}");
-    let rows: Vec<&str> = page
-        .split("<span class=\"x\">")
-        .skip(1)
-        .map(|rest| rest.split("<span class=\"since").next().unwrap())
-        .collect();
+    assert_eq!(heads[1], "<bdi>JobLate</bdi>");
+    let lines = page.split("<div class=\"x\">").skip(1).map(|rest| rest.split("<span class=\"time").next().unwrap());
+    let rows: Vec<&str> = lines.filter(|line| !line.starts_with("<h2>")).collect();
     assert!(rows[0].starts_with("<b><bdi>DiskFull</bdi></b>") && rows[1].starts_with("<b><bdi>HostDown</bdi></b>"));
     assert!(!rows[2].contains("JobLate"), "said once: {rows:?}");
     assert!(page.contains("notifies nobody: it has no integration"));

@@ -89,7 +89,8 @@ async fn rows_show_the_labels_that_tell_them_apart() {
         (&["A dc=x pod=p severity=warning", "A dc=x pod=p severity=info"], "severity=warning pod=p"),
     ] {
         let page = with_alerts(alerts).await.page("/alerts").await;
-        assert_eq!(texts(&page, "t", "\n")[0], first_row);
+        let rows = page.split_once("<li class=\"a\"").unwrap().1;
+        assert_eq!(texts(rows, "t", "\n")[0], first_row);
     }
     let page = with_alerts(&["KubeDeploymentReplicasMismatch"]).await.page("/alerts").await;
     assert!(page.contains("Kube<wbr>Deployment<wbr>Replicas<wbr>Mismatch"));
