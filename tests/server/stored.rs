@@ -2,7 +2,8 @@
 //! it had notified of an alert that fires and of one that was over by then, while its receiver refused a third one, and
 //! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered;
 //! `format-2` also has the zones of its alerts' times; `format-3` is of a cluster's node, with its peer's address.
-//! In `format-4` the silence names who extended it. `format-5` and `format-1-88cf9f5` also have their decision logs.
+//! In `format-4` the silence names who extended it. `format-1-88cf9f5` and those from `format-5` on also have their decision logs.
+//! In `format-6` the alerts are in the journal, and there are no notes.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -74,6 +75,8 @@ async fn what_earlier_releases_stored_opens_whole() {
         ("format-4", 1_798_297_276, 330),
         ("format-1-88cf9f5", 1_798_305_232, 0),
         ("format-5", 1_798_305_240, 330),
+        ("format-5-f27c0ab", 1_798_424_200, 330),
+        ("format-6", 1_798_424_200, 330),
     ] {
         let opened = open(recorded, at);
         assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
@@ -89,20 +92,20 @@ async fn what_earlier_releases_stored_opens_whole() {
         assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
         assert!(matches!(status("Over").last_status(), LastStatus::Resolved(_)), "{recorded}");
         let missed = opened.history("Refused").and_then(|history| history.missed);
-        assert_eq!(missed.is_some(), recorded != "format-1", "{recorded}");
+        assert_eq!(missed.is_some(), !matches!(recorded, "format-1" | "format-6"), "{recorded}");
     }
 }
 
 #[test]
 fn recorded_decisions_are_counted() {
-    for recorded in ["format-1-88cf9f5", "format-5"] {
+    for recorded in ["format-1-88cf9f5", "format-5", "format-5-f27c0ab", "format-6"] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2026-12-27T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2026-12-29T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=told"));
-        assert_eq!(decisions.to_string().contains("endsAt"), recorded == "format-5", "{decisions}");
+        assert_eq!(decisions.to_string().contains("endsAt"), recorded != "format-1-88cf9f5", "{decisions}");
     }
 }
