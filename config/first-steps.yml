@@ -1,6 +1,6 @@
 # One node to try out: every notification is posted as JSON to port 5001 of this machine.
 # Nobody listens there yet? Then the log says so, once a minute at most, and the notification is kept
-# until somebody does. docs/install.md has a small receiver to try it with.
+# until somebody does. docs/getting-started.md has a small receiver to try it with.
 route:
   receiver: try-out
   group_by: [alertname]

@@ -1,4 +1,4 @@
-//! Continues the alerts of the last Alertmanager that leaves the cluster (docs/mixed-cluster.md).
+//! Continues the alerts of the last Alertmanager that leaves the cluster (docs/developing/mixed-cluster.md).
 //!
 //! Alertmanagers share no alerts, and pods can be replaced faster than Prometheus repeats them. So this node keeps a copy
 //! of an Alertmanager's list, and uses it only when none is left to notify those alerts.

@@ -17,6 +17,8 @@ pub mod environment;
 #[cfg(test)]
 pub(crate) mod goldens;
 mod inherit;
+#[cfg(test)]
+mod manual;
 pub mod model;
 pub mod places;
 mod references;

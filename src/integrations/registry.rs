@@ -183,6 +183,11 @@ macro_rules! integrations {
             }
 
             impl Dump for Lists {
+                #[cfg(test)]
+                fn describe(blocks: &mut $crate::go::yaml::decode::Blocks) {
+                    $($name::$settings::describe(blocks);)*
+                }
+
                 fn dump(&self) -> Doc {
                     let lists = [$(($name::$settings::LABEL, &self.$name as &dyn Dump)),*];
                     let given = lists.into_iter().filter(|(_, list)| !list.is_zero());
@@ -219,6 +224,11 @@ macro_rules! integrations {
             }
 
             impl Dump for Globals {
+                #[cfg(test)]
+                fn describe(blocks: &mut $crate::go::yaml::decode::Blocks) {
+                    $(GlobalOf::<$name::$settings>::describe(blocks);)*
+                }
+
                 fn dump(&self) -> Doc {
                     let mut parts = [$((GlobalOf::<$name::$settings>::POSITION, self.$name.dump())),*];
                     parts.sort_by_key(|(position, _)| *position);
@@ -233,4 +243,5 @@ macro_rules! integrations {
     };
 }
 
-pub(super) use {default_template, integrations};
+pub(super) use default_template;
+pub(super) use integrations;

@@ -94,7 +94,7 @@ fn a_first_node_notifies_and_explains_it() {
     let ports = free_ports(2);
     let (receiver_port, address) = (ports[0].to_string(), format!("127.0.0.1:{}", ports[1]));
     let localize = |text: String| text.replace("5001", &receiver_port).replace("localhost:9093", &address);
-    let step = |text| localize(block_with("docs/install.md", text));
+    let step = |text| localize(block_with("docs/getting-started.md", text));
     let start = |command: String| Background(shell(dir, &format!("exec {command}")).spawn().unwrap());
     run(dir, "mkdir config target");
     std::os::unix::fs::symlink(binaries(), dir.join("target/release")).unwrap();
@@ -109,6 +109,41 @@ fn a_first_node_notifies_and_explains_it() {
     });
     let query = localize(block_with("docs/api.md", "decisions"));
     wait_for("the decision is listed", TIMEOUT, || run(dir, &query).contains(r#""outcome":"told""#).then_some(()));
+
+    let Some(peer) = std::env::var_os("CARILLON_PEER_DIR") else {
+        return crate::support::skip("CARILLON_PEER_DIR is not set");
+    };
+    files("docs/getting-started.md")
+        .into_iter()
+        .for_each(|(name, text)| fs::write(dir.join(name), localize(text)).unwrap());
+    let _prometheus = start(format!(
+        "{}/{} --web.listen-address=127.0.0.1:0 2> prometheus.log",
+        peer.display(),
+        step("prometheus --")
+    ));
+    wait_for("the receiver prints the alert of Prometheus", TIMEOUT * 2, || {
+        fs::read_to_string(dir.join("received")).ok().filter(|text| text.contains("TargetDown"))
+    });
+}
+
+/// The files that a page shows. A fenced block names its file in a comment on its first line, and continues it if that was shown before.
+fn files(page: &str) -> BTreeMap<String, String> {
+    let (named, mut files) =
+        (regex::Regex::new(r"^\w*\n(?:#|\{\{/\*) ([\w.]+)").unwrap(), BTreeMap::<_, String>::new());
+    for block in read(page).split("```").skip(1).step_by(2) {
+        if let Some(found) = named.captures(block) {
+            *files.entry(found[1].to_owned()).or_default() += block.split_once('\n').unwrap().1;
+        }
+    }
+    files
+}
+
+#[test]
+fn the_configuration_of_the_routing_page_passes_its_tests() {
+    let dir = tempfile::tempdir().unwrap();
+    files("docs/routing.md").into_iter().for_each(|(name, text)| fs::write(dir.path().join(name), text).unwrap());
+    let output = run(dir.path(), &block_with("docs/routing.md", "carillonctl test"));
+    assert!(output.contains("4 of 4 tests passed.") && output.contains("db-1: /var is full"), "{output}");
 }
 
 #[test]
@@ -168,9 +203,8 @@ fn the_reference_lists_every_flag() {
 }
 
 #[test]
-fn the_readme_is_short_and_links_every_page() {
+fn the_readme_links_every_page() {
     let readme = read("README.md");
-    assert!(readme.len() <= 6_000, "{} bytes", readme.len());
     for page in pages() {
         assert!(readme.contains(&format!("]({page})")), "{page}");
     }

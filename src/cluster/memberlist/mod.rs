@@ -1,5 +1,5 @@
 //! Alertmanager's cluster protocol (HashiCorp's memberlist), so that a cluster can be replaced node by node.
-//! docs/mixed-cluster.md has the rules.
+//! docs/developing/mixed-cluster.md has the rules.
 //!
 //! A Carillon node is a *guest* there: it answers pings, refutes reports of its death and exchanges state, which is all
 //! that Alertmanager requires of a member. It has no gossip queue and never starts a suspicion.

@@ -223,6 +223,11 @@ impl<T: Decode + Default> Decode for Ranges<T> {
 }
 
 impl<T: Dump> Dump for Ranges<T> {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        T::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         let items: Vec<Doc> = self.0.iter().flatten().map(Dump::dump).collect();
         // Maps stand in block style, single values in one line.
@@ -261,6 +266,11 @@ impl Decode for Times {
 }
 
 impl Dump for Times {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        TimesText::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         Doc::Map(vec![
             (Doc::from("start_time"), Doc::Text(self.0.start_text())),

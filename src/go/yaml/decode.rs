@@ -104,7 +104,18 @@ pub trait Dump {
     }
     /// Left out of a dump unless its key is always printed.
     fn is_zero(&self) -> bool;
+    /// Adds the structures in this type to `blocks`, for the test of the manual.
+    #[cfg(test)]
+    fn describe(_blocks: &mut Blocks)
+    where
+        Self: Sized,
+    {
+    }
 }
+
+/// For the label of each structure, its keys with their types in Rust and their defaults.
+#[cfg(test)]
+pub type Blocks = std::collections::BTreeMap<&'static str, Vec<(&'static str, &'static str, Doc)>>;
 
 /// A map of known keys. [`structure!`](super::structure) writes this.
 pub trait Structure: Default {

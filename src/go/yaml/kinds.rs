@@ -293,6 +293,11 @@ dump_scalar! {
 }
 
 impl<T: Dump> Dump for Option<T> {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        T::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         self.as_ref().map_or(Doc::Null, Dump::dump)
     }
@@ -307,6 +312,11 @@ impl<T: Dump> Dump for Option<T> {
 }
 
 impl<T: Dump> Dump for Box<T> {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        T::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         (**self).dump()
     }
@@ -321,6 +331,11 @@ impl<T: Dump> Dump for Box<T> {
 }
 
 impl<T: Dump> Dump for Vec<T> {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        T::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         Doc::List(self.iter().map(Dump::dump).collect())
     }
@@ -335,6 +350,11 @@ impl<T: Dump> Dump for Vec<T> {
 }
 
 impl<T: Dump> Dump for BTreeMap<String, T> {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        T::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         Doc::Map(self.iter().map(|(key, value)| (Doc::Text(key.clone()), value.dump())).collect())
     }

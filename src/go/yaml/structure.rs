@@ -69,6 +69,23 @@ macro_rules! structure {
         }
 
         impl $crate::go::yaml::decode::Dump for $name {
+            #[cfg(test)]
+            fn describe(blocks: &mut $crate::go::yaml::decode::Blocks) {
+                let initial = <Self as $crate::go::yaml::decode::Structure>::initial();
+                $(
+                    let key = $crate::go::yaml::structure::structure!(@key $field $($key)?);
+                    let keys = blocks.entry($label).or_default();
+                    // A route holds routes.
+                    if keys.iter().any(|(known, ..)| *known == key) {
+                        return;
+                    }
+                    let default = (!$crate::go::yaml::decode::Dump::is_zero(&initial.$field)).then(|| initial.$field.dump());
+                    keys.push((key, stringify!($type), default.unwrap_or_default()));
+                    <$type>::describe(blocks);
+                )*
+                $( <$included_type>::describe(blocks); )?
+            }
+
             fn dump(&self) -> $crate::go::yaml::emit::Doc {
                 let mut entries = Vec::new();
                 $(

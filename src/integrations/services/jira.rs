@@ -124,6 +124,11 @@ impl Decode for JiraField {
 }
 
 impl Dump for JiraField {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        JiraText::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         self.0.dump()
     }

@@ -224,7 +224,7 @@ mod tests {
     #[tokio::test]
     async fn refusal_names_the_address() {
         let (dialer, closed) = (dialer(), closed_port().await);
-        let (reason, text) = dialer.dial("127.0.0.1", closed.port(), None).await.unwrap_err();
+        let (reason, text) = dialer.dial("127.0.0.1", closed.port(), &Default::default()).await.unwrap_err();
         assert_eq!(reason, DialFailure::Refused);
         assert_eq!(text, format!("dial tcp {closed}: connect: connection refused"));
     }

@@ -178,6 +178,11 @@ impl Decode for Headers {
 }
 
 impl Dump for Headers {
+    #[cfg(test)]
+    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+        Header::describe(blocks);
+    }
+
     fn dump(&self) -> Doc {
         self.0.dump()
     }
