@@ -1,6 +1,12 @@
 //! How much memory this process may use, and how it is shared out.
 
-use std::path::Path;
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
 
 use crate::config::server_flags::Options;
 
@@ -79,11 +85,16 @@ pub(super) fn available(root: &Path) -> Option<u64> {
 /// Has the allocator return what was freed to the system; that takes two calls, a second apart. mimalloc does it for a
 /// thread only every 10,000 large allocations, which an idle one never makes, and its call for that is `unsafe`.
 pub(super) fn release() {
-    for _ in 0..2 * tokio::runtime::Handle::current().metrics().num_workers() {
-        tokio::spawn(async {
+    let (workers, arrived) = (tokio::runtime::Handle::current().metrics().num_workers(), Arc::new(AtomicUsize::new(0)));
+    for _ in 0..2 * workers {
+        let arrived = Arc::clone(&arrived);
+        tokio::spawn(async move {
+            arrived.fetch_add(1, Ordering::Relaxed);
             (0..11_000).for_each(|_| drop(std::hint::black_box(Vec::<u8>::with_capacity(2048))));
-            // So that other workers take the other tasks.
-            std::thread::sleep(std::time::Duration::from_millis(1));
+            // Each worker has to take one of these tasks, and on a busy machine the others are slow to wake.
+            for _ in (0..100).take_while(|_| arrived.load(Ordering::Relaxed) < workers) {
+                std::thread::sleep(std::time::Duration::from_millis(1));
+            }
         });
     }
 }
