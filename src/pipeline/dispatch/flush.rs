@@ -33,6 +33,9 @@ use crate::{
     },
 };
 
+/// A larger group is copied for each of several integrations only when there is room for its message.
+const PREPARED_ALERTS_MAX: usize = 1000;
+
 /// Flush times that are closer than this are the same one.
 const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
 
@@ -201,7 +204,9 @@ impl Flusher {
         let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
         let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
         attempt.flushed_at = state.flushed_at;
-        attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
+        if found.facts.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
+            attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
+        }
         Some(attempt)
     }
 

@@ -4,28 +4,28 @@
 //! 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and this list
 //! keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit loses nothing.
 
+use std::sync::Arc;
+
 use tokio::time::Instant;
 
-use crate::{
-    base::clock::Time,
-    state::nflog::{AlertHash, LogEntry},
-};
+use crate::state::nflog::{AlertHash, LogEntry};
 
 /// Sorted by hash.
 #[derive(Debug, Default)]
 pub struct Owed(Vec<Firing>);
 
-#[derive(Clone, Copy, Debug)]
+/// It is kept small, because a storm needs one for each alert and integration.
+#[derive(Debug)]
 struct Firing {
     alert: AlertHash,
-    /// The alert's last "firing" in the log at the flush. That changes when any node delivers it.
-    logged: Option<Time>,
+    /// The alert's last "firing" in the log at the flush, in nanoseconds. That changes when any node delivers it.
+    logged: i64,
     /// When the retries of its flush end; `None` once they have failed.
-    until: Option<Instant>,
+    until: Option<Arc<Instant>>,
 }
 
-fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> Option<Time> {
-    Some(entry?.history(alert)?.fired?.done)
+fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
+    entry.and_then(|entry| entry.history(alert)?.fired?.done.timestamp_nanos_opt()).unwrap_or(i64::MIN)
 }
 
 impl Firing {
@@ -38,10 +38,11 @@ impl Owed {
     /// Adds the firings that a flush has found due. Returns whether any of them is new here.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.0.retain(|firing| firing.is_undelivered(entry));
-        let before = self.0.len();
-        self.0.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), until: Some(until) }));
-        self.0.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until)));
+        let (before, until) = (self.0.len(), Arc::new(until));
+        self.0.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), until: Some(until.clone()) }));
+        self.0.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until.as_deref().copied())));
         self.0.dedup_by_key(|firing| firing.alert);
+        self.0.shrink_to_fit();
         self.0.len() > before
     }
 
@@ -54,7 +55,11 @@ impl Owed {
     /// When the retries of the oldest undelivered firing end.
     #[must_use]
     pub fn first_deadline(&self, entry: Option<&LogEntry>) -> Option<Instant> {
-        self.0.iter().filter(|firing| firing.is_undelivered(entry)).filter_map(|firing| firing.until).min()
+        self.0
+            .iter()
+            .filter(|firing| firing.is_undelivered(entry))
+            .filter_map(|firing| firing.until.as_deref().copied())
+            .min()
     }
 
     /// A request with these alerts, which are sorted, has failed. With `is_final`, its flush makes no other. Returns
@@ -64,7 +69,7 @@ impl Owed {
         for firing in &mut self.0 {
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
             let is_refused = is_final && sent.binary_search(&firing.alert).is_ok();
-            has_ended |= firing.until.take_if(|until| is_refused || *until <= began).is_some();
+            has_ended |= firing.until.take_if(|until| is_refused || **until <= began).is_some();
         }
         has_ended
     }
