@@ -32,9 +32,12 @@ for number in (2, 1, 0):
     nodes[number] = node(number)
     post(*alerts)
     time.sleep(6)
+post(alert("Later", starts=-1, ends=600))
+assert hook.wait(6)
+time.sleep(3)
 for number, each in enumerate(nodes):
     report = each.call("GET", "/api/v2/carillon/report")[1]
     since = datetime.fromisoformat(report["from"]).timestamp()
-    got, said = sum(request.at >= since - 4 for request in hook.requests), report["total"]["firing"]
-    check(said == got, f"from {report['from']} on the receiver got {got}; pod-{number} says {said}")
+    got, said = sum(request["at"] >= since - 4 for request in hook.requests), report["total"]["firing"]
+    check(said == got > 0, f"from {report['from']} on the receiver got {got}; pod-{number} says {said}")
 done()
