@@ -34,7 +34,7 @@ INTEGRATIONS = {
 
 
 def answer(request):
-    if b"PodDown" in request.body:
+    if b"PodDown" in request.body or "PodDown" in request.path:
         reached.add(request.path.replace("/1/messages", "/pushover/").split("/")[1])
     return {"body": SUCCESS, "headers": {"Content-Type": "application/json"}}
 
