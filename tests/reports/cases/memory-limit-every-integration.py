@@ -1,6 +1,7 @@
-"""At 128 and at 256 MiB, one group fills the budget. It goes to every integration at once, with the default templates."""
+"""At 128 and at 256 MiB, one group fills the budget. It reaches every integration, four to a receiver, with the default templates."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import harness
@@ -45,24 +46,32 @@ def pod(number):
     return alert("PodDown", texts, ends=600, url="http://prometheus:9090/graph?g0.expr=up+%3D%3D+0", **labels)
 
 
-mock, reached = harness.HttpMock(answer), set()
-harness.HttpMock(answer, port=443, tls=serving(issue(None, NAMES)))
-(wrap,) = limits(1, 128 * MIB)
-for size in (128, 256):
+def fill(wrap, size, configs):
+    """Starts a node whose receiver has these integrations, and posts until it refuses."""
     limit = Path(wrap[-1]).with_name("memory.max")
     (limit if limit.exists() else limit.with_name("memory.limit_in_bytes")).write_text(str(size * MIB))
+    route = {"receiver": "all", "group_by": ["alertname"], "group_wait": "25s"}
+    server = Server(json.dumps({"route": route, "receivers": [{"name": "all", **dict(configs)}]}), wrap=wrap)
+    assert any(server.post("/api/v2/alerts", body).status == 429 for body in BODIES)
+    return server
+
+
+BODIES = [json.dumps([pod(first + number) for number in range(1000)]).encode() for first in range(0, 90_000, 1000)]
+mock, reached = harness.HttpMock(answer), set()
+harness.HttpMock(answer, port=443, tls=serving(issue(None, NAMES)))
+wraps = list(limits(6, 128 * MIB))
+for size in (128, 256):
     reached.clear()
     mails = [Mail(), Mail(extensions=[])]
-    receiver = {f"{name}_configs": [{key: f"{mock.url}/{name}/", **more}] for name, (key, more) in INTEGRATIONS.items()}
-    receiver["email_configs"] = [{"to": "a@example.org", "from": "a@example.org", "require_tls": False, "smarthost": mail.address} for mail in mails]
-    route = {"receiver": "all", "group_by": ["alertname"], "group_wait": "20s"}
-    server, count = Server(json.dumps({"route": route, "receivers": [{"name": "all", **receiver}]}), wrap=wrap), 0
-    while server.post("/api/v2/alerts", [pod(number) for number in range(count, count + 1000)]).status == 200:
-        count += 1000
-    check(not reached, f"{size} MiB: {count} alerts fill the budget before the flush")
-    wait_for(lambda node=server: reached == set(INTEGRATIONS) or not node.running(), 90)
+    configs = [(f"{name}_configs", [{key: f"{mock.url}/{name}/", **more}]) for name, (key, more) in INTEGRATIONS.items()]
+    configs += [("email_configs", [{"to": "a@example.org", "from": "a@example.org", "require_tls": False, "smarthost": mail.address} for mail in mails])]
+    with ThreadPoolExecutor(6) as pool:
+        servers = list(pool.map(fill, wraps, [size] * 6, [configs[first : first + 4] for first in range(0, 24, 4)]))
+    check(not reached, f"{size} MiB: the budget is full before the flush")
+    wait_for(lambda: reached == set(INTEGRATIONS), 90)
     check(reached == set(INTEGRATIONS), f"not reached: {set(INTEGRATIONS) - reached}")
     check(all(mail.wait(1, 30) for mail in mails), "mails reach a server with a size limit, and one without")
-    check(server.running(), f"the node lives, with a peak of {memory(server, 'VmHWM')} MiB")
-    server.kill()
+    check(all(server.running() for server in servers), f"the nodes live, with peaks of {[memory(server, 'VmHWM') for server in servers]} MiB")
+    for server in servers:
+        server.kill()
 done()
