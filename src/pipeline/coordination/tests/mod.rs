@@ -117,6 +117,7 @@ struct World {
     disks: Vec<MemoryDisk>,
     skews: Vec<i64>,
     names: [&'static str; 3],
+    config: &'static str,
 }
 
 fn ip(node: usize) -> IpAddr {
@@ -126,10 +127,10 @@ fn ip(node: usize) -> IpAddr {
 impl World {
     /// Three nodes that are one cluster; `group_wait` 10 s, `group_interval` 30 s, one alert a group.
     async fn new(skews: [i64; 3]) -> Self {
-        Self::named(["n0", "n1", "n2"], skews).await
+        Self::named(["n0", "n1", "n2"], CONFIG, skews).await
     }
 
-    async fn named(names: [&'static str; 3], skews: [i64; 3]) -> Self {
+    async fn named(names: [&'static str; 3], config: &'static str, skews: [i64; 3]) -> Self {
         let clock = Clock::simulated(Time::from_timestamp(START, 0).unwrap());
         let began = clock.monotonic();
         let pager = Arc::new(Pager {
@@ -148,6 +149,7 @@ impl World {
             disks: (0..3).map(|_| MemoryDisk::new()).collect(),
             skews: skews.to_vec(),
             names,
+            config,
         };
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
         world.pass(10.0).await;
@@ -159,11 +161,11 @@ impl World {
 
     async fn boot(&self, index: usize) -> Option<Node> {
         let clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[index]));
-        let pager = self.pager.clone();
+        let (pager, config) = (self.pager.clone(), self.config);
         let machine = Machine {
             network: self.net.host(ip(index)),
             notifiers: Arc::new(move |_, _, _| Ok(Arc::new(PagerClient { node: index, pager: pager.clone() }))),
-            ..Machine::in_memory(clock, index as u64 + 1, self.disks[index].clone(), || CONFIG.to_owned())
+            ..Machine::in_memory(clock, index as u64 + 1, self.disks[index].clone(), move || config.to_owned())
         };
         let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
         let peers: String = peers.collect();

@@ -50,22 +50,23 @@ fn read_and_write(recording: &recorded::Recording) {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_of_ebb53bc_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::FIRST).await;
+    replay(&recorded::FIRST, super::CONFIG).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_of_88cf9f5_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::SECOND).await;
+    replay(&recorded::SECOND, super::CONFIG).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_of_f27c0ab_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::THIRD).await;
+    // Its alerts name its configuration, and only a node with the same one takes them.
+    replay(&recorded::THIRD, include_str!("../../../../tests/stored/traffic-f27c0ab/config.json")).await;
 }
 
-async fn replay(recording: &recorded::Recording) {
+async fn replay(recording: &recorded::Recording, config: &'static str) {
     // The recorded node addresses its peer by name.
-    let world = World::named(["b", "c", "d"], [recording.time() - START; 3]).await;
+    let world = World::named(["b", "c", "d"], config, [recording.time() - START; 3]).await;
     let (old, to) = (world.net.host(ip(9)), SocketAddr::new(ip(0), PORT));
     let udp = old.bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
     let mut streams = BTreeMap::new();
