@@ -36,7 +36,7 @@ def play(nodes, zero, first, minutes):
         alerts = posted(name, minute, replica, zero)
         for node in nodes:
             if alerts:
-                node.send(*alerts)
+                assert node.post("/api/v2/alerts", json.dumps(alerts)).status == 200
             if step % (len(rules) * EVALUATION // 120) == 0:
                 node.get("/metrics", headers={"Accept-Encoding": "gzip"})
 
