@@ -175,10 +175,12 @@ fn acknowledge_and_hand_back(night: &Night<'_>) {
     assert_eq!((night.clicks(), night.silenced_pods().len()), (1, 0));
 
     let groups = || w.run("return [...document.querySelectorAll('.active .g')].map(group => group.id)", &[]);
-    let before = groups();
+    let count = groups().as_array().unwrap().len();
     night.click_in_row("gateway-1", "Acknowledge");
     w.see_text("#done", "HighErrorRate pod=gateway-1");
-    assert_eq!(groups(), before, "the group stays in its place");
+    assert_eq!(groups().as_array().unwrap().len(), count, "the group stays among those that fire");
+    let last = w.run("return [...document.querySelectorAll('.active .g')].pop().textContent", &[]);
+    assert!(last.as_str().unwrap().contains("gateway-1"), "critical alerts that nobody is on come first: {last}");
     night.click_in_row("gateway-1", "Hand back");
     w.see_text("#done", "Handed back");
     assert_eq!(night.clicks(), 2);
