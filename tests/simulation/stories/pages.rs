@@ -94,8 +94,8 @@ fn an_alert_that_joins_a_group_is_not_shown_as_notified(nodes: usize) {
     site.fire("Disk/b");
     for (at, is_waiting) in [(70, true), (100, false)] {
         site.until(at);
-        assert_eq!(site.page(nodes - 1, "/alerts").contains("(1 not sent yet)"), is_waiting);
-        assert_eq!(site.page(nodes - 1, "/alerts?view=flat").matches("not sent yet").count(), usize::from(is_waiting));
+        assert_eq!(site.page(nodes - 1, "/alerts").contains("(1 more due)"), is_waiting);
+        assert_eq!(site.page(nodes - 1, "/alerts?view=flat").matches(">due<").count(), usize::from(is_waiting));
     }
 }
 
