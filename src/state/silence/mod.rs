@@ -1,12 +1,13 @@
 //! Silences: creating, editing, expiring and listing them, and matching them with alerts.
 //!
 //! `model` has the rules for one silence, `ledger` the collection (with `index` and `ended`), and `wire` the protobuf
-//! form. This file is the shared handle: it reads the clock, stores each change before acknowledging it, sends it to
-//! the peers, updates metrics and collects garbage. It depends on labels and matchers, not on groups or HTTP.
+//! form. This file is the shared handle: it loads, lists, matches and merges silences, and collects garbage.
+//! `editing` has the changes that this node makes. The module depends on labels and matchers, not on groups or HTTP.
 //!
 //! `renewal` and `schedule` have the rules for acknowledgements and recurring silences, and `rights` those for
 //! who may change what.
 
+mod editing;
 mod ended;
 mod index;
 mod label_names;
@@ -32,9 +33,7 @@ pub use label_names::{LABEL_NAMES, limits_label_names, matches};
 pub use ledger::Counts;
 use ledger::{Ledger, Work};
 pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update};
-use model::{Checked, Refusal};
 use parking_lot::{Mutex, MutexGuard};
-use renewal::Recurrence;
 pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};
 pub use schedule::{Days, Schedule, ScheduleError, Window};
@@ -50,7 +49,7 @@ use crate::{
         metrics::Metrics,
         random::Random,
         storage::{
-            Changes, Durable, OpenError, Store, Table, Value, WriteError,
+            Changes, OpenError, Store, Table, Value, WriteError,
             snapshot::{self, SnapshotError, Stored},
         },
     },
@@ -59,9 +58,6 @@ use crate::{
 
 /// The snapshot file that Alertmanager reads and writes.
 const SNAPSHOT: &str = "silences";
-
-/// How long a request waits for the disk. After a timeout the change stays in effect and is written later.
-const DISK_MAX: Duration = Duration::from_secs(5);
 
 /// Settings of the silences.
 #[derive(Clone, Copy, Debug)]
@@ -296,238 +292,10 @@ impl Silences {
         self.metrics.silences_version_index_size.set(size(ledger.len()));
     }
 
-    /// Makes a silence, or changes one, by the rules of tests/alertmanager/api.md. Returns when it is on disk.
-    /// A schedule that is new to the silence replaces the draft's times.
-    ///
-    /// # Errors
-    /// When the draft is refused (nothing has changed then), or when the write fails (see [`NotDurable`]).
-    pub async fn set(&self, mut draft: Draft, user: &User) -> Result<SilenceId, SetError> {
-        let now = self.clock.now();
-        let old = draft.id.as_deref().and_then(|id| self.find(id));
-        let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
-            .map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
-        let checked = model::check(draft, self.config.mode, now).map_err(|refusal| match refusal {
-            Refusal::StartNotBeforeEnd => SetError::StartNotBeforeEnd,
-            Refusal::EndInPast => SetError::EndInPast,
-            Refusal::Invalid(problem) => SetError::Invalid(problem),
-        })?;
-        let (id, durable) = self.apply(checked, user, is_scheduled, now)?;
-        match durable.within(DISK_MAX).await {
-            Ok(()) => Ok(id),
-            Err(source) => Err(NotDurable { id, source }.into()),
-        }
-    }
-
-    fn apply(
-        &self,
-        mut checked: Checked,
-        user: &User,
-        is_scheduled: bool,
-        now: Time,
-    ) -> Result<(SilenceId, Durable), SetError> {
-        let (mut ledger, now) = self.ledger_at(now);
-        if is_scheduled {
-            // Only the rest of a window that has begun.
-            checked.starts_at = checked.starts_at.max(now);
-        }
-        let old = match checked.id.as_deref() {
-            Some(id) => Some(Arc::clone(ledger.get(id).ok_or(SetError::NotFound)?)),
-            None => None,
-        };
-        let old = old.filter(|old| old.state(now) != State::Expired);
-        old.iter().try_for_each(|old| user.may_change(old))?;
-        user.may_write(&checked.matchers)?;
-        let name = user.name.as_deref();
-        if let Some(name) = name.filter(|_| user.is_author) {
-            checked.created_by = old.as_ref().map_or_else(|| name.into(), |old| old.created_by.clone());
-        }
-        let mut changed = Vec::with_capacity(2);
-        match old {
-            Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, name, now)?),
-            old => {
-                let made = self.made(checked, &ledger, now)?;
-                let made = made.signed(name, if old.is_some() { Act::Edited } else { Act::Created });
-                changed.extend(old.map(|old| self.ended(&old, name, now)));
-                self.log(&made, "created", name);
-                self.notify(SilenceChange::Created, &made);
-                changed.push(made);
-            }
-        }
-        let Some(posted) = changed.pop() else { return Err(SetError::NotFound) };
-        let id = posted.id.clone();
-        match self.recur(&posted, &ledger, now) {
-            Some(records) => changed.extend(records),
-            None => changed.push(posted),
-        }
-        self.pass_on(&changed);
-        let durable = self.commit(&mut ledger, changed, now);
-        Ok((id, durable))
-    }
-
-    fn edited(&self, old: &Silence, edit: Checked, name: Option<&str>, now: Time) -> Result<Silence, SetError> {
-        let is_extended = edit.ends_at > old.ends_at
-            && edit.starts_at.timestamp() == old.starts_at.timestamp()
-            && (&edit.comment, &edit.annotations) == (&old.comment, &old.annotations);
-        let edited = old.touched(now, self.config.retention, |silence| {
-            silence.starts_at = edit.starts_at;
-            silence.ends_at = edit.ends_at;
-            silence.created_by = edit.created_by;
-            silence.comment = edit.comment;
-            silence.annotations = edit.annotations;
-            // The limit of size is that of Alertmanager, which stores no name.
-            silence.update = None;
-        });
-        self.check_size(&edited)?;
-        let edited = edited.signed(name, if is_extended { Act::Extended } else { Act::Edited });
-        self.log(&edited, "updated", name);
-        self.notify(SilenceChange::Updated, &edited);
-        Ok(edited)
-    }
-
-    fn made(&self, checked: Checked, ledger: &Ledger, now: Time) -> Result<Silence, SetError> {
-        let (count, limit) = (ledger.len(), self.config.count_max);
-        if limit > 0 && count >= limit {
-            return Err(SetError::TooMany { count, limit });
-        }
-        let made = Silence {
-            id: SilenceId::from(self.random.uuid_v4()),
-            matcher_sets: Arc::from([checked.matchers]),
-            starts_at: checked.starts_at.max(now),
-            ends_at: checked.ends_at,
-            updated_at: now,
-            expires_at: model::end_of_life(checked.ends_at, self.config.retention),
-            created_by: checked.created_by,
-            comment: checked.comment,
-            annotations: checked.annotations,
-            update: None,
-            foreign: None,
-            may_acknowledge: self.config.acknowledgements,
-        };
-        self.check_size(&made)?;
-        Ok(made)
-    }
-
-    fn ended(&self, old: &Silence, name: Option<&str>, now: Time) -> Silence {
-        let ended = old.expired(now, self.config.retention).signed(name, Act::Ended);
-        self.log(&ended, "expired", name);
-        ended
-    }
-
-    fn check_size(&self, silence: &Silence) -> Result<(), SetError> {
-        let limit = self.config.size_bytes_max;
-        if limit == 0 {
-            return Ok(());
-        }
-        let size = prost::Message::encoded_len(&wire::message(silence));
-        if size > limit { Err(SetError::TooLarge { size, limit }) } else { Ok(()) }
-    }
-
-    fn notify(&self, act: SilenceChange, silence: &Silence) {
-        if let Some(watcher) = self.watcher.get() {
-            watcher(act, silence);
-        }
-    }
-
-    fn log(&self, silence: &Silence, what: &str, user: Option<&str>) {
-        if self.config.log_changes || user.is_some() {
-            tracing::info!(
-                user,
-                id = %silence.id,
-                matchers = ?silence.matcher_sets,
-                starts_at = %silence.starts_at,
-                ends_at = %silence.ends_at,
-                created_by = %silence.created_by,
-                comment = %silence.comment,
-                "silence {what}"
-            );
-        }
-    }
-
-    /// Sends local changes to the peers. Called under the lock, to keep their order.
-    fn pass_on(&self, changed: &[Silence]) {
-        for silence in changed {
-            self.outbox.push(Kind::Silence, silence.id.as_str().as_bytes(), || wire::encode(silence));
-        }
-    }
-
     /// Updates the digest that is compared with peers. Called under the lock, so that the latest version wins.
     fn hold(&self, silence: &Silence) {
         let updated = silence.updated_at.timestamp_nanos_opt().unwrap_or_default();
         self.outbox.hold(Kind::Silence, || (silence.id.as_str(), updated.cast_unsigned()), silence.expires_at);
-    }
-
-    /// Applies changes and queues them for the disk. Called under the lock, to keep their order.
-    fn commit(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) -> Durable {
-        let mut changes = Changes::with_capacity(changed.len());
-        for silence in changed {
-            changes.push(change(&silence));
-            self.hold(&silence);
-            ledger.put(self.adopted(silence), now);
-        }
-        self.note_sizes(ledger);
-        self.store.write(Table::Silences, changes)
-    }
-
-    /// Ends a silence now; one that is over already stays as it is. Returns when that is on disk.
-    ///
-    /// # Errors
-    /// When there is no such silence, it is not the user's to end, or the write fails.
-    pub async fn expire(&self, id: &str, user: &User) -> Result<(), ExpireError> {
-        let (id, durable) = {
-            let (mut ledger, now) = self.ledger_at(self.clock.now());
-            let old = Arc::clone(ledger.get(id).ok_or(ExpireError::NotFound)?);
-            user.may_change(&old)?;
-            if old.state(now) == State::Expired {
-                return Ok(());
-            }
-            let ended = self.ended(&old, user.name.as_deref(), now);
-            let (id, changed) = (ended.id.clone(), vec![ended]);
-            self.pass_on(&changed);
-            (id, self.commit(&mut ledger, changed, now))
-        };
-        durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
-    }
-
-    /// Extends the acknowledgements that match a firing alert, and continues the recurring silences that have begun.
-    /// `firing` is called without a lock, and only if needed.
-    ///
-    /// Every node does this, so the results are treated like records of peers: no limit applies, the watcher is not
-    /// called, and a newer change wins.
-    pub fn renew(&self, now: Time, firing: impl FnOnce() -> Vec<Labels>) {
-        let renewable = self.ledger().renewable();
-        if renewable.is_empty() {
-            return;
-        }
-        let mut changed = renewal::extensions(&renewable, firing, self.config.retention, now);
-        let (mut ledger, now) = self.ledger_at(now);
-        changed.retain(|extended| is_news(extended, &ledger, now));
-        self.commit_renewed(&mut ledger, changed, now);
-        for silence in ledger.renewable() {
-            let records = self.recur(&silence, &ledger, now).unwrap_or_default();
-            self.commit_renewed(&mut ledger, records, now);
-        }
-    }
-
-    fn commit_renewed(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) {
-        if !changed.is_empty() {
-            self.pass_on(&changed);
-            drop(self.commit(ledger, changed, now));
-        }
-    }
-
-    /// The records that replace a recurring silence, if it has begun. The next silence comes first: a peer that had
-    /// only the other record could not continue the series.
-    fn recur(&self, silence: &Silence, ledger: &Ledger, now: Time) -> Option<Vec<Silence>> {
-        let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
-        if next.is_none() {
-            tracing::warn!(
-                id = %silence.id,
-                comment = %silence.comment,
-                "a recurring silence is not continued, because its last window ended more than --data.retention ago"
-            );
-        }
-        let next = next.filter(|next| is_news(next, ledger, now)).inspect(|next| self.log(next, "created", None));
-        Some(next.into_iter().chain([current]).collect())
     }
 
     /// Registers the callback for silences that are created or edited on this node.
