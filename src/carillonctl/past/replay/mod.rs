@@ -125,7 +125,13 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
     if context.globals.output != Output::Json && !args.period.csv {
         let urls: Vec<String> =
             args.prometheus.iter().filter_map(|url| Some(Url::parse_http(url).ok()?.masked())).collect();
-        let read = format!("{} firings of {} alerts, read from {}.", counted.len(), alerts.len(), urls.join(" and "));
+        let amount = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+        let read = format!(
+            "{} of {}, read from {}.",
+            amount(counted.len(), "firing"),
+            amount(alerts.len(), "alert"),
+            urls.join(" and ")
+        );
         write!(out, "{}{}", wrapped(&read, ""), wrapped(&format!("Silences: {about_silences}."), ""))?;
     }
     let [old, new] = played.as_slice() else {
