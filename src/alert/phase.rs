@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 
 use super::Alert;
-use crate::base::clock::{Time, delta};
+use crate::base::clock::{self, Time, delta};
 
 /// How long an expired alert may yet be posted, by a sender that restarts or that reaches only an unreachable peer.
 /// Prometheus waits up to ten minutes before it fires again after a restart.
@@ -70,8 +70,11 @@ impl Phase {
     #[inline]
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
         let is_in_grace = || grace_until.is_some_and(|until| now < until);
-        match alert.ends_at.filter(|end| *end <= now) {
-            None if source == Source::Disk && (is_in_grace() || !alert.is_long_lived()) => Phase::Remembered,
+        // A sender that repeats its posts would reach this node. If no sender does, the node may be a restored copy.
+        let is_believed = || alert.is_long_lived() && (alert.is_one_post() || absence.last_post.is_some());
+        let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, clock::TOLERANCE));
+        match alert.ends_at.filter(has_passed) {
+            None if source == Source::Disk && (is_in_grace() || !is_believed()) => Phase::Remembered,
             None => Phase::Firing,
             // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
             Some(end) if (absence.clock_lead / 2..absence.clock_lead).contains(&(now - end)) => Phase::Held,

@@ -10,6 +10,9 @@ use crate::base::clock::{self, Time};
 /// How long Prometheus repeats a resolution, and the time that its last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
 
+/// A script whose clock is ahead by up to this can still resolve its alert.
+const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
     /// The alert fires on.
@@ -52,9 +55,14 @@ impl Meaning {
     #[must_use]
     pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
         let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
-        // Synchronized clocks differ by a little, so "ends now" can be an instant ahead.
+        // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end until it
+        // has passed, but a script posts it once. Its alert would fire on, and no restart would make a cluster forget it.
+        let cuts_short = || {
+            posted.generator_url.is_empty() && !alert.timeout && clock::is_after(end, posted.ends_at, SENDER_LEAD_MAX)
+        };
+        let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
         let says_end =
-            posted.ends_at <= now || (!posted.timeout && !clock::is_after(posted.ends_at, now, clock::TOLERANCE));
+            posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(clock::TOLERANCE) || cuts_short()));
         if alert.explicit && posted.ends_at == end && !says_end {
             Meaning::Outdated
         } else if alert.is_from_the_future(now) {

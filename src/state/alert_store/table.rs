@@ -154,6 +154,11 @@ impl Table {
             return Some((entry, Change::New));
         };
         let mut held = entry.lock();
+        // A peer whose clock is minutes ahead takes firing posts for ends. Such an end must not postpone the true one.
+        let is_ahead = |end| end <= alert.updated_at && clock::is_after(end, now, clock::TOLERANCE * 4);
+        if source == Source::Peer && held.explicit && held.resolved_at(now) && alert.ends_at.is_some_and(is_ahead) {
+            return None;
+        }
         let merged = if source == Source::Peer && held.is_from_the_future(now) && !alert.is_from_the_future(now) {
             Alert { period: alert.period.max(held.period.saturating_add(1)), ..alert.clone() }
         } else {

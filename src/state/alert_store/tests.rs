@@ -417,6 +417,44 @@ fn an_end_in_the_past_counts_whatever_its_date_and_an_earlier_end_that_is_ahead_
 }
 
 #[test]
+fn only_a_script_can_resolve_with_an_end_that_is_seconds_ahead() {
+    for (link, expected) in [("", 22), ("http://p/", 240)] {
+        let (alerts, end) = (store(0), Posted { generator_url: link.into(), ..post("a", 0, 0, 22) });
+        alerts.put(&[post("a", 0, 0, 240)], at(0));
+        change(&alerts, &end, 20);
+        assert_eq!(alerts.get(end.fingerprint).unwrap().alert().ends_at, Some(at(expected)));
+    }
+}
+
+#[test]
+fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
+    let (alerts, fast, firing) = (store(0), store(0), post("a", 0, 0, 60));
+    let phase = |now| {
+        Phase::of(&alerts.get(firing.fingerprint).unwrap().alert(), Source::Sender, None, &Absence::default(), at(now))
+    };
+    change(&alerts, &firing, 0);
+    change(&alerts, &post("a", 0, 0, 10), 10);
+    change(&alerts, &Posted { ends_at: at(12) + TimeDelta::milliseconds(5), ..post("a", 0, 0, 0) }, 12);
+    assert_eq!(phase(12), Phase::Ended, "a second replica");
+    change(&fast, &firing, 140);
+    alerts.insert(&fast.get(firing.fingerprint).unwrap().alert(), at(20));
+    assert_eq!(phase(20), Phase::Ended, "a peer");
+}
+
+#[test]
+fn a_memory_with_a_distant_end_counts_unless_its_posts_have_stopped_with_all_others() {
+    for (posts, last_post, expected) in
+        [(1, None, Phase::Firing), (2, Some(at(900)), Phase::Firing), (2, None, Phase::Remembered)]
+    {
+        let (alerts, posted) = (store(0), post("a", 0, 0, 86_400));
+        (0..posts).for_each(|number| _ = change(&alerts, &posted, number * 60));
+        let (alert, absence) =
+            (alerts.get(posted.fingerprint).unwrap().alert(), Absence { last_post, ..Absence::default() });
+        assert_eq!(Phase::of(&alert, Source::Disk, None, &absence, at(1000)), expected);
+    }
+}
+
+#[test]
 fn a_refresh_is_news_only_if_the_old_end_would_matter() {
     let news = |life: i64, every: i64| {
         let alerts = store(0);
