@@ -13,7 +13,7 @@ const GROWTH: f64 = 1.5;
 /// Jitter: ± 50 %.
 const SPREAD: f64 = 0.5;
 /// The shortest wait between two attempts: the receiver may still be handling the previous request.
-const PAUSE: Duration = Duration::from_millis(100);
+pub const PAUSE: Duration = Duration::from_millis(100);
 /// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]: maintenance is
 /// often over sooner than announced.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);

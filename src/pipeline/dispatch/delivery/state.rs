@@ -12,8 +12,9 @@ use crate::{
             views::DeliveryStatus,
         },
         notify::{
+            Progress,
             floor::Floor,
-            retry::{Episode, Failures},
+            retry::{Episode, Failures, PAUSE},
         },
     },
 };
@@ -112,8 +113,12 @@ impl Delivery {
                     self.failures.double_limit();
                 }
                 (self.failures.retry_at, self.floor) = (Some(retry_at), floor);
-                self.asked_for = (failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated))
-                    .then_some(retry_at);
+                self.asked_for = if failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated) {
+                    Some(retry_at)
+                } else {
+                    // After a request without an answer, the pause lets a peer with a working path ask first.
+                    (failure.error.progress == Progress::Ambiguous).then(|| retry_at.min(now + PAUSE))
+                };
                 self.sleep(self.urged_at().map_or(retry_at, |at| at.clamp(now, retry_at.max(now))))
             }
             _ => Action::None,
