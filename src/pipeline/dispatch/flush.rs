@@ -166,6 +166,12 @@ impl Flusher {
             if !fact.phase.is_over() || made_at.is_none_or(|at| fact.ends_at <= at) {
                 member.note_phase(fact, now);
             }
+            // Once it is delivered, it is a memory like any other, and causes no repeat.
+            if matches!(member.role, Role::Undelivered(_))
+                && candidates.iter().all(|one| one.dedup(now).told(fact) == Told::Firing)
+            {
+                member.role = Role::Active;
+            }
         }
         if has_ends {
             self.sweep(group, state, absence, now);

@@ -1,13 +1,17 @@
 //! The dedup stage: whether a flush has to notify an integration, and why (docs/developing/notifying.md). It is Alertmanager's
 //! test against the last message. Pure: facts and a log entry in, a reason out.
 
-use std::{cell::OnceCell, time::Duration};
+use std::{
+    cell::{LazyCell, OnceCell},
+    collections::HashSet,
+    time::Duration,
+};
 
 pub use super::fact::{Fact, Muting, Told};
 use super::{Reason, owed::Owed};
 use crate::{
     alert::Phase,
-    base::clock::{Time, delta},
+    base::clock::{self, Time, delta},
     state::nflog::{AlertHash, History, LastStatus, LogEntry},
 };
 
@@ -110,7 +114,7 @@ impl<'a> Dedup<'a> {
             told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(fact.accepted_at))
         };
         let standing = match (fact.muting, fact.phase, told) {
-            (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
+            (Muting::None, ..) if is_owed() && !is_closed() => Standing::NewFiring,
             (Muting::Suppressed | Muting::Interval, ..) | (_, Awaited | Held | Expired | Ended, Told::Over) => {
                 Standing::LeftOut
             }
@@ -148,6 +152,14 @@ impl<'a> Dedup<'a> {
         // from 20 that the message lacked is still due: the peer did not have it, or held its end.
         let made_at = self.made_at(facts, terms, flush);
         let is_later = |change: Time| made_at.is_some_and(|at| change > at);
+        // Example: two sites with different files have one group key, and each message lacks the other site's alerts. They
+        // would page in turns at every flush. The other site's "resolved" does count, since it may close this incident.
+        let own_sent = LazyCell::new(|| self.last_sent_of_group(facts));
+        let is_still_told = |fact: &Fact| {
+            let is_current = |done| flush.tick < plus(done, terms.repeat_interval) && Some(done) >= *own_sent;
+            (fact.phase, self.told(fact)) == (Phase::Firing, Told::Open)
+                && self.history(fact.hash).is_some_and(|history| fact.told(history, is_current) == Told::Firing)
+        };
         let mut found = [false; Standing::LeftOut as usize + 1];
         for fact in facts {
             let standing = match self.standing(fact) {
@@ -155,7 +167,9 @@ impl<'a> Dedup<'a> {
                 (Standing::NewFiring, Fact { muting: Muting::Acknowledged(_), .. }) if !terms.send_resolved => {
                     Standing::LeftOut
                 }
-                (Standing::NewFiring, fact) if is_later(fact.accepted_at) => Standing::QuietFiring,
+                (Standing::NewFiring, fact) if is_later(fact.accepted_at) || is_still_told(&fact) => {
+                    Standing::QuietFiring
+                }
                 (standing, fact) if standing.is_end() && is_later(fact.ends_at) => Standing::LeftOut,
                 (standing, _) => standing,
             };
@@ -173,6 +187,23 @@ impl<'a> Dedup<'a> {
         } else {
             (has(Standing::Firing) && is_repeat()).then_some(Reason::RepeatIntervalElapsed)
         }
+    }
+
+    /// When the last message was sent, without another node's messages that had only firing alerts which this group lacks.
+    fn last_sent_of_group(&self, facts: &[Fact]) -> Option<Time> {
+        let members: HashSet<AlertHash> = facts.iter().map(|fact| fact.hash).collect();
+        let own = facts.iter().filter_map(|fact| self.history(fact.hash)?.fired).max_by_key(|fired| fired.sent)?;
+        let sent = |(alert, history): (AlertHash, &History)| match history.last_status() {
+            LastStatus::Fired(fired)
+                if fired.writer != own.writer
+                    && !members.contains(&alert)
+                    && history.known.is_none_or(|end| end.ends_at < fired.sent) =>
+            {
+                None
+            }
+            _ => history.last_begun(),
+        };
+        self.entry?.histories().filter_map(sent).max()
     }
 
     /// The flush time of the last message, if some node has sent that less than `group_interval` before this flush and
@@ -204,6 +235,8 @@ impl<'a> Dedup<'a> {
                     && matches!(entry.status(fact.hash), LastStatus::Fired(status) if lifted(place, status.sent))
             })
         };
+        // Each node takes its flush times from its own reading of the first post, so they may differ by milliseconds.
+        let tick = tick + clock::TOLERANCE.min(delta(terms.group_interval / 10));
         // The first test spares idle groups a pass over the entry.
         let is_over = plus(entry.due_at, terms.repeat_interval) <= tick
             && repeat_at(entry, terms.group_interval, terms.repeat_interval) <= tick;

@@ -129,8 +129,10 @@ impl Fact {
             LastStatus::Fired(fired) => {
                 // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
                 let is_between = |end: Time| fired.sent < end && self.began_after(end);
+                // A post in the very instant of that flush overtakes its "resolved", so it counts as before the flush.
                 let is_another =
-                    self.seen_over.is_some_and(is_between) || history.known.is_some_and(|end| is_between(end.ends_at));
+                    self.seen_over.is_some_and(|at| is_between(at) && self.began_after(at + clock::TOLERANCE))
+                        || history.known.is_some_and(|end| is_between(end.ends_at));
                 if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }
             }
             LastStatus::Resolved(end) if self.is_ended_by(end) => Told::Over,

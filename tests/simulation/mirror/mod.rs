@@ -94,10 +94,10 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
     run_short(2, 0);
 }
 
-/// In each, an ended alert stayed in its group, or a firing stayed owed, for longer than in Alertmanager.
+/// In each, an ended alert stayed in its group too long, a firing stayed owed too long, or a repeat came late.
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
-    let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565].map(Life::drawn);
+    let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::drawn);
     assert_eq!(findings(0, &lives), Findings::new());
 }
 

@@ -32,7 +32,10 @@ fn standing_in(entry: Option<&LogEntry>, fact: &Fact) -> Standing {
 
 /// The log after one notification for each pair of second and facts.
 fn history(log_count: &[(i64, &[Fact])]) -> LogEntry {
-    let mut entry: Option<LogEntry> = None;
+    written_by("n", None, log_count)
+}
+
+fn written_by(node: &str, mut entry: Option<LogEntry>, log_count: &[(i64, &[Fact])]) -> LogEntry {
     for (seconds, facts) in log_count {
         let resolved = facts.iter().filter(|fact| fact.phase.is_over()).map(Fact::end);
         let delivered = Delivered {
@@ -45,7 +48,7 @@ fn history(log_count: &[(i64, &[Fact])]) -> LogEntry {
             memory: None,
             repeat_interval: WAIT,
         };
-        entry = Some(LogEntry::after(entry.as_ref(), &delivered, Writer::named("n"), WAIT));
+        entry = Some(LogEntry::after(entry.as_ref(), &delivered, Writer::named(node), WAIT));
     }
     entry.unwrap()
 }
@@ -116,6 +119,37 @@ fn reasons_are_those_of_alertmanager() {
     for (entry, facts, send_resolved, want) in table {
         assert_eq!(reason(entry, facts, send_resolved, 330), want, "{facts:?}");
     }
+}
+
+#[test]
+fn a_post_that_overtakes_the_resolved_of_a_flush_is_no_new_firing() {
+    let open = history(&[(30, &[fact(1, None)])]);
+    let posted_after = |millis| {
+        let accepted_at = at(330) + Duration::from_millis(millis);
+        standing_in(Some(&open), &Fact { period: 2, accepted_at, seen_over: Some(at(330)), ..fact(1, None) })
+    };
+    assert_eq!([5, 1000].map(posted_after), [Standing::Firing, Standing::NewFiring]);
+}
+
+#[test]
+fn a_repeat_is_due_at_a_flush_that_is_milliseconds_early() {
+    let facts = [fact(1, None)];
+    let early = Flush { tick: at(3630) - Duration::from_millis(3), since: None };
+    let reason = dedup(Some(&history(&[(30, &facts)]))).reason(&facts, terms(true), early, None);
+    assert_eq!(reason, Some(Reason::RepeatIntervalElapsed));
+}
+
+#[test]
+fn sites_that_share_a_group_key_do_not_page_in_turns() {
+    let (ours, theirs) = (fact(1, None), fact(2, None));
+    let is_due = |message: Fact, group: &[Fact], tick| {
+        let entry = written_by("other", Some(history(&[(30, &[ours])])), &[(60, &[message])]);
+        reason(Some(&entry), group, true, tick).is_some()
+    };
+    assert!(!is_due(theirs, &[ours], 330));
+    assert!(is_due(theirs, &[ours], 3630), "the repeat counts from this site's message");
+    assert!(is_due(fact(2, Some(50)), &[ours], 330), "the incident may be closed");
+    assert!(is_due(theirs, &[ours, theirs], 330), "a peer of this site lacked the alert");
 }
 
 #[test]
