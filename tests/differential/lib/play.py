@@ -178,6 +178,7 @@ class Play:
         self.directory = os.path.join(root, f"life-{name}")
         self.notified = [[], []]
         self.said, self.silences, self.configs, self.odd, self.downs = [], {}, [], [], []
+        self.open_calls = 0
         self.up, self.reached = asyncio.Event(), asyncio.Event()
         self.operator = asyncio.Lock()
         self.begin = time.time()
@@ -240,7 +241,10 @@ class Play:
         return [json.loads(text) if status == 200 else None for status, text in answers]
 
     async def both(self, method, path, bodies):
-        return await asyncio.gather(*(server.http.call(method, path, body) for server, body in zip(self.servers, bodies)))
+        self.open_calls += 1
+        answers = await asyncio.gather(*(server.http.call(method, path, body) for server, body in zip(self.servers, bodies)))
+        self.open_calls -= 1
+        return answers
 
     # Senders
 
@@ -398,6 +402,8 @@ class Play:
             self.up.clear()
             # Posts that are under way are answered first.
             await asyncio.sleep(0.05)
+            while self.open_calls:
+                await asyncio.sleep(0.01)
             how = signal.SIGTERM if step["how"] == "TERM" else signal.SIGKILL
             took = await asyncio.gather(*(server.stop(how) for server in self.servers))
             if step.get("changes"):
