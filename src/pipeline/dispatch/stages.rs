@@ -65,12 +65,16 @@ pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
         let (mut fact, labels) = (member.fact(absence, now), member.entry.labels());
         let stages = mute::Stages { interval: if fact.accepted_at > flushed_at { begun } else { interval }, ..stages };
         let (mute, mut waits_until) = (stages.mute(fingerprint, labels), member.waits_until(fact.phase));
+        // An owed firing outlasts the start of a time interval, but not that of a silence.
+        let is_owed_and_silenced =
+            || !state.pending.is_empty() && !silences.silencing(fingerprint, labels, now).0.is_empty();
         fact.muting = match &mute {
             None => Muting::None,
             Some(Mute::Inhibited { source, .. }) => {
                 waits_until = route.inhibitor.source(*source).and_then(|source| source.grace_until());
                 Muting::Suppressed
             }
+            Some(Mute::Interval(_)) if is_owed_and_silenced() => Muting::Suppressed,
             Some(Mute::Interval(_)) => Muting::Interval,
             Some(Mute::Silenced(_, acknowledged)) => acknowledged.map_or(Muting::Suppressed, Muting::Acknowledged),
         };

@@ -114,7 +114,7 @@ impl<'a> Dedup<'a> {
             told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(fact.accepted_at))
         };
         let standing = match (fact.muting, fact.phase, told) {
-            (Muting::None, ..) if is_owed() && !is_closed() => Standing::NewFiring,
+            (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
             (Muting::Suppressed | Muting::Interval, ..) | (_, Awaited | Held | Expired | Ended, Told::Over) => {
                 Standing::LeftOut
             }
