@@ -10,7 +10,7 @@ use crate::base::clock::{self, Time};
 /// How long Prometheus repeats a resolution, and the time that its last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
 
-/// A script whose clock is ahead by up to this can still resolve its alert.
+/// A script whose clock is ahead by up to this can still resolve an alert with a distant end.
 const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,10 +56,9 @@ impl Meaning {
     pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
         let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
         // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end until it
-        // has passed, but a script posts it once. Its alert would fire on, and no restart would make a cluster forget it.
-        let cuts_short = || {
-            posted.generator_url.is_empty() && !alert.timeout && clock::is_after(end, posted.ends_at, SENDER_LEAD_MAX)
-        };
+        // has passed, but a script posts it once. A distant end would stay, and no restart would make a cluster forget it.
+        let cuts_short =
+            || posted.generator_url.is_empty() && !alert.timeout && end - posted.ends_at > END_REPEATED_FOR;
         let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
         let says_end =
             posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(clock::TOLERANCE) || cuts_short()));

@@ -417,10 +417,10 @@ fn an_end_in_the_past_counts_whatever_its_date_and_an_earlier_end_that_is_ahead_
 }
 
 #[test]
-fn only_a_script_can_resolve_with_an_end_that_is_seconds_ahead() {
-    for (link, expected) in [("", 22), ("http://p/", 240)] {
+fn an_end_that_is_seconds_ahead_replaces_only_the_distant_end_of_a_script() {
+    for (link, old_end, expected) in [("", 9000, 22), ("", 240, 240), ("http://p/", 9000, 9000)] {
         let (alerts, end) = (store(0), Posted { generator_url: link.into(), ..post("a", 0, 0, 22) });
-        alerts.put(&[post("a", 0, 0, 240)], at(0));
+        alerts.put(&[post("a", 0, 0, old_end)], at(0));
         change(&alerts, &end, 20);
         assert_eq!(alerts.get(end.fingerprint).unwrap().alert().ends_at, Some(at(expected)));
     }
