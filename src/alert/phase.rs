@@ -18,7 +18,7 @@ pub enum Phase {
     Firing,
     /// Only a disk says that it fires. It may have ended while the node was down, so it causes no page.
     Remembered,
-    /// It has expired in its grace period: the node was down or paused, and the next post is about to come.
+    /// It is over, but in its grace period: the node was down or paused, and the next post is about to come.
     Awaited,
     /// It has expired, but a post may have been missed. Its "resolved" waits.
     Held,
@@ -78,8 +78,8 @@ impl Phase {
             None => Phase::Firing,
             // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
             Some(end) if (absence.clock_lead / 2..absence.clock_lead).contains(&(now - end)) => Phase::Held,
+            Some(_) if is_in_grace() && (!alert.explicit || source == Source::Disk) => Phase::Awaited,
             Some(_) if alert.explicit => Phase::Ended,
-            Some(_) if is_in_grace() => Phase::Awaited,
             Some(_) if source == Source::Disk && absence.started_at.is_some() => Phase::Held,
             Some(end) if now - end < delta(HOLD) && absence.hides_posts_of(alert, source, end) => Phase::Held,
             Some(_) => Phase::Expired,

@@ -105,7 +105,7 @@ impl Member {
         // what has fired all along, and that must not page again.
         let may_be_restarted = || {
             let alert = self.entry.lock();
-            self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout
+            self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
         };
         if !is_seen && (fact.phase.is_resolved() || (fact.phase.is_over() && !may_be_restarted())) {
             self.seen_over = Some(at);

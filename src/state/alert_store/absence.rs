@@ -15,7 +15,9 @@ pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
 /// When a grace period ends that begins at `from`. Senders post four times per lifetime, so half a lifetime without a post
 /// means that the alert is over.
 pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
-    from + alert.ends_at.map_or(GRACE_MAX, |end| (end - alert.updated_at) / 2).clamp(GRACE_MIN, GRACE_MAX)
+    let life =
+        |end: Time| if alert.explicit { alert.fires_until().unwrap_or(end) - end } else { end - alert.updated_at };
+    from + alert.ends_at.map_or(GRACE_MAX, |end| life(end) / 2).clamp(GRACE_MIN, GRACE_MAX)
 }
 
 /// When this node has heard from senders.

@@ -160,13 +160,13 @@ impl Alerts {
         self.write().insert(alert, Source::Disk, now)
     }
 
-    /// Loads an alert from disk at the start, and returns whether there was room. One that fires may have ended while this
-    /// node was down, and one that has expired may have been posted: both get a grace period.
-    /// `expired_from` says from when that of an expired one counts, if it gets one.
-    pub fn restore(&self, alert: &Alert, start: Time, expired_from: impl FnOnce() -> Option<Time>) -> bool {
+    /// Loads an alert from disk at the start, and returns whether there was room. While this node was down, an alert that
+    /// fires may have ended, and one that is over may have been posted: both get a grace period. A script's end gets none,
+    /// because only a rule repeats its end. `over_from` says when the period of an alert that is over begins, if it gets one.
+    pub fn restore(&self, alert: &Alert, start: Time, over_from: impl FnOnce() -> Option<Time>) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
-        if !alert.explicit
-            && let Some(from) = if alert.has_expired(start) { expired_from() } else { Some(start) }
+        if !(alert.explicit && alert.generator_url.is_empty())
+            && let Some(from) = if alert.resolved_at(start) { over_from() } else { Some(start) }
         {
             entry.set_grace(Some(grace_until(alert, from)));
         }

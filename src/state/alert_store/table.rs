@@ -178,7 +178,7 @@ impl Table {
         } else if has_later_post && entry.source() == Source::Sender {
             entry.set_source(Source::Both);
         }
-        if source == Source::Peer && !alert.resolved_at(now) {
+        if source == Source::Peer && (alert.explicit || !alert.resolved_at(now)) {
             entry.set_grace(None);
         }
         let change = change_between(&held, &merged, now);

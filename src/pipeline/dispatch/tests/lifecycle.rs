@@ -457,3 +457,28 @@ async fn the_next_event_is_notified_just_after_a_restart_if_a_flush_would_have_s
         assert_eq!(w.hook(0).accepted().len(), notified, "start {start:?}: {:?}", w.hook(0).accepted());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rules_end_from_disk_waits_for_the_post_that_may_say_that_it_fires_again() {
+    for (fires_again, expected) in [(true, "new alerts added: a"), (false, "70.0 all alerts resolved:  / a")] {
+        let post = |w: &World, start, end| {
+            let mut posted = w.posted(&[("alertname", "a")], Some(w.time(start)), Some(w.time(end)));
+            posted.generator_url = "http://prometheus/".into();
+            w.put(&[posted]);
+        };
+        let w = World::new(Setup::new(1.0, 20.0, 3600.0));
+        post(&w, 0.0, 70.0);
+        w.at(10.0).await;
+        post(&w, 0.0, 10.0);
+        w.dispatcher.shutdown(Duration::ZERO).await;
+        w.at(40.0).await;
+        let w = w.restarted().await;
+        w.at(50.0).await;
+        if fires_again {
+            post(&w, 35.0, 120.0);
+        }
+        w.at(100.0).await;
+        let sent = w.hook(0).accepted();
+        assert!(sent.len() == 2 && sent[1].ends_with(expected), "{sent:?}");
+    }
+}
