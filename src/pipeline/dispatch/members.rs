@@ -92,6 +92,8 @@ impl Member {
 
     /// Stores what the flush at `at` found.
     pub fn note_phase(&mut self, fact: &Fact, at: Time) {
+        // After the clock was set back, a flush in the future would make this a new firing at every flush.
+        self.seen_over = self.seen_over.min(Some(at));
         // An idle alert keeps the first flush that saw its end. A peer may have got the next firing just before a later one.
         let is_seen = self.role == Role::Idle && self.seen_over >= Some(fact.ends_at.max(fact.accepted_at));
         self.role = match (fact.phase, self.role) {

@@ -397,3 +397,12 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
     assert_eq!(standing(&owed, None, over), Standing::UnknownEnd);
     assert_eq!(owed.take_given_up(None), [over.hash]);
 }
+
+#[test]
+fn an_alert_that_was_last_posted_before_the_clock_was_set_back_is_notified_but_not_repeated() {
+    let stale = [Fact { updated_at: at(120_000), ..fact(1, None) }];
+    let entry = history(&[(30, &stale)]);
+    assert_eq!(reason(None, &stale, true, 100_000), Some(Reason::FirstNotification));
+    assert_eq!(reason(Some(&entry), &stale, true, 100_000), None);
+    assert_eq!(reason(Some(&entry), &[fact(1, None)], true, 100_000), Some(Reason::RepeatIntervalElapsed));
+}
