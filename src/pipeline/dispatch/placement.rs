@@ -231,8 +231,10 @@ impl Placer {
             }
             return true;
         }
+        // A script posts its end once, and may date it back.
+        let ended_at = if member.entry.lock().is_event() { fact.ends_at.max(fact.updated_at) } else { fact.ends_at };
         let is_recent =
-            |log: &Arc<LogEntry>| flush_times::last_until(log.due_at, now, route.route.group_interval) < fact.ends_at;
+            |log: &Arc<LogEntry>| flush_times::last_until(log.due_at, now, route.route.group_interval) < ended_at;
         match trigger {
             Trigger::Event => logs.iter().all(is_recent),
             Trigger::Start => false,

@@ -482,3 +482,13 @@ async fn a_rules_end_from_disk_waits_for_the_post_that_may_say_that_it_fires_aga
         assert!(sent.len() == 2 && sent[1].ends_with(expected), "{sent:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_scripts_end_of_an_unknown_alert_is_listed_although_it_is_dated_before_the_last_flush() {
+    let w = World::new(Setup::new(1.0, 10.0, 3600.0));
+    w.fire(&["a"]);
+    w.at(25.0).await;
+    w.put(&[w.posted(&[("alertname", "b")], Some(w.time(0.0)), Some(w.time(5.0)))]);
+    w.at(60.0).await;
+    assert_eq!(w.hook(0).accepted()[1..], ["31.0 some alerts resolved: a / b"]);
+}
