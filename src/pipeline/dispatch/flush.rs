@@ -244,6 +244,7 @@ impl Flusher {
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
             has_given_up = pending.owed.failed(&request.alerts, request.began, !failure.error.retry);
+            pending.owed.was_refused = failure.cut_off.is_none();
             pending.omits_ends &= failure.error.retry;
         }
         let goes_on = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();

@@ -10,9 +10,14 @@ use tokio::time::Instant;
 
 use crate::state::nflog::{AlertHash, LogEntry};
 
-/// Sorted by hash.
 #[derive(Debug, Default)]
-pub struct Owed(Vec<Firing>);
+pub struct Owed {
+    /// Sorted by hash.
+    firings: Vec<Firing>,
+    /// This node's last request got an error. As in Alertmanager, its retries then end at a flush that a time interval mutes.
+    /// Firings that have only waited, behind a peer or a request that hangs, outlast that flush.
+    pub was_refused: bool,
+}
 
 /// It is kept small, because a storm needs one for each alert and integration.
 #[derive(Debug)]
@@ -37,25 +42,30 @@ impl Firing {
 impl Owed {
     /// Adds the firings that a flush has found due. Returns whether any of them is new here.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
-        self.0.retain(|firing| firing.is_undelivered(entry));
-        let (before, until) = (self.0.len(), Arc::new(until));
-        self.0.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), until: Some(until.clone()) }));
-        self.0.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until.as_deref().copied())));
-        self.0.dedup_by_key(|firing| firing.alert);
-        self.0.shrink_to_fit();
-        self.0.len() > before
+        self.firings.retain(|firing| firing.is_undelivered(entry));
+        let (before, until) = (self.firings.len(), Arc::new(until));
+        self.firings.extend(alerts.map(|alert| Firing {
+            alert,
+            logged: logged(entry, alert),
+            until: Some(until.clone()),
+        }));
+        self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until.as_deref().copied())));
+        self.firings.dedup_by_key(|firing| firing.alert);
+        self.firings.shrink_to_fit();
+        self.firings.len() > before
     }
 
     #[must_use]
     pub fn has(&self, alert: AlertHash, entry: Option<&LogEntry>) -> bool {
-        let found = self.0.binary_search_by_key(&alert, |firing| firing.alert).ok().and_then(|at| self.0.get(at));
+        let found =
+            self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok().and_then(|at| self.firings.get(at));
         found.is_some_and(|firing| firing.until.is_some() && firing.is_undelivered(entry))
     }
 
     /// When the retries of the oldest undelivered firing end.
     #[must_use]
     pub fn first_deadline(&self, entry: Option<&LogEntry>) -> Option<Instant> {
-        self.0
+        self.firings
             .iter()
             .filter(|firing| firing.is_undelivered(entry))
             .filter_map(|firing| firing.until.as_deref().copied())
@@ -66,7 +76,7 @@ impl Owed {
     /// whether that ended the retries of any firing.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, is_final: bool) -> bool {
         let mut has_ended = false;
-        for firing in &mut self.0 {
+        for firing in &mut self.firings {
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
             let is_refused = is_final && sent.binary_search(&firing.alert).is_ok();
             has_ended |= firing.until.take_if(|until| is_refused || **until <= began).is_some();
@@ -76,7 +86,7 @@ impl Owed {
 
     /// Removes the firings whose retries have failed, and returns those that no other node has delivered, sorted.
     pub fn take_given_up(&mut self, entry: Option<&LogEntry>) -> Vec<AlertHash> {
-        let failed = self.0.extract_if(.., |firing| firing.until.is_none());
+        let failed = self.firings.extract_if(.., |firing| firing.until.is_none());
         failed.filter(|firing| firing.is_undelivered(entry)).map(|firing| firing.alert).collect()
     }
 }

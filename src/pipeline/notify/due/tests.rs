@@ -406,3 +406,13 @@ fn an_alert_that_was_last_posted_before_the_clock_was_set_back_is_notified_but_n
     assert_eq!(reason(Some(&entry), &stale, true, 100_000), None);
     assert_eq!(reason(Some(&entry), &[fact(1, None)], true, 100_000), Some(Reason::RepeatIntervalElapsed));
 }
+
+#[test]
+fn a_time_interval_ends_the_retries_of_a_refused_firing_but_not_its_wait() {
+    let (muted, mut owed) = (Fact { muting: Muting::Interval, ..fact(1, None) }, Owed::default());
+    owed.add([muted.hash].into_iter(), None, crate::base::clock::Clock::system().monotonic());
+    for (was_refused, expected) in [(false, Standing::NewFiring), (true, Standing::LeftOut)] {
+        owed.was_refused = was_refused;
+        assert_eq!(Dedup::new(None, Some(&owed), at(50)).standing(&muted).0, expected);
+    }
+}
