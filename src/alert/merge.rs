@@ -124,6 +124,20 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
+/// It is [`merge`], unless a record was written by a clock that is ahead of `now`. `None` means that the peer's is ignored.
+#[must_use]
+pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> {
+    // A peer whose clock is minutes ahead takes firing posts for ends. Such an end must not postpone the true one.
+    let is_ahead = |end| end <= theirs.updated_at && clock::is_after(end, now, clock::TOLERANCE * 4);
+    if own.explicit && own.resolved_at(now) && theirs.ends_at.is_some_and(is_ahead) {
+        None
+    } else if own.is_from_the_future(now) && !theirs.is_from_the_future(now) {
+        Some(Alert { period: theirs.period.max(own.period.saturating_add(1)), ..theirs.clone() })
+    } else {
+        Some(merge(own, theirs))
+    }
+}
+
 /// Decides which record supplies annotations and URL. The start comes first, because the end of an earlier firing may
 /// have been posted more recently. The content itself breaks ties.
 fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool, Zones) {
@@ -475,12 +489,14 @@ mod tests {
         fn nodes_that_merge_each_others_records_come_to_agree(
             posts in prop::collection::vec(any_posts(), 4),
             early in prop::collection::vec((0..4usize, 0..4usize), 0..12),
+            clock in prop_oneof![0i64..20, (0i64..20).prop_map(|second| second - clock::WRONG.num_seconds())],
         ) {
             let mut nodes: Vec<Alert> = posts.iter().map(|posts| record_of(posts)).collect();
             prop_assert_eq!(merge(&nodes[0], &nodes[1]), merge(&nodes[1], &nodes[0]));
-            let rounds = (0..4 * 16).map(|step| (step % 4, step / 4 % 4));
-            for (to, from) in early.into_iter().chain(rounds) {
-                nodes[to] = merge(&nodes[to], &nodes[from]);
+            // The early exchanges may have a clock that is behind the records.
+            let rounds = (0..4 * 16).map(|step| ((step % 4, step / 4 % 4), 100));
+            for ((to, from), now) in early.into_iter().map(|pair| (pair, clock)).chain(rounds) {
+                nodes[to] = merge_from_peer(&nodes[to], &nodes[from], at(now)).unwrap_or_else(|| nodes[to].clone());
             }
             prop_assert!(nodes.iter().all(|node| *node == merge(&nodes[0], node) && *node == nodes[0]), "{nodes:#?}");
         }

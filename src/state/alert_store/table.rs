@@ -15,7 +15,7 @@ use super::{
 use crate::{
     alert::{
         Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Labels, Meaning, Posted, Source, accept,
-        change_between, merge, prefetch, prefetch_annotations,
+        change_between, merge, merge_from_peer, prefetch, prefetch_annotations,
     },
     base::{
         clock::{self, Time, delta},
@@ -154,16 +154,7 @@ impl Table {
             return Some((entry, Change::New));
         };
         let mut held = entry.lock();
-        // A peer whose clock is minutes ahead takes firing posts for ends. Such an end must not postpone the true one.
-        let is_ahead = |end| end <= alert.updated_at && clock::is_after(end, now, clock::TOLERANCE * 4);
-        if source == Source::Peer && held.explicit && held.resolved_at(now) && alert.ends_at.is_some_and(is_ahead) {
-            return None;
-        }
-        let merged = if source == Source::Peer && held.is_from_the_future(now) && !alert.is_from_the_future(now) {
-            Alert { period: alert.period.max(held.period.saturating_add(1)), ..alert.clone() }
-        } else {
-            merge(&held, alert)
-        };
+        let merged = if source == Source::Peer { merge_from_peer(&held, alert, now)? } else { merge(&held, alert) };
         // A peer vouches for a memory unless its own copy is older.
         let is_vouched = entry.source() == Source::Disk
             && source == Source::Peer

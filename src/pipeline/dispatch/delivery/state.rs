@@ -189,3 +189,24 @@ impl Delivery {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{base::clock::Clock, pipeline::notify::retry};
+
+    #[test]
+    fn an_urged_delivery_pauses_only_after_a_request_without_an_answer() {
+        let (now, minute) = (Clock::system().monotonic(), Duration::from_secs(60));
+        for (progress, pause) in [(Progress::Ambiguous, PAUSE), (Progress::NotSent, Duration::ZERO)] {
+            let floor = Floor::new(now, minute);
+            let mut delivery = Delivery::new(now, floor);
+            delivery.begin_request(minute, now);
+            delivery.on(Event::Flushed { has_news: true, urged: Some(now), group_interval: minute }, now);
+            let mut failure = Failure { error: retry::cut_off(minute), cut_off: None };
+            failure.error.progress = progress;
+            let action = delivery.on(Event::Failed { failure: &failure, retry_at: now + minute, floor }, now);
+            assert_eq!(action, Action::SleepUntil(now + pause));
+        }
+    }
+}

@@ -492,3 +492,13 @@ async fn a_scripts_end_of_an_unknown_alert_is_listed_although_it_is_dated_before
     w.at(60.0).await;
     assert_eq!(w.hook(0).accepted()[1..], ["31.0 some alerts resolved: a / b"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_undelivered_alert_from_disk_is_sent_once_and_not_repeated() {
+    let w = World::new(Setup { resolve_timeout: 600.0, ..Setup::new(5.0, 10.0, 30.0) });
+    w.fire(&["a"]);
+    w.at(1.0).await;
+    let w = w.restarted().await;
+    w.at(500.0).await;
+    assert_eq!(w.hook(0).accepted(), ["121.0 first notification: a"]);
+}
