@@ -59,6 +59,8 @@ pub struct Absence {
     pub last_post: Option<Time>,
     /// A load balancer spreads the posts of one alert over the nodes.
     pub is_balanced: bool,
+    /// This node runs without clustering on the data of a cluster's node, and has had no post. The original may be running too.
+    pub may_be_copy: bool,
     pub answered: Answered,
     /// How far this node's clock is ahead of a peer's, while no majority says which is right.
     pub clock_lead: TimeDelta,
@@ -74,8 +76,11 @@ impl Phase {
         let is_believed = || alert.is_long_lived() && (alert.is_one_post() || absence.last_post.is_some());
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, clock::TOLERANCE));
         match alert.ends_at.filter(has_passed) {
-            None if source == Source::Disk && (is_in_grace() || !is_believed()) => Phase::Remembered,
+            None if source == Source::Disk && (absence.may_be_copy || is_in_grace() || !is_believed()) => {
+                Phase::Remembered
+            }
             None => Phase::Firing,
+            Some(_) if source == Source::Disk && absence.may_be_copy => Phase::Held,
             // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
             Some(end) if (absence.clock_lead / 2..absence.clock_lead).contains(&(now - end)) => Phase::Held,
             Some(_) if is_in_grace() && (!alert.explicit || source == Source::Disk) => Phase::Awaited,

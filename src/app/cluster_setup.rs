@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Where the data directory keeps the node's name and generation.
-const FILE: &str = "carillon.node";
+pub(super) const FILE: &str = "carillon.node";
 
 /// Why the cluster cannot be configured.
 #[derive(Debug, thiserror::Error)]

@@ -72,6 +72,14 @@ impl Opened {
         let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
         let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
         let state = State::open(&env, &name, &outbox, &store)?;
+        if member.is_none() && matches!(store.disk().read(cluster_setup::FILE), Ok(Some(_))) {
+            state.alerts.set_may_be_copy();
+            tracing::warn!(
+                path = store.disk().path_of(cluster_setup::FILE),
+                "clustering is off, but the data is that of a cluster's node, so stored alerts are not notified before the \
+                 first post; if this is no copy and clustering stays off, delete this file"
+            );
+        }
         let limits = DecisionsConfig { bytes_max: options.decisions_bytes_max, age_max: options.decisions_age_max };
         let decisions = Decisions::open(limits, &name, store.disk(), clock, metrics, machine.writer);
         let coordinator = options.cluster.as_ref().map(|cluster| {

@@ -63,7 +63,7 @@ impl Member {
     pub fn fact(&self, absence: &Absence, now: Time) -> Fact {
         let alert = self.entry.lock();
         let phase = match (Phase::of(&alert, self.entry.source(), self.entry.grace_until(), absence, now), self.role) {
-            (Phase::Remembered, Role::Undelivered(from)) if from <= now => Phase::Firing,
+            (Phase::Remembered, Role::Undelivered(from)) if from <= now && !absence.may_be_copy => Phase::Firing,
             (phase, _) => phase,
         };
         Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }

@@ -29,6 +29,7 @@ pub(super) struct Hearing {
     /// When a post last came for an alert whose post before had gone to a peer.
     balanced_at: Option<Instant>,
     pub clock_lead: TimeDelta,
+    pub may_be_copy: bool,
 }
 
 impl Hearing {
@@ -39,12 +40,14 @@ impl Hearing {
             last_post: None,
             balanced_at: None,
             clock_lead: TimeDelta::zero(),
+            may_be_copy: false,
         }
     }
 
     pub fn note_post(&mut self, clock: &Clock) {
         self.first_post.get_or_insert_with(|| clock.monotonic());
         self.last_post = Some(clock.now());
+        self.may_be_copy = false;
     }
 
     /// A post has come for an alert whose post before, at `missed`, went to a peer.
@@ -60,6 +63,7 @@ impl Hearing {
             started_at: self.first_post.is_none_or(|first| now < first + HOLD).then_some(self.started_at),
             last_post: self.last_post,
             is_balanced: self.balanced_at.is_some_and(|at| now < at + 2 * HOLD),
+            may_be_copy: self.may_be_copy,
             answered: Answered::All,
             clock_lead: self.clock_lead,
         }

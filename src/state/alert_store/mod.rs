@@ -230,6 +230,11 @@ impl Alerts {
         self.read().budget.is_nearly_full()
     }
 
+    /// Sets [`Absence::may_be_copy`] until the next post.
+    pub fn set_may_be_copy(&self) {
+        self.hearing.lock().may_be_copy = true;
+    }
+
     /// Sets [`Absence::clock_lead`].
     pub fn set_clock_lead(&self, lead: chrono::TimeDelta) {
         self.hearing.lock().clock_lead = lead;

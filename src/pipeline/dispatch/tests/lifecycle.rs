@@ -502,3 +502,19 @@ async fn an_undelivered_alert_from_disk_is_sent_once_and_not_repeated() {
     w.at(500.0).await;
     assert_eq!(w.hook(0).accepted(), ["121.0 first notification: a"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_a_clusters_data_notifies_nothing_before_its_first_post() {
+    let w = World::new(Setup { resolve_timeout: 2000.0, ..Setup::new(1.0, 10.0, 60.0) });
+    w.put(&[w.posted(&[("alertname", "lasting")], Some(w.time(0.0)), Some(w.time(90_000.0)))]);
+    w.fire(&["ended"]);
+    w.at(2.0).await;
+    w.resolve(&["ended"]);
+    w.fire(&["undelivered"]);
+    let w = w.restarted_outside_its_cluster().await;
+    w.at(305.0).await;
+    assert_eq!(w.hook(0).accepted(), ["1.0 first notification: ended lasting"]);
+    w.fire(&["posted"]);
+    w.at(320.0).await;
+    assert_eq!(w.hook(0).accepted()[1..], ["311.0 new alerts added: lasting posted undelivered / ended"]);
+}

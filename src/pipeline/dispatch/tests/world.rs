@@ -361,6 +361,12 @@ impl World {
         Self::boot(self.setup, Outside { disk, ..self.outside }, &[])
     }
 
+    /// A new process without clustering, over a disk that a cluster's node wrote.
+    pub async fn restarted_outside_its_cluster(self) -> Self {
+        self.outside.disk.set_file("carillon.node", b"name n0\ngeneration 1\n".to_vec());
+        self.restarted().await
+    }
+
     async fn stop(&self) {
         self.dispatcher.shutdown(Duration::ZERO).await;
         self.node.stop().await;
