@@ -25,6 +25,7 @@ use crate::{
     pipeline::notify::{
         Peer,
         due::{Dedup, Fact, Muting, Standing, Told},
+        owed::refusal_cuts,
         retry::EPISODE_MIN,
     },
     state::{
@@ -243,8 +244,11 @@ impl Flusher {
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
-            has_given_up = pending.owed.failed(&request.alerts, request.began, !failure.error.retry);
-            pending.owed.was_refused = failure.cut_off.is_none();
+            let (position, interval) = (self.peer.position(), attempt.target.route.route.group_interval);
+            let refusal =
+                (!failure.error.retry).then(|| refusal_cuts(interval, position.peer_timeout * position.others));
+            has_given_up = pending.owed.failed(&request.alerts, request.began, refusal);
+            pending.owed.got_error = failure.cut_off.is_none();
             pending.omits_ends &= failure.error.retry;
         }
         let goes_on = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();

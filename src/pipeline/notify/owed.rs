@@ -4,10 +4,11 @@
 //! 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and this list
 //! keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit loses nothing.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
+use super::retry::EPISODE_MIN;
 use crate::state::nflog::{AlertHash, LogEntry};
 
 #[derive(Debug, Default)]
@@ -16,7 +17,9 @@ pub struct Owed {
     firings: Vec<Firing>,
     /// This node's last request got an error. As in Alertmanager, its retries then end at a flush that a time interval mutes.
     /// Firings that have only waited, behind a peer or a request that hangs, outlast that flush.
-    pub was_refused: bool,
+    pub got_error: bool,
+    /// The last request was refused for good, perhaps for an alert in it.
+    was_refused: bool,
 }
 
 /// It is kept small, because a storm needs one for each alert and integration.
@@ -27,6 +30,14 @@ struct Firing {
     logged: i64,
     /// When the retries of its flush end; `None` once they have failed.
     until: Option<Arc<Instant>>,
+}
+
+/// By how much a refusal shortens the retries of a firing. A refusal is not retried, but the last Alertmanager of a cluster
+/// makes its one request `last_turn` after the flush. Example: a page is refused at 0, its alert ends at 5, and the receiver is
+/// mended at 20. That Alertmanager gets through at 30, and so does a flush of this node, unless flushes are much rarer.
+#[must_use]
+pub fn refusal_cuts(group_interval: Duration, last_turn: Duration) -> Duration {
+    if group_interval <= last_turn * 2 { group_interval.max(EPISODE_MIN) } else { Duration::MAX }
 }
 
 fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
@@ -49,6 +60,10 @@ impl Owed {
             logged: logged(entry, alert),
             until: Some(until.clone()),
         }));
+        if self.was_refused && self.firings.len() > before {
+            // A firing that is over must not get the message of a live one refused.
+            self.firings.iter_mut().take(before).for_each(|firing| firing.until = None);
+        }
         self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until.as_deref().copied())));
         self.firings.dedup_by_key(|firing| firing.alert);
         self.firings.shrink_to_fit();
@@ -72,14 +87,15 @@ impl Owed {
             .min()
     }
 
-    /// A request with these alerts, which are sorted, has failed. With `is_final`, its flush makes no other. Returns
-    /// whether that ended the retries of any firing.
-    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, is_final: bool) -> bool {
+    /// A request with these alerts, which are sorted, has failed. If it was refused for good, `refusal` is the result of
+    /// [`refusal_cuts`]. Returns whether that ended the retries of any firing.
+    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, refusal: Option<Duration>) -> bool {
+        self.was_refused = refusal.is_some();
         let mut has_ended = false;
         for firing in &mut self.firings {
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
-            let is_refused = is_final && sent.binary_search(&firing.alert).is_ok();
-            has_ended |= firing.until.take_if(|until| is_refused || **until <= began).is_some();
+            let cut = refusal.filter(|_| sent.binary_search(&firing.alert).is_ok()).unwrap_or_default();
+            has_ended |= firing.until.take_if(|until| until.saturating_duration_since(began) <= cut).is_some();
         }
         has_ended
     }
