@@ -139,7 +139,9 @@ fn overlaps(posted: &Posted<'_>, alert: &Alert) -> bool {
 fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
     let (start, newest_start) = (posted.starts_at, alert.newest_start());
     let is_recent = |at: Time| at - newest_start < clock::TOLERANCE * 4;
-    let is_repeated = alert.period > 1 && start != newest_start && posted.ends_at < alert.accepted_at;
+    let is_repeated = alert.period > 1
+        && start != newest_start
+        && clock::is_after(alert.accepted_at, posted.ends_at, clock::TOLERANCE);
     // Some senders give the time of each post as the start, and date their end back. Their newest start is their last post.
     let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
         && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at)));

@@ -568,3 +568,23 @@ mod budget {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_end_that_is_dated_back_ends_a_long_firing_that_was_posted_during_a_pause() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 0, 90_000)], at(0));
+    for seconds in [10, 30] {
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+        alerts.pauses().beat();
+    }
+    alerts.put(&[post("a", 0, 20, 90_020)], at(40));
+    assert_eq!(change(&alerts, &post("a", 0, 0, 19), 40), Some(Change::Resolved));
+}
+
+#[test]
+fn an_end_that_is_dated_back_to_the_sending_of_the_first_post_is_no_end_of_an_earlier_firing() {
+    let alerts = store(0);
+    alerts.put(&[post("a", 0, 0, 5)], at(5));
+    alerts.put(&[post("a", 0, 0, 100)], at(40) + TimeDelta::milliseconds(20));
+    assert_eq!(change(&alerts, &post("a", 0, 39, 40), 50), Some(Change::Resolved));
+}
