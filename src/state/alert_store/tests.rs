@@ -205,9 +205,10 @@ fn the_memory_of_periods_ends_with_the_retention() {
 #[test]
 fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     let old = store(0);
-    // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; one that was ended.
-    let ends = [250, 70, 12, 2_000, 8];
-    let posts: Vec<_> = (0..).zip(ends).map(|(instance, end)| post("a", instance, 5, end)).collect();
+    // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; the ends of a rule and a script.
+    let ends = [250, 70, 12, 2_000, 8, 8];
+    let mut posts: Vec<_> = (0..).zip(ends).map(|(instance, end)| post("a", instance, 5, end)).collect();
+    posts[5].generator_url = "".into();
     old.put(&posts, at(10));
     let kept: Vec<Alert> = old.snapshot().iter().map(|entry| entry.alert()).collect();
     let alerts = store(0);
@@ -215,7 +216,10 @@ fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     let entries: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap()).collect();
     assert_eq!(entries.iter().map(|entry| entry.alert().ends_at).collect::<Vec<_>>(), ends.map(|end| Some(at(end))));
     let found: Vec<_> = entries.iter().map(|entry| entry.grace_until()).collect();
-    assert_eq!(found, [Some(1_120), Some(1_030), Some(1_010), Some(1_120), None].map(|until| until.map(at)));
+    assert_eq!(
+        found,
+        [Some(1_120), Some(1_030), Some(1_010), Some(1_120), Some(1_010), None].map(|until| until.map(at))
+    );
 }
 
 #[test]
@@ -578,7 +582,8 @@ async fn an_end_that_is_dated_back_ends_a_long_firing_that_was_posted_during_a_p
         alerts.pauses().beat();
     }
     alerts.put(&[post("a", 0, 20, 90_020)], at(40));
-    assert_eq!(change(&alerts, &post("a", 0, 0, 19), 40), Some(Change::Resolved));
+    let end = Posted { generator_url: "".into(), ..post("a", 0, 0, 19) };
+    assert_eq!(change(&alerts, &end, 40), Some(Change::Resolved));
 }
 
 #[test]
