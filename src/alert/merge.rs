@@ -46,11 +46,8 @@ impl Change {
 
     /// The change of an alert whose start, period and state are as before.
     pub(super) fn of_refresh(alert: &Alert, has_other_text: bool, is_extended: bool, now: Time) -> Self {
-        let is_posted_often = || {
-            !alert.timeout
-                && !alert.generator_url.is_empty()
-                && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFE)
-        };
+        let is_posted_often =
+            || !alert.timeout && !alert.is_from_script() && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFE);
         match (has_other_text, is_extended) {
             (true, false) if is_posted_often() => Change::Reworded,
             (true, _) => Change::Changed,

@@ -98,6 +98,12 @@ impl Alert {
         !clock::is_after(self.updated_at, self.accepted_at, clock::TOLERANCE * 2)
     }
 
+    /// Whether its sender may post it, and its end, only once. A rule repeats both, and always gives a link to itself.
+    #[must_use]
+    pub fn is_from_script(&self) -> bool {
+        self.generator_url.is_empty()
+    }
+
     /// Whether it was stored by a clock that was far ahead of `now`.
     #[must_use]
     pub fn is_from_the_future(&self, now: Time) -> bool {
@@ -141,6 +147,12 @@ pub struct Posted<'a> {
 }
 
 impl Posted<'_> {
+    /// See [`Alert::is_from_script`].
+    #[must_use]
+    pub fn is_from_script(&self) -> bool {
+        self.generator_url.is_empty()
+    }
+
     /// The `alertname` label, or the empty string.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -125,9 +125,9 @@ impl Alert {
         !self.timeout && self.ends_at.is_none_or(|end| end - self.updated_at > TimeDelta::minutes(59))
     }
 
-    /// Whether it was posted once, and not by a rule: Prometheus and its like always give a link.
+    /// Whether a script has posted it once.
     #[must_use]
     pub fn is_event(&self) -> bool {
-        self.generator_url.is_empty() && self.is_one_post()
+        self.is_from_script() && self.is_one_post()
     }
 }

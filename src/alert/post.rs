@@ -57,8 +57,7 @@ impl Meaning {
         let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
         // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end until it
         // has passed, but a script posts it once. A distant end would stay, and no restart would make a cluster forget it.
-        let cuts_short =
-            || posted.generator_url.is_empty() && !alert.timeout && end - posted.ends_at > END_REPEATED_FOR;
+        let cuts_short = || posted.is_from_script() && !alert.timeout && end - posted.ends_at > END_REPEATED_FOR;
         let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
         let says_end =
             posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(clock::TOLERANCE) || cuts_short()));

@@ -25,7 +25,7 @@ use crate::{
     pipeline::notify::{
         Peer,
         due::{Dedup, Fact, Muting, Standing, Told},
-        owed::refusal_cuts,
+        owed::{Answer, refusal_cuts},
         retry::EPISODE_MIN,
     },
     state::{
@@ -245,10 +245,12 @@ impl Flusher {
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
             let (position, interval) = (self.peer.position(), attempt.target.route.route.group_interval);
-            let refusal =
-                (!failure.error.retry).then(|| refusal_cuts(interval, position.peer_timeout * position.others));
-            has_given_up = pending.owed.failed(&request.alerts, request.began, refusal);
-            pending.owed.got_error = failure.cut_off.is_none();
+            let answer = match (failure.cut_off, failure.error.retry) {
+                (Some(_), _) => Answer::None,
+                (None, true) => Answer::Error,
+                (None, false) => Answer::Refusal(refusal_cuts(interval, position.peer_timeout * position.others)),
+            };
+            has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
             pending.omits_ends &= failure.error.retry;
         }
         let goes_on = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();

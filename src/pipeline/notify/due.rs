@@ -107,7 +107,8 @@ impl<'a> Dedup<'a> {
         let missed_end = history.and_then(|history| fact.missed_end(history, self.now));
         let fact = missed_end.map_or(*fact, |ends_at| Fact { phase: Ended, ends_at, ..*fact });
         let told = history.map_or(Told::Nothing, |history| fact.told(history, |done| self.is_in_last(done)));
-        let owed = self.owed.filter(|owed| !owed.got_error || fact.muting != Muting::Interval);
+        // As in Alertmanager, retries end at a flush that a time interval mutes. A firing that has only waited outlasts it.
+        let owed = self.owed.filter(|owed| !owed.got_error() || fact.muting != Muting::Interval);
         let is_owed = || owed.is_some_and(|owed| owed.has(fact.hash, self.entry));
         let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
         // A script may give each of its firings the same dates, so an owed firing goes by when its end was sent.

@@ -15,11 +15,19 @@ use crate::state::nflog::{AlertHash, LogEntry};
 pub struct Owed {
     /// Sorted by hash.
     firings: Vec<Firing>,
-    /// This node's last request got an error. As in Alertmanager, its retries then end at a flush that a time interval mutes.
-    /// Firings that have only waited, behind a peer or a request that hangs, outlast that flush.
-    pub got_error: bool,
-    /// The last request was refused for good, perhaps for an alert in it.
-    was_refused: bool,
+    last_answer: Answer,
+}
+
+/// What the receiver answered to a request that has failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Answer {
+    /// The request was cut off, or this node has made none yet.
+    #[default]
+    None,
+    /// The request may be repeated.
+    Error,
+    /// The request was refused for good, perhaps for an alert in it. The duration is the result of [`refusal_cuts`].
+    Refusal(Duration),
 }
 
 /// It is kept small, because a storm needs one for each alert and integration.
@@ -60,7 +68,7 @@ impl Owed {
             logged: logged(entry, alert),
             until: Some(until.clone()),
         }));
-        if self.was_refused && self.firings.len() > before {
+        if matches!(self.last_answer, Answer::Refusal(_)) && self.firings.len() > before {
             // A firing that is over must not get the message of a live one refused.
             self.firings.iter_mut().take(before).for_each(|firing| firing.until = None);
         }
@@ -87,14 +95,22 @@ impl Owed {
             .min()
     }
 
-    /// A request with these alerts, which are sorted, has failed. If it was refused for good, `refusal` is the result of
-    /// [`refusal_cuts`]. Returns whether that ended the retries of any firing.
-    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, refusal: Option<Duration>) -> bool {
-        self.was_refused = refusal.is_some();
+    /// Whether this node's last request got an error. If not, its firings have only waited, behind a peer or a request that hangs.
+    #[must_use]
+    pub fn got_error(&self) -> bool {
+        self.last_answer != Answer::None
+    }
+
+    /// A request with these alerts, which are sorted, has failed. Returns whether that ended the retries of any firing.
+    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: Answer) -> bool {
+        self.last_answer = answer;
         let mut has_ended = false;
         for firing in &mut self.firings {
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
-            let cut = refusal.filter(|_| sent.binary_search(&firing.alert).is_ok()).unwrap_or_default();
+            let cut = match answer {
+                Answer::Refusal(cut) if sent.binary_search(&firing.alert).is_ok() => cut,
+                _ => Duration::ZERO,
+            };
             has_ended |= firing.until.take_if(|until| until.saturating_duration_since(began) <= cut).is_some();
         }
         has_ended

@@ -36,7 +36,7 @@ pub(super) fn classify(posted: &Posted<'_>, known: Option<&Alert>, stopped_at: T
     }
     // In doubt a distant end gives way, as in Alertmanager: its sender will not resolve it twice.
     let is_distant = !alert.timeout && alert.ends_at.is_some_and(|end| end - now > END_REPEATED_FOR);
-    if is_distant && alert.accepted_at < stopped_at && posted.ends_at <= now && posted.generator_url.is_empty() {
+    if is_distant && alert.accepted_at < stopped_at && posted.ends_at <= now && posted.is_from_script() {
         return Late::End(latest);
     }
     if posted.start_given && posted.starts_at < alert.newest_start() {

@@ -165,7 +165,7 @@ impl Alerts {
     /// because only a rule repeats its end. `over_from` says when the period of an alert that is over begins, if it gets one.
     pub fn restore(&self, alert: &Alert, start: Time, over_from: impl FnOnce() -> Option<Time>) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
-        if !(alert.explicit && alert.generator_url.is_empty())
+        if !(alert.explicit && alert.is_from_script())
             && let Some(from) = if alert.resolved_at(start) { over_from() } else { Some(start) }
         {
             entry.set_grace(Some(grace_until(alert, from)));

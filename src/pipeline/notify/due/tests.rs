@@ -1,4 +1,7 @@
-use super::*;
+use super::{
+    super::owed::{Answer, refusal_cuts},
+    *,
+};
 use crate::state::nflog::{Delivered, Fired, Known, ListedBatch, Writer};
 
 const WAIT: Duration = Duration::from_secs(30);
@@ -389,11 +392,11 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
     let standing =
         |owed: &Owed, entry: Option<&LogEntry>, fact: Fact| Dedup::new(entry, Some(owed), at(50)).standing(&fact).0;
     assert!(owed.add([over.hash].into_iter(), None, began + WAIT));
-    owed.failed(&[over.hash], began, None);
+    owed.failed(&[over.hash], began, Answer::Error);
     assert_eq!(standing(&owed, None, over), Standing::NewFiring);
     assert_eq!(standing(&owed, None, Fact { muting: Muting::Suppressed, ..over }), Standing::LeftOut);
     assert_eq!(standing(&owed, Some(&history(&[(35, &[fact(1, None)])])), over), Standing::End);
-    owed.failed(&[over.hash], began + WAIT, None);
+    owed.failed(&[over.hash], began + WAIT, Answer::Error);
     assert_eq!(standing(&owed, None, over), Standing::UnknownEnd);
     assert_eq!(owed.take_given_up(None), [over.hash]);
 }
@@ -410,9 +413,10 @@ fn an_alert_that_was_last_posted_before_the_clock_was_set_back_is_notified_but_n
 #[test]
 fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
     let (muted, mut owed) = (Fact { muting: Muting::Interval, ..fact(1, None) }, Owed::default());
-    owed.add([muted.hash].into_iter(), None, crate::base::clock::Clock::system().monotonic());
-    for (got_error, expected) in [(false, Standing::NewFiring), (true, Standing::LeftOut)] {
-        owed.got_error = got_error;
+    let began = crate::base::clock::Clock::system().monotonic();
+    owed.add([muted.hash].into_iter(), None, began + WAIT);
+    for (answer, expected) in [(Answer::None, Standing::NewFiring), (Answer::Error, Standing::LeftOut)] {
+        owed.failed(&[muted.hash], began, answer);
         assert_eq!(Dedup::new(None, Some(&owed), at(50)).standing(&muted).0, expected);
     }
 }
@@ -423,7 +427,7 @@ fn a_refused_firing_lasts_until_the_turn_of_the_last_alertmanager_and_gives_way_
     let refused = |seconds: [u64; 3]| {
         let ([interval, last_turn, after], mut owed) = (seconds.map(Duration::from_secs), Owed::default());
         owed.add([alert].into_iter(), None, flushed + interval + last_turn);
-        owed.failed(&[alert], flushed + after, Some(super::super::owed::refusal_cuts(interval, last_turn)));
+        owed.failed(&[alert], flushed + after, Answer::Refusal(refusal_cuts(interval, last_turn)));
         owed
     };
     for (seconds, lasts) in [([20, 30, 20], true), ([20, 30, 40], false), ([20, 0, 0], false), ([300, 30, 0], false)] {
