@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use chrono::TimeDelta;
+
 pub use super::fact::{Fact, Muting, Told};
 use super::{Reason, owed::Owed};
 use crate::{
@@ -241,8 +243,7 @@ impl<'a> Dedup<'a> {
                     && matches!(entry.status(fact.hash), LastStatus::Fired(status) if lifted(place, status.sent))
             })
         };
-        // Each node takes its flush times from its own reading of the first post, so they may differ by milliseconds.
-        let tick = tick + clock::TOLERANCE.min(delta(terms.group_interval / 10));
+        let tick = tick + tick_tolerance(terms.group_interval);
         // The first test spares idle groups a pass over the entry.
         let is_over = plus(entry.due_at, terms.repeat_interval) <= tick
             && repeat_at(entry, terms.group_interval, terms.repeat_interval) <= tick;
@@ -254,8 +255,15 @@ impl<'a> Dedup<'a> {
 /// does not shift it, or from the request if that was late.
 #[must_use]
 pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Duration) -> Time {
-    let late = last_sent(entry).and_then(|sent| sent.checked_sub_signed(delta(ON_TIME.min(group_interval / 2))));
+    // No repeat follows a message sooner than half a `group_interval` before its time.
+    let on_time = delta(ON_TIME).min(delta(group_interval / 2) - tick_tolerance(group_interval));
+    let late = last_sent(entry).and_then(|sent| sent.checked_sub_signed(on_time));
     plus(late.map_or(entry.due_at, |late| late.max(entry.due_at)), repeat_interval)
+}
+
+/// Each node takes its flush times from its own reading of the first post, so they may differ by this much.
+fn tick_tolerance(group_interval: Duration) -> TimeDelta {
+    clock::TOLERANCE.min(delta(group_interval / 10))
 }
 
 fn plus(at: Time, interval: Duration) -> Time {

@@ -364,3 +364,12 @@ async fn a_firing_is_given_up_and_counted_when_the_retries_of_its_flush_have_fai
         assert_eq!(w.metric("alerts_undelivered_total") == 1, messages == 0);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_repeat_counts_from_a_message_that_was_over_half_an_interval_late() {
+    let w = World::new(Setup::new(0.0, 3.8, 7.6));
+    w.hook(0).script([Answer::RetryAfter(2)]);
+    w.fire(&["a"]);
+    w.at(12.0).await;
+    assert_eq!(w.hook(0).accepted(), ["2.0 first notification: a", "11.4 repeat interval elapsed: a"]);
+}
