@@ -13,7 +13,7 @@ use super::{
     flush_times,
     group::{Group, GroupState},
     groups::Groups,
-    members::{Member, Role},
+    members::{Member, Members, Role},
     plan::IntegrationInfo,
     report::Reporter,
     stages::{self, Evaluation},
@@ -234,7 +234,7 @@ impl Flusher {
     }
 
     /// Books the end of an attempt in its group, and runs `finish` under the group's lock, so that no flush comes between.
-    /// `finish` learns whether a firing is owed that the attempt did not have.
+    /// `finish` learns whether a flush has found a firing or an end that the attempt did not have.
     pub fn conclude<T>(&self, attempt: &Attempt, outcome: &Outcome, finish: impl FnOnce(bool) -> T) -> T {
         let (Target { group, integration, key, .. }, state) = (&attempt.target, &mut *attempt.target.group.lock());
         let (entry, has_flushed_since) = (
@@ -253,8 +253,13 @@ impl Flusher {
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
             pending.omits_ends &= failure.error.retry;
         }
-        let goes_on = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();
-        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !has_flushed_since {
+        // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager sends it at 70.
+        let has_ends_left = matches!(outcome, Outcome::Notified { .. })
+            && integration.send_resolved
+            && lacks_an_end(entry.as_deref(), &state.members, self.clock.now())
+            && std::mem::replace(&mut pending.followed_up, state.flushes) != state.flushes;
+        let goes_on = has_ends_left || (has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some());
+        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !has_flushed_since && !goes_on {
             self.settle(group, state, integration, key, entry.as_deref());
         }
         let finished = finish(goes_on);
@@ -315,6 +320,13 @@ impl Flusher {
             self.groups.remove(group, state);
         }
     }
+}
+
+/// Whether the receiver lacks an unmuted end that a flush has found.
+fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool {
+    let dedup = Dedup::new(entry, None, now);
+    let mut ended = members.iter().filter(|member| member.role == Role::Over && !member.muted);
+    ended.any(|member| dedup.standing(&member.fact(&Absence::default(), now)).0.is_end())
 }
 
 /// Moves an open group to the flush times of its last notification, whichever node sent it. Returns `false` if this flush

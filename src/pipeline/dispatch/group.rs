@@ -69,6 +69,8 @@ pub(super) struct Pending {
     pub owed: Owed,
     /// The receiver has refused a message with firing and resolved alerts, and the next attempt has only the firing ones.
     pub omits_ends: bool,
+    /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
+    pub followed_up: u64,
 }
 
 impl Group {
@@ -126,7 +128,7 @@ impl GroupState {
     pub fn pending_mut(&mut self, key: &LogKey) -> &mut Pending {
         let place = self.pending.iter().position(|pending| pending.key == *key).unwrap_or_else(|| {
             self.pending.reserve_exact(1);
-            self.pending.push(Pending { key: key.clone(), owed: Owed::default(), omits_ends: false });
+            self.pending.push(Pending { key: key.clone(), owed: Owed::default(), omits_ends: false, followed_up: 0 });
             self.pending.len() - 1
         });
         &mut self.pending[place]

@@ -373,3 +373,16 @@ async fn a_repeat_counts_from_a_message_that_was_over_half_an_interval_late() {
     w.at(12.0).await;
     assert_eq!(w.hook(0).accepted(), ["2.0 first notification: a", "11.4 repeat interval elapsed: a"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_end_that_a_flush_finds_during_a_slow_request_follows_that_request() {
+    for (ends_at, expected) in [(5.0, "13.0 all alerts resolved:  / a"), (11.0, "20.0 all alerts resolved:  / a")] {
+        let w = World::new(Setup::new(0.0, 10.0, 3600.0));
+        w.hook(0).script([Answer::AcceptAfter(13.0)]);
+        w.fire(&["a"]);
+        w.at(ends_at).await;
+        w.resolve(&["a"]);
+        w.at(60.0).await;
+        assert_eq!(w.hook(0).accepted()[1..], [expected]);
+    }
+}

@@ -31,3 +31,14 @@ async fn ends_wait_for_it_and_what_fires_does_not() {
     ];
     assert_eq!(w.hook(0).accepted(), expected);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_end_that_a_page_left_out_is_sent_although_no_log_has_its_firing() {
+    let peer = Scripted { orphan_until: Some(now() + Duration::from_secs(45)), ..Scripted::default() }.peer();
+    let w = World::new(Setup { peer, ..Setup::new(2.0, 10.0, 3600.0) });
+    w.fire(&["a", "b"]);
+    w.at(1.0).await;
+    w.resolve(&["a"]);
+    w.at(60.0).await;
+    assert_eq!(w.hook(0).accepted(), ["2.0 first notification: b", "45.0 some alerts resolved: b / a"]);
+}
