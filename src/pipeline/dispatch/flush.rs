@@ -201,6 +201,9 @@ impl Flusher {
         let has_news = pending.owed.add(new, entry.as_deref(), until);
         let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
         let given_up = pending.owed.take_given_up(entry.as_deref());
+        pending.outlives_group = pending.owed.got_error()
+            && found.facts.iter().all(|fact| fact.phase.is_over())
+            && !(integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open));
         self.reporter.never_delivered(group, state, integration, &given_up);
         let target = Target {
             group: group.clone(),
@@ -259,7 +262,9 @@ impl Flusher {
             && lacks_an_end(entry.as_deref(), &state.members, self.clock.now())
             && std::mem::replace(&mut pending.followed_up, state.flushes) != state.flushes;
         let goes_on = has_ends_left || (has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some());
-        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !has_flushed_since && !goes_on {
+        // In a group that has started over, what is owed waits for the first flush.
+        let is_done = !has_flushed_since && !goes_on && (state.flushed_at.is_some() || state.removed);
+        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && is_done {
             self.settle(group, state, integration, key, entry.as_deref());
         }
         let finished = finish(goes_on);

@@ -71,6 +71,8 @@ pub(super) struct Pending {
     pub omits_ends: bool,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
     pub followed_up: u64,
+    /// At the last flush, only the retries of firings that are over were left. One Alertmanager has closed the group by then.
+    pub outlives_group: bool,
 }
 
 impl Group {
@@ -121,6 +123,12 @@ impl GroupState {
         Flush { tick: self.last_tick, since: if self.route.shares_name { Some(Time::MAX_UTC) } else { self.since } }
     }
 
+    /// Whether one Alertmanager would have no such group, so that the next alert gets `group_wait`.
+    pub fn is_dormant(&mut self) -> bool {
+        let only_retries = !self.pending.is_empty() && self.pending.iter().all(|pending| pending.outlives_group);
+        !self.members.has_active() || (only_retries && self.members.iter().all(Member::may_leave))
+    }
+
     pub fn pending(&self, key: &LogKey) -> Option<&Pending> {
         self.pending.iter().find(|pending| pending.key == *key)
     }
@@ -128,7 +136,13 @@ impl GroupState {
     pub fn pending_mut(&mut self, key: &LogKey) -> &mut Pending {
         let place = self.pending.iter().position(|pending| pending.key == *key).unwrap_or_else(|| {
             self.pending.reserve_exact(1);
-            self.pending.push(Pending { key: key.clone(), owed: Owed::default(), omits_ends: false, followed_up: 0 });
+            self.pending.push(Pending {
+                key: key.clone(),
+                owed: Owed::default(),
+                omits_ends: false,
+                followed_up: 0,
+                outlives_group: false,
+            });
             self.pending.len() - 1
         });
         &mut self.pending[place]

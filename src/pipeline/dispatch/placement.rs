@@ -141,7 +141,7 @@ impl Placer {
         let (entry, now) = (new.entry.clone(), self.clock.now());
         let (alert, route, is_empty) = (entry.alert(), state.route.clone(), state.members.is_empty());
         let is_live = !alert.explicit && !alert.resolved_at(now) && entry.source() != Source::Disk;
-        let is_dormant = is_live && !state.members.has_active();
+        let is_dormant = is_live && state.is_dormant();
         let mut fact = Fact::of(&alert, new.hash, now);
         if let Some(member) = state.members.get_mut(entry.fingerprint()) {
             (member.entry, member.routed) = (new.entry, new.routed);
@@ -171,6 +171,7 @@ impl Placer {
             }
         } else if is_dormant && !self.is_told(group, &route, &fact, now) {
             state.began_at = now;
+            state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
             self.begin(group, state, first_flush(&route, &alert, now, None), Some(now));
         } else if is_live && state.flushed_at.is_none() && (alert.accepted_at <= state.began_at || is_reload) {
             // Alerts reach the nodes in any order, so the earliest flush that one of the first asks for counts.

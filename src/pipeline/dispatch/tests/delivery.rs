@@ -386,3 +386,17 @@ async fn an_end_that_a_flush_finds_during_a_slow_request_follows_that_request() 
         assert_eq!(w.hook(0).accepted()[1..], [expected]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn retries_of_a_firing_that_is_over_do_not_delay_the_next_alert_at_another_integration() {
+    let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(1.0, 5.0, 3600.0) });
+    w.hook(1).script([Answer::RetryAfter(7)]);
+    w.fire(&["a"]);
+    w.at(2.0).await;
+    w.resolve(&["a"]);
+    w.at(7.5).await;
+    w.fire(&["b"]);
+    w.at(30.0).await;
+    assert_eq!(w.hook(0).accepted()[1..], ["6.0 all alerts resolved:  / a", "8.5 first notification: b"]);
+    assert_eq!(w.hook(1).accepted(), ["8.5 first notification: b a"]);
+}
