@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     alert::{Absence, Alert, Entry, Fingerprint, Source, label_set},
-    base::clock::{Clock, Time},
+    base::clock::{self, Clock, Time},
     pipeline::notify::{
         due::{self, Dedup, Fact, Told},
         mute::Stages,
@@ -143,7 +143,13 @@ impl Placer {
         let is_live = !alert.explicit && !alert.resolved_at(now) && entry.source() != Source::Disk;
         let is_dormant = is_live && state.is_dormant();
         let mut fact = Fact::of(&alert, new.hash, now);
+        let mut ends_hold = false;
         if let Some(member) = state.members.get_mut(entry.fingerprint()) {
+            ends_hold = alert.explicit
+                && entry.was_restored()
+                && entry.source() == Source::Sender
+                && member.role == Role::Idle
+                && !member.muted;
             (member.entry, member.routed) = (new.entry, new.routed);
             member.role = if is_live { Role::Active } else { member.role };
             fact = member.fact(&Absence::default(), now);
@@ -180,6 +186,9 @@ impl Placer {
                 let since = state.since;
                 self.begin(group, state, tick, since);
             }
+        } else if ends_hold && state.flushed_at > alert.ends_at && now + clock::TOLERANCE < state.tick {
+            // A flush has held this end for the post that has come now. The rest of that post gets a moment to follow.
+            self.groups.schedule(group, state, now + clock::TOLERANCE);
         }
     }
 

@@ -309,7 +309,7 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,
         change => change,
     };
-    if source == Source::Disk && !alert.explicit { confirmed(change) } else { change }
+    if source == Source::Disk { confirmed(change) } else { change }
 }
 
 fn confirmed(change: Change) -> Change {

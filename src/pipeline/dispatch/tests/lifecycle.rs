@@ -460,7 +460,11 @@ async fn the_next_event_is_notified_just_after_a_restart_if_a_flush_would_have_s
 
 #[tokio::test(start_paused = true)]
 async fn a_rules_end_from_disk_waits_for_the_post_that_may_say_that_it_fires_again() {
-    for (fires_again, expected) in [(true, "new alerts added: a"), (false, "70.0 all alerts resolved:  / a")] {
+    for (next_post, expected) in [
+        (Some((35.0, 120.0)), "new alerts added: a"),
+        (Some((0.0, 10.0)), "50.0 all alerts resolved:  / a"),
+        (None, "70.0 all alerts resolved:  / a"),
+    ] {
         let post = |w: &World, start, end| {
             let mut posted = w.posted(&[("alertname", "a")], Some(w.time(start)), Some(w.time(end)));
             posted.generator_url = "http://prometheus/".into();
@@ -473,9 +477,9 @@ async fn a_rules_end_from_disk_waits_for_the_post_that_may_say_that_it_fires_aga
         w.dispatcher.shutdown(Duration::ZERO).await;
         w.at(40.0).await;
         let w = w.restarted().await;
-        w.at(50.0).await;
-        if fires_again {
-            post(&w, 35.0, 120.0);
+        w.at(49.75).await;
+        if let Some((start, end)) = next_post {
+            post(&w, start, end);
         }
         w.at(100.0).await;
         let sent = w.hook(0).accepted();
