@@ -232,6 +232,11 @@ impl Entry {
         Some(self.grace.load(Ordering::Relaxed)).filter(|grace| *grace != 0).and_then(Time::from_timestamp_millis)
     }
 
+    #[must_use]
+    pub fn is_in_grace(&self, now: Time) -> bool {
+        phase::grace_lasts(self.grace_until(), now)
+    }
+
     /// [`Entry::grace_until`], if only a disk knows the alert.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
@@ -250,7 +255,7 @@ impl Entry {
     /// Whether it counts as the source of an inhibition. A memory does so only in its grace period.
     #[must_use]
     pub fn inhibits(&self, now: Time) -> bool {
-        self.may_fire(now) && (!self.is_memory(now) || self.grace_until().is_some_and(|until| now < until))
+        self.may_fire(now) && (!self.is_memory(now) || self.is_in_grace(now))
     }
 
     /// The bytes that the store has charged to the memory budget for it.
@@ -283,7 +288,7 @@ impl Entry {
     #[must_use]
     pub fn may_fire(&self, now: Time) -> bool {
         let alert = self.lock();
-        !alert.resolved_at(now) || (!alert.explicit && self.grace_until().is_some_and(|until| now < until))
+        !alert.resolved_at(now) || (!alert.explicit && self.is_in_grace(now))
     }
 
     #[must_use]

@@ -71,7 +71,7 @@ impl Phase {
     #[must_use]
     #[inline]
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
-        let is_in_grace = || grace_until.is_some_and(|until| now < until);
+        let is_in_grace = || grace_lasts(grace_until, now);
         // A sender that repeats its posts would reach this node. If no sender does, the node may be a restored copy.
         let is_believed = || alert.is_long_lived() && (alert.is_one_post() || absence.last_post.is_some());
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, clock::TOLERANCE));
@@ -102,6 +102,12 @@ impl Phase {
     pub fn is_resolved(self) -> bool {
         matches!(self, Phase::Expired | Phase::Ended)
     }
+}
+
+/// Whether a grace period with this end is running. One that ends many minutes ahead began before the clock was set back.
+#[inline]
+pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
+    until.is_some_and(|until| now < until && until - now <= clock::WRONG)
 }
 
 impl Absence {

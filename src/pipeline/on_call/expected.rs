@@ -97,7 +97,7 @@ impl Heartbeat {
                 let ends_at = if alert.explicit {
                     alert.ends_at
                 } else {
-                    alert.ends_at.max(entry.grace_until().filter(|until| now < *until))
+                    alert.ends_at.max(entry.grace_until().filter(|_| entry.is_in_grace(now)))
                 };
                 heartbeat.alarm = Some(Alert { ends_at, ..alert });
             }

@@ -287,7 +287,7 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
 /// Applies a post to a known alert. Sets `missed` if the alert's post before went only to a peer.
 fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
     let (mut alert, source) = (entry.lock(), entry.source());
-    let was_away = source == Source::Disk || entry.grace_until().is_some_and(|until| now < until);
+    let was_away = source == Source::Disk || entry.is_in_grace(now);
     let meaning = Meaning::of(posted, &alert, was_away, now);
     if meaning != Meaning::Refresh {
         tracing::trace!(component = "provider", alert = %posted.fingerprint, ?meaning, "post");

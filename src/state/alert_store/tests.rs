@@ -593,3 +593,12 @@ fn an_end_that_is_dated_back_to_the_sending_of_the_first_post_is_no_end_of_an_ea
     alerts.put(&[post("a", 0, 0, 100)], at(40) + TimeDelta::milliseconds(20));
     assert_eq!(change(&alerts, &post("a", 0, 39, 40), 50), Some(Change::Resolved));
 }
+
+#[test]
+fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
+    let (alerts, posted) = (store(0), post("a", 0, 0, 30));
+    alerts.put(std::slice::from_ref(&posted), at(0));
+    let entry = alerts.get(posted.fingerprint).unwrap();
+    entry.set_grace(Some(at(7_230)));
+    assert_eq!([7_215, 40].map(|now| entry.may_fire(at(now))), [true, false]);
+}
