@@ -73,5 +73,6 @@ fn sent_after_end(posted: &Posted<'_>, ended: &Alert, now: Time) -> Option<Time>
         return Some(now);
     }
     let sent = posted.ends_at.checked_sub_signed(fires_until - ended.accepted_at)?.min(now);
-    (!posted.timeout && posted.ends_at > now && sent > end).then_some(sent)
+    let not_before = if posted.start_given { posted.starts_at.min(now) } else { sent };
+    (!posted.timeout && posted.ends_at > now && sent > end).then_some(sent.max(not_before))
 }

@@ -602,3 +602,12 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
     entry.set_grace(Some(at(7_230)));
     assert_eq!([7_215, 40].map(|now| entry.may_fire(at(now))), [true, false]);
 }
+
+#[test]
+fn a_post_that_waited_during_a_pause_is_not_dated_before_its_start() {
+    let (alerts, next) = (store(0), post("a", 0, 106, 146));
+    alerts.put(&[post("a", 0, 25, 75)], at(25));
+    alerts.put(&[post("a", 0, 25, 45)], at(45));
+    let ended = alerts.get(next.fingerprint).unwrap().alert();
+    assert_eq!(late_posts::classify(&next, Some(&ended), at(102), at(140)), late_posts::Late::Anew(at(106)));
+}
