@@ -49,7 +49,7 @@ pub enum Merged {
     Log(LogKey),
     /// An alert changed: it has to pass the intake. The last is the peer's record.
     Alert(Arc<Entry>, Change, Alert),
-    /// An unknown alert of a node with another configuration, where the same receiver may be somebody else. It is not taken.
+    /// An unknown firing of a node with another configuration, where the same receiver may be somebody else. It is not taken.
     Foreign,
 }
 
@@ -99,16 +99,17 @@ impl Replica {
             Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
             Kind::Alert => {
                 let (alert, origin) = decode_shared(bytes)?;
-                let is_known = self.alerts.get(alert.fingerprint()).is_some();
+                let own = self.alerts.get(alert.fingerprint());
                 // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
                 // A node whose clock is far ahead takes every post for an end.
-                if (!is_known && shared_until(&alert) < now) || alert.updated_at - now > clock::WRONG {
+                if (own.is_none() && shared_until(&alert) < now) || alert.updated_at - now > clock::WRONG {
                     return Ok(Merged::Known);
                 }
                 // Older releases do not say which configuration they have.
                 let is_same = [0, self.config_hash.text()].contains(&origin.text_hash)
                     || origin.content_hash == self.config_hash.content();
-                if !is_known && !is_same {
+                let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.period < alert.period;
+                if !is_same && own.is_none_or(|own| has_ended_before(&own.lock())) {
                     return Ok(Merged::Foreign);
                 }
                 let merged = if origin.is_memory {

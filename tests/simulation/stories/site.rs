@@ -318,8 +318,12 @@ impl Site {
     }
 
     pub fn reload(&mut self, config: &str) {
+        self.reload_first(self.nodes.len(), config);
+    }
+
+    pub fn reload_first(&mut self, nodes: usize, config: &str) {
         config.clone_into(&mut self.around.file.lock());
-        for life in self.nodes.iter().filter_map(|node| node.life.as_ref()).filter(|life| !life.stopped) {
+        for life in self.nodes[..nodes].iter().filter_map(|node| node.life.as_ref()).filter(|life| !life.stopped) {
             life.reload_carillon();
             life.run_until(self.now);
         }
