@@ -19,7 +19,7 @@ use super::{
     stages::{self, Evaluation},
 };
 use crate::{
-    alert::Absence,
+    alert::{Absence, Phase},
     base::clock::{Clock, Time, delta},
     net::trace::Span,
     pipeline::notify::{
@@ -330,8 +330,11 @@ impl Flusher {
 /// Whether the receiver lacks an unmuted end that a flush has found.
 fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool {
     let dedup = Dedup::new(entry, None, now);
-    let mut ended = members.iter().filter(|member| member.role == Role::Over && !member.muted);
-    ended.any(|member| dedup.standing(&member.fact(&Absence::default(), now)).0.is_end())
+    members.iter().filter(|member| member.may_leave() && !member.muted).any(|member| {
+        let (standing, fact) = dedup.standing(&member.fact(&Absence::default(), now));
+        // An idle alert that has only expired may be held.
+        standing.is_end() && (member.role == Role::Over || fact.phase == Phase::Ended)
+    })
 }
 
 /// Moves an open group to the flush times of its last notification, whichever node sent it. Returns `false` if this flush

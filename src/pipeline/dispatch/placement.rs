@@ -186,7 +186,11 @@ impl Placer {
                 let since = state.since;
                 self.begin(group, state, tick, since);
             }
-        } else if ends_hold && state.flushed_at > alert.ends_at && now + clock::TOLERANCE < state.tick {
+        } else if ends_hold
+            && state.pending.is_empty()
+            && state.flushed_at > alert.ends_at
+            && now + clock::TOLERANCE < state.tick
+        {
             // A flush has held this end for the post that has come now. The rest of that post gets a moment to follow.
             self.groups.schedule(group, state, now + clock::TOLERANCE);
         }
