@@ -26,5 +26,5 @@ async fn an_alert_that_resolves_while_it_waits_is_notified() {
     let world = waiting().await;
     world.resolve(&["a"]);
     world.at(150.0).await;
-    assert_eq!(world.hook(0).accepted(), ["100.0 first notification: a", "101.0 all alerts resolved:  / a"]);
+    assert_eq!(world.hook(0).accepted(), ["100.0 first notification: a", "100.0 all alerts resolved:  / a"]);
 }
