@@ -91,7 +91,11 @@ pub async fn dial(
 ) -> Result<(Frames, Hello), StreamError> {
     let (frames, handshake) =
         connect(env, to, addressee, purpose, expect, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
-    check_name(env, &handshake.hello).await.map_err(StreamError::Refused)?;
+    // The verdict is about the other side's name. To the caller, `NameTaken` would mean that this node has to withdraw.
+    check_name(env, &handshake.hello).await.map_err(|refused| match refused {
+        Refused::NameTaken { .. } => StreamError::Refused(Refused::NotAMember),
+        other => StreamError::Refused(other),
+    })?;
     let hello = handshake.hello.clone();
     env.report(Event::Connected(Box::new(handshake))).await;
     Ok((frames, hello))

@@ -175,6 +175,21 @@ fn a_second_live_node_of_a_name_is_refused_and_the_first_stays() {
 }
 
 #[test]
+fn a_node_that_dials_the_second_node_of_a_name_stays_a_member() {
+    with_seeds(0..10, |mut lab| async move {
+        let a = lab.start("a", 1, &[]).await;
+        let b = lab.start("b", 2, &["10.0.0.1:9094", "10.0.0.9:9094"]).await;
+        until("both see both", 5 * SECOND, || all_see(&[&a, &b])).await;
+        let _second = lab.try_start(config("a", ip(9), &[]), TimeDelta::zero(), None).await;
+        for _ in 0..3000 {
+            sleep(SECOND / 100).await;
+            assert_eq!(b.cluster.view().refused, None);
+        }
+        assert!(all_see(&[&a, &b]));
+    });
+}
+
+#[test]
 fn of_two_nodes_of_a_name_that_start_at_once_one_remains() {
     with_seeds(0..10, |lab| async move {
         let mut lab = lab;
