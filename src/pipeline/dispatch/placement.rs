@@ -245,8 +245,10 @@ impl Placer {
             }
             return true;
         }
-        // A script posts its end once, and may date it back.
-        let ended_at = if member.entry.lock().is_event() { fact.ends_at.max(fact.updated_at) } else { fact.ends_at };
+        // A script posts its end once, and may date it back. An end that a log has is a repetition.
+        let is_logged = || logs.iter().any(|log| Dedup::new(Some(log), None, now).told(&fact) == Told::Over);
+        let is_event = member.entry.lock().is_event();
+        let ended_at = if is_event && !is_logged() { fact.ends_at.max(fact.updated_at) } else { fact.ends_at };
         let is_recent =
             |log: &Arc<LogEntry>| flush_times::last_until(log.due_at, now, route.route.group_interval) < ended_at;
         match trigger {

@@ -522,3 +522,16 @@ async fn a_copy_of_a_clusters_data_notifies_nothing_before_its_first_post() {
     w.at(320.0).await;
     assert_eq!(w.hook(0).accepted()[1..], ["311.0 new alerts added: lasting posted undelivered / ended"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_logged_end_that_a_script_repeats_after_its_collection_joins_no_group() {
+    let w = World::new(Setup::new(1.0, 10.0, 3600.0));
+    let end = [w.posted(&[("alertname", "a")], Some(w.time(0.0)), Some(w.time(5.0)))];
+    w.fire(&["a"]);
+    w.at(5.0).await;
+    w.put(&end);
+    w.at(25.0).await;
+    assert_eq!(w.alerts.gc(w.time(25.0), &|_| false).len(), 1);
+    w.put(&end);
+    assert_eq!((w.hook(0).accepted().len(), w.groups()), (2, 0));
+}
