@@ -70,7 +70,8 @@ fn sent_after_end(posted: &Posted<'_>, ended: &Alert, now: Time) -> Option<Time>
     let is_long = posted.ends_at > fires_until && posted.ends_at - now > END_REPEATED_FOR;
     let is_undated = if posted.timeout { !posted.start_given } else { is_long };
     if is_undated {
-        return Some(now);
+        // A start after the end dates the post all the same, so that an end from later in the pause still counts.
+        return Some(if posted.start_given && posted.starts_at > end { posted.starts_at.min(now) } else { now });
     }
     let sent = posted.ends_at.checked_sub_signed(fires_until - ended.accepted_at)?.min(now);
     let not_before = if posted.start_given { posted.starts_at.min(now) } else { sent };

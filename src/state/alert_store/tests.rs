@@ -586,6 +586,20 @@ async fn an_end_that_is_dated_back_ends_a_long_firing_that_was_posted_during_a_p
     assert_eq!(change(&alerts, &end, 40), Some(Change::Resolved));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_long_firing_that_begins_and_ends_during_a_pause_is_over() {
+    let alerts = store(0);
+    let script = |starts, ends| Posted { generator_url: "".into(), ..post("a", 0, starts, ends) };
+    alerts.put(&[script(0, 90_000)], at(0));
+    alerts.put(&[script(0, 5)], at(5));
+    for seconds in [10, 30] {
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+        alerts.pauses().beat();
+    }
+    assert_eq!(change(&alerts, &script(20, 90_020), 40), Some(Change::Refired));
+    assert_eq!(change(&alerts, &script(20, 30), 40), Some(Change::Resolved));
+}
+
 #[test]
 fn an_end_that_is_dated_back_to_the_sending_of_the_first_post_is_no_end_of_an_earlier_firing() {
     let alerts = store(0);
