@@ -79,14 +79,14 @@ impl Target for Records {
         let now = self.ground.clock.now();
         let replica = &self.replica;
         self.runtime.block_on(async {
-            if replica.merge(kind, &case.bytes, now).is_err() {
+            if replica.merge(kind, &case.bytes, now, |_| false).is_err() {
                 return false;
             }
-            let again = replica.merge(kind, &case.bytes, now).expect("it was read before");
+            let again = replica.merge(kind, &case.bytes, now, |_| false).expect("it was read before");
             assert!(matches!(again, Merged::Known), "{kind:?}: what was merged is known");
             if self.merged.is_multiple_of(50) {
                 for record in replica.missing(kind, &Digest::default(), now) {
-                    let known = replica.merge(kind, &record, now).expect("our own records are read");
+                    let known = replica.merge(kind, &record, now, |_| false).expect("our own records are read");
                     assert!(matches!(known, Merged::Known), "{kind:?}: our own record is known");
                 }
                 let own = replica.digest(kind, now);

@@ -175,7 +175,7 @@ fn whole_database() -> &'static [u8] {
                         1 => (Table::Log, Kind::Log, Records(&mut rng).log_entry()),
                         _ => (Table::Alerts, Kind::Alert, Records(&mut rng).alert()),
                     };
-                    if judge.merge(kind, &record.0, ground.clock.now()).is_ok() {
+                    if judge.merge(kind, &record.0, ground.clock.now(), |_| false).is_ok() {
                         drop(store.put(table, number.to_be_bytes().as_slice(), record.0));
                     }
                 }

@@ -139,7 +139,8 @@ impl Records {
 
     /// Merges a peer's record and informs the parts concerned. `None` if it is malformed.
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
-        let merged = self.replica.merge(kind, record, self.clock.now()).ok()?;
+        let merged =
+            self.replica.merge(kind, record, self.clock.now(), |entry| self.intake.dispatcher.holds(entry)).ok()?;
         match &merged {
             Merged::Known | Merged::Silence | Merged::Foreign => {}
             Merged::Log(key) => self.on_log_entry(key),

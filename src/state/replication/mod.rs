@@ -88,11 +88,17 @@ impl ConfigHashes {
 
 impl Replica {
     /// Merges a peer's record. The record is not forwarded: its sender delivers it to all
-    /// peers.
+    /// peers. `is_in_group` says whether a group still holds an alert.
     ///
     /// # Errors
     /// The bytes are not a record of this kind.
-    pub fn merge(&self, kind: Kind, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
+    pub fn merge(
+        &self,
+        kind: Kind,
+        bytes: &[u8],
+        now: Time,
+        is_in_group: impl Fn(&Entry) -> bool,
+    ) -> Result<Merged, SnapshotError> {
         let silence = |changed| if changed { Merged::Silence } else { Merged::Known };
         match kind {
             Kind::Silence => self.silences.merge(bytes).map(silence),
@@ -109,7 +115,8 @@ impl Replica {
                 let is_same = [0, self.config_hash.text()].contains(&origin.text_hash)
                     || origin.content_hash == self.config_hash.content();
                 let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.period < alert.period;
-                if !is_same && own.is_none_or(|own| has_ended_before(&own.lock())) {
+                // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be false.
+                if !is_same && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
                     return Ok(Merged::Foreign);
                 }
                 let merged = if origin.is_memory {
