@@ -131,6 +131,16 @@ class ExitStatus(unittest.TestCase):
         self.assertEqual(done.stderr, "")
         return done.returncode
 
+    def test_an_end_without_its_firing_passes_only_if_no_flush_had_to_see_the_firing(self):
+        both = [request(11, FIRING), request(15, RESOLVED)]
+        short = record([(10, 14), (15.5, 16.5)], both, [*both, request(17, RESOLVED, start=15)])
+        self.assertEqual(verdicts(short), {"end of what fired between two flushes": {"between flushes"}})
+        self.assertEqual(self.status(short), 0)
+        end = request(27, RESOLVED, start=20)
+        long = record([(10, 14), (20, 26)], [*both, request(21, FIRING, start=20), end], [*both, end])
+        self.assertEqual(verdicts(long)["firing never notified"], {None})
+        self.assertEqual(self.status(long), 1)
+
     def test_a_loss_fails_the_run(self):
         self.assertEqual(self.status(record()), 0)
         self.assertEqual(self.status(ends_in_an_outage(request(11, FIRING, "500"), request(17, RESOLVED))), 1)

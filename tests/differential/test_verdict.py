@@ -33,6 +33,14 @@ class Verdict(unittest.TestCase):
         self.assertTrue(failures({}, {"snooze": {1, 2, 3}}))
         self.assertTrue(failures({}, {"restart page": {1}}))
 
+    def test_an_end_between_two_flushes_is_printed_and_has_no_bound(self) -> None:
+        known, failed = verdict({"between flushes": set(range(50))}, {}, LIVES, LIVES, BASELINE)
+        self.assertIn("class between flushes: 50 lives, no harm", known)
+        self.assertEqual(failed, [])
+
+    def test_no_other_class_is_harmless(self) -> None:
+        self.assertEqual([name for name in CLASSES if not failures({}, {name: {1, 2, 3}})], ["between flushes"])
+
     def test_too_few_judged_lives_fail(self) -> None:
         self.assertEqual(failures({}, judged=540), [])
         self.assertEqual(failures({}, judged=539), ["only 539 of 600 lives were judged"])

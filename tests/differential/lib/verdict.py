@@ -8,6 +8,8 @@ Found = Mapping[str, set[int]]
 # A bound is for so many lives.
 LIVES = 600
 JUDGED_SHARE_MIN = 0.9
+# Both programs follow this rule, and the moments of their flushes decide which of them shows it.
+HARMLESS = "between flushes"
 
 
 def verdict(classes: Found, unexplained: Found, judged: int, wanted: int, baseline: Mapping[str, Any]) -> tuple[list[str], list[str]]:
@@ -15,7 +17,9 @@ def verdict(classes: Found, unexplained: Found, judged: int, wanted: int, baseli
     known, failures = [], []
     if judged < max(1, wanted * JUDGED_SHARE_MIN):
         failures.append(f"only {judged} of {wanted} lives were judged")
-    for name in sorted({*classes, *baseline["classes"]}):
+    if HARMLESS in classes:
+        known.append(f"class {HARMLESS}: {len(classes[HARMLESS])} lives, no harm")
+    for name in sorted({*classes, *baseline["classes"]} - {HARMLESS}):
         count, bound = len(classes.get(name, ())), math.ceil(baseline["classes"].get(name, 0) * judged / LIVES)
         (failures if count > bound else known).append(f"class {name}: {count} lives, bound {bound}")
     for kind in sorted({*unexplained, *baseline["unexplained"]}):
