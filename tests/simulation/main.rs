@@ -177,6 +177,7 @@ fn no_fault_makes_three_nodes_break_a_promise() {
     match class.as_deref() {
         Some("twin") => return twin::run(first..first + count, shrinks),
         Some("mirror") => return mirror::run(first..first + count, shrinks),
+        Some("mirror-down") => return mirror::run_down(first..first + count, shrinks),
         Some("mirror-short") => return mirror::run_short(number("CARILLON_DEPTH").unwrap_or(4), shrinks),
         _ => {}
     }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Alert;
 use crate::process::Wall;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,10 +17,17 @@ pub enum Difference {
     CurrentContent,
     ShortBackOff,
     Retry429,
+    NewAlertWhileMuted,
+    DurableRecords,
+    EventsLast,
+    GraceInhibits,
+    NoSecondPage,
+    HeldEnds,
+    OwnTimes,
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
-pub const ROWS: [(Difference, &str); 9] = [
+pub const ROWS: [(Difference, &str); 10] = [
     (Difference::NewFiring, "alert fires again, and the receiver was not notified of its end"),
     (Difference::ReminderAfterSilence, "alert still fires when its silence ends"),
     (Difference::ResolvedAfterMute, "notified alert resolves while muted"),
@@ -29,6 +37,17 @@ pub const ROWS: [(Difference, &str); 9] = [
     (Difference::CurrentContent, "retries"),
     (Difference::ShortBackOff, "wait between retries"),
     (Difference::Retry429, "status 429"),
+    (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
+];
+
+/// The same for the switches that matter only where nodes go down. The last three are allowances of `mirror::between`.
+pub const DOWN_ROWS: [(Difference, &str); 6] = [
+    (Difference::DurableRecords, "silences and notification log on disk"),
+    (Difference::EventsLast, "event after a restart"),
+    (Difference::GraceInhibits, "inhibition after a restart"),
+    (Difference::NoSecondPage, "notified alert is posted with a new start after a restart"),
+    (Difference::HeldEnds, "alert expires, and a post may have been missed"),
+    (Difference::OwnTimes, "a receiver fails after a restart"),
 ];
 
 /// The switches that are on.
@@ -53,18 +72,25 @@ impl Differences {
 pub struct Told {
     /// The alerts that the receiver got last as firing, each with the time.
     pub open: BTreeMap<u64, Wall>,
-    /// A flush has seen these alerts resolved since the receiver got them as firing.
-    pub ended: BTreeSet<u64>,
+    /// A flush has seen these alerts resolved since the receiver got them as firing, each with its time.
+    pub ended: BTreeMap<u64, Wall>,
     /// The versions of alerts that the receiver got as resolved.
     pub ends: BTreeSet<u64>,
     /// The new firings that are not delivered yet, each with the time of the flush that found it.
     pub owed: BTreeSet<(Wall, u64)>,
 }
 
+impl Told {
+    /// Whether this firing came after an end that a flush has seen.
+    pub fn is_after_end(&self, alert: &Alert) -> bool {
+        self.ended.get(&alert.hash).is_some_and(|at| *at <= alert.came_at)
+    }
+}
+
 #[test]
 fn each_switch_has_its_row_in_the_manual() {
     let page = include_str!("../../../docs/differences.md");
-    for (difference, subject) in ROWS {
+    for (difference, subject) in ROWS.into_iter().chain(DOWN_ROWS) {
         assert!(page.contains(&format!("\n| {subject} |")), "{difference:?}");
     }
 }

@@ -21,10 +21,10 @@ use tokio::{
     time::sleep,
 };
 
-use self::differences::{Difference, Told};
+use self::differences::Told;
 pub use self::{
     alerts::{Alert, Post},
-    differences::{Differences, ROWS},
+    differences::{Difference, Differences, ROWS},
 };
 use crate::{
     chance::Rng,
@@ -120,6 +120,8 @@ struct State {
     told: BTreeMap<(pipeline::GroupId, usize), Told>,
     /// The last flush of a group that has an integration.
     flushed_at: Option<Wall>,
+    /// The last flush of each alert.
+    last_flushes: BTreeMap<Arc<Labels>, Wall>,
     members: Guest,
     records: records::Records,
     gossip: Vec<member::Broadcast>,
@@ -141,6 +143,7 @@ impl Alertmanager {
             groups: BTreeMap::new(),
             told: BTreeMap::new(),
             flushed_at: None,
+            last_flushes: BTreeMap::new(),
             members: Guest::new(name, address, 1, b"", setup.clock.monotonic()),
             records: records::Records::load(&setup.disk),
             gossip: Vec::new(),
@@ -184,6 +187,31 @@ impl Alertmanager {
             self.wake.notify_one();
             sleep(3 * member::GOSSIP_INTERVAL).await;
         }
+    }
+
+    /// The process ends. With [`Difference::DurableRecords`] it loses no silence and no log entry.
+    pub fn go_down(&self) {
+        let state = &mut *self.state.lock();
+        state.groups.clear();
+        if !self.differences.has(Difference::DurableRecords) {
+            (state.records, state.told) = (records::Records::load(&self.setup.disk), BTreeMap::new());
+        }
+    }
+
+    /// The next process starts on the same disk.
+    pub fn come_up(&self, are_from_scripts: bool) {
+        self.state.lock().alerts.restart(self.differences, are_from_scripts, self.now());
+    }
+
+    /// Whether the alert fires, if it is known; whether a silence or an inhibition mutes it; and its last flush.
+    pub fn view_of(&self, labels: &Labels) -> (Option<bool>, bool, Option<Wall>) {
+        let (state, now) = (self.state.lock(), self.now());
+        let fires = state.alerts.all().iter().find(|alert| *alert.labels == *labels).map(|alert| alert.ends_at > now);
+        (
+            fires,
+            state.records.is_silenced(labels, now) || state.alerts.inhibit(labels, &state.config.inhibit, now),
+            state.last_flushes.get(labels).copied(),
+        )
     }
 
     /// Cancels all flushes, and routes the stored alerts anew.

@@ -15,8 +15,8 @@ use tokio::{
 use super::{
     Alert, Alertmanager,
     Difference::{
-        CurrentContent, EndOnce, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute, Retry429,
-        ShortBackOff,
+        CurrentContent, EndOnce, NewAlertWhileMuted, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute,
+        Retry429, ShortBackOff,
     },
     Luck, Message, State,
     records::Entry,
@@ -114,6 +114,16 @@ impl Alertmanager {
         groups.map(|group| group.next_flush).chain(state.flushed_at).collect()
     }
 
+    /// Whether a group has an alert that has expired.
+    pub fn has_expired_alert(&self) -> bool {
+        self.state
+            .lock()
+            .groups
+            .values()
+            .flat_map(|group| group.alerts.values())
+            .any(|alert| alert.has_expired(self.now()))
+    }
+
     async fn run_group(
         self: Arc<Self>,
         id: GroupId,
@@ -152,9 +162,10 @@ impl Alertmanager {
         let (batch, state) = (self.batch(flush.id), &mut *self.state.lock());
         let group = state.groups.get_mut(flush.id).expect("its task ends with it");
         (group.flushed_at, group.next_flush) = (Some(flush.at), flush.tick + flush.route.group_interval.cast_signed());
+        state.last_flushes.extend(batch.iter().map(|(alert, _)| (Arc::clone(&alert.labels), flush.at)));
         for index in 0..flush.config.receivers[&flush.route.receiver].len() {
             state.flushed_at = Some(flush.at);
-            let ended = batch.iter().filter(|(_, fires)| !fires).map(|(alert, _)| alert.hash);
+            let ended = batch.iter().filter(|(_, fires)| !fires).map(|(alert, _)| (alert.hash, flush.at));
             state.told.entry((flush.id.clone(), index)).or_default().ended.extend(ended);
         }
         batch
@@ -185,8 +196,10 @@ impl Alertmanager {
     fn unmuted(&self, flush: &Flush<'_>, mut batch: Batch) -> Batch {
         let (state, now) = (self.state.lock(), self.now());
         batch.retain(|(alert, _)| {
+            let is_late =
+                self.differences.has(NewAlertWhileMuted) && alert.came_at > flush.at && flush.route.is_muted(now);
             !flush.route.is_muted(flush.at)
-                && (alert.came_at <= flush.at || !flush.route.is_muted(now))
+                && !is_late
                 && !state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
                 && !state.records.is_silenced(&alert.labels, now)
         });
@@ -258,8 +271,9 @@ impl Alertmanager {
         let logged = records.entry(&entry_of(flush, index, &batch));
         if has(CurrentContent) {
             // A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
-            for (Alert { hash, .. }, fires) in &mut batch {
-                let is_new = logged.is_none_or(|logged| !logged.firing.contains(hash)) || told.ended.contains(hash);
+            for (alert, fires) in &mut batch {
+                let hash = &alert.hash;
+                let is_new = logged.is_none_or(|logged| !logged.firing.contains(hash)) || told.is_after_end(alert);
                 told.owed.extend((is_first && *fires && is_new).then_some((flush.tick, *hash)));
                 *fires |= told.owed.contains(&(flush.tick, *hash));
             }
@@ -267,7 +281,7 @@ impl Alertmanager {
         if has(EndOnce) {
             batch.retain(|(alert, fires)| *fires || !told.ends.contains(&alert.version));
         }
-        let is_new_firing = |(alert, fires): &(Alert, bool)| *fires && told.ended.contains(&alert.hash);
+        let is_new_firing = |(alert, fires): &(Alert, bool)| *fires && told.is_after_end(alert);
         let is_open_end = |(alert, fires): &(Alert, bool)| !fires && told.open.contains_key(&alert.hash);
         let outlasts_silence = |(alert, fires): &(Alert, bool)| {
             let since = told.open.get(&alert.hash).map_or(now, |at| *at.max(&(now - REMINDS_WITHIN)));

@@ -5,12 +5,15 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    life::{ALERTS, Life},
-    play::{self, RETRIES, TURNS},
+    between::Judge,
+    life::{ALERTS, Life, Step},
+    play::{self, RETRIES, TAKEOVER, TURNS, Timeline},
+    stage::Player,
 };
 use crate::{
+    alertmanager::{Difference, Differences},
     scenario::{Ms, SECOND},
-    twin::{destinations::Delivery, hosts::Program},
+    twin::destinations::Delivery,
 };
 
 /// The first difference of a life.
@@ -43,14 +46,37 @@ impl Message {
     }
 }
 
-pub fn compare(life: &Life, program: Program) -> Option<Mismatch> {
-    let (timeline, expected) = play::lead(life);
-    let all =
-        [expected, play::follow(life, &timeline, program)].map(|list| list.iter().map(Message::of).collect::<Vec<_>>());
+/// The messages are equal until all nodes go down, or an end may be held. From then on they lie between the models'.
+pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mismatch> {
+    let (timeline, models) = play::lead(life, switches);
+    let ours = play::follow(life, &timeline, player);
+    let down = timeline.steps.iter().find(|(_, step)| step.stops_all()).map(|(at, _)| *at);
+    let equal_until = down.into_iter().chain(timeline.doubt.filter(|_| switches.has(Difference::HeldEnds))).min();
+    // A retry is under way in both programs, or in neither.
+    let before_retry =
+        |at: Ms| timeline.returns.iter().copied().find(|from| (*from..from + RETRIES).contains(&at)).unwrap_or(at);
+    let messages = |list: &[Delivery], until: Ms| list.iter().filter(|one| one.sent < until).map(Message::of).collect();
+    let early = [&models[0].deliveries, &ours].map(|list| messages(list, equal_until.map_or(Ms::MAX, before_retry)));
+    difference(life, &timeline, early).or_else(|| {
+        equal_until?;
+        let (kind, about) = Judge { life, switches, timeline: &timeline, models: &models, ours: &ours }.fault()?;
+        let lists = ["steady", "restarted"]
+            .into_iter()
+            .zip(models.iter().map(|model| &model.deliveries))
+            .chain([("CARILLON", &ours)]);
+        let story = story(life, &timeline, lists.map(|(who, list)| (who, messages(list, Ms::MAX))));
+        Some(Mismatch { kind: kind.to_owned(), story: format!("{about}\n{story}") })
+    })
+}
+
+/// The first difference between the messages of the steady model and those of the program.
+fn difference(life: &Life, timeline: &Timeline, all: [Vec<Message>; 2]) -> Option<Mismatch> {
+    let has_takeover = life.steps.iter().any(|step| matches!(step, Step::Node(_, Some(_))));
+    let lateness = if has_takeover { TAKEOVER } else { TURNS / 2 };
     // A message follows its flush within the nodes' turns, and a retry follows the receiver's return within a back-off.
     let is_same_flush = |theirs: &Message, ours: &Message| {
         let has_both = |from: Ms| [theirs.at, ours.at].iter().all(|at| (from..from + RETRIES).contains(at));
-        let is_in_turn = (theirs.at - SECOND..theirs.at + TURNS / 2).contains(&ours.at);
+        let is_in_turn = (theirs.at - SECOND..theirs.at + lateness).contains(&ours.at);
         theirs.to == ours.to && (is_in_turn || timeline.returns.iter().copied().any(has_both))
     };
     let [mut missing, mut extra] = all.clone();
@@ -82,16 +108,21 @@ pub fn compare(life: &Life, program: Program) -> Option<Mismatch> {
         _ if extra[0].firing.is_empty() => "a \"resolved\" message is added",
         _ => "a \"firing\" message is added",
     };
-    let mut course: Vec<(Ms, String)> = timeline.steps.iter().map(|(at, step)| (*at, step.text())).collect();
     let equal = all[0].iter().filter(|one| !missing.iter().any(|other| other.at == one.at && other.to == one.to));
-    for (who, messages) in [("both", equal.cloned().collect()), ("ONLY THE MODEL", missing), ("ONLY CARILLON", extra)] {
+    let lists = [("both", equal.cloned().collect()), ("ONLY THE MODEL", missing), ("ONLY CARILLON", extra)];
+    Some(Mismatch { kind: kind.to_owned(), story: story(life, timeline, lists) })
+}
+
+fn story(life: &Life, timeline: &Timeline, lists: impl IntoIterator<Item = (&'static str, Vec<Message>)>) -> String {
+    let mut course: Vec<(Ms, String)> = timeline.steps.iter().map(|(at, step)| (*at, step.text())).collect();
+    for (who, messages) in lists {
         for Message { at, to, firing, resolved } in messages {
             course.push((at, format!("  {who}: firing {firing:?}, resolved {resolved:?} to {to}")));
         }
     }
     course.sort_by_key(|(at, _)| *at);
     let lines: Vec<String> = course.iter().map(|(at, text)| format!("{:6} s  {text}\n", at / SECOND)).collect();
-    Some(Mismatch { kind: kind.to_owned(), story: format!("settings: {:?}\n{}", life.settings, lines.concat()) })
+    format!("life: {}\n{}", serde_json::to_string(life).expect("plain data"), lines.concat())
 }
 
 fn other_content(theirs: &Message, ours: &Message) -> &'static str {

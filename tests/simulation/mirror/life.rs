@@ -1,11 +1,10 @@
-//! A life of the mirror: a setting, and steps without times. It is drawn from a seed, or is one of all short lives.
+//! A life of the mirror: a setting, and steps without times.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    chance::Rng,
     routing::{Config, Inhibition, Matcher, Route, Webhook},
     scenario::{Ms, SECOND},
     twin::life::{DAY, HOUR, MINUTE},
@@ -28,8 +27,18 @@ pub struct Life {
 pub enum Setting {
     ThreeNodes,
     LoadBalancer,
+    /// The load balancer stays with one node for as long as that answers.
+    Sticky,
     /// Alerts have a short life, and are posted again and again.
     Prometheus,
+    /// It is a script that posts again and again: its alerts have no `generatorURL`.
+    NoLink,
+    /// Posts are repeated every 20 s instead of every 5 s.
+    RarePosts,
+    /// Each post gives an end that is a day ahead.
+    FarEnds,
+    /// A script gives all firings the same start.
+    FixedStart,
     ChatTakesEnds,
     /// `repeat_interval` is twice `group_interval`.
     Repeats,
@@ -60,11 +69,76 @@ pub enum Step {
     Answer(usize, u16),
     /// Time passes until a group has been flushed.
     Flush,
+    /// Time passes until just before a flush.
+    Approach,
+    /// Half a minute passes.
+    Wait,
+    /// The alert is resolved, and fires again 2.5 s later.
+    Flap(usize),
+    /// Prometheus posts nothing for so many seconds, and then gives its alerts a new start.
+    RestartSender(u64),
+    /// This happens to one node, or to all for `None`.
+    Node(Fault, Option<usize>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Fault {
+    Stop,
+    Kill,
+    Start,
+    StartEmpty,
+    Pause,
+    Resume,
+    /// A pause of 2.5 s, in which nothing is posted.
+    Stall,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum NodeState {
+    Up,
+    Paused,
+    Down,
+}
+
+impl Fault {
+    /// The node's state before and after it.
+    pub fn states(self) -> (NodeState, NodeState) {
+        use NodeState::{Down, Paused, Up};
+        match self {
+            Fault::Stop | Fault::Kill => (Up, Down),
+            Fault::Start | Fault::StartEmpty => (Down, Up),
+            Fault::Pause => (Up, Paused),
+            Fault::Resume => (Paused, Up),
+            Fault::Stall => (Up, Up),
+        }
+    }
 }
 
 impl Life {
     pub fn has(&self, setting: Setting) -> bool {
         self.settings.contains(&setting)
+    }
+
+    pub fn nodes(&self) -> usize {
+        if self.has(Setting::ThreeNodes) { 3 } else { 1 }
+    }
+
+    pub fn has_link(&self) -> bool {
+        self.has(Setting::Prometheus) && !self.has(Setting::NoLink)
+    }
+
+    /// Whether all nodes are down or paused at some time.
+    pub fn goes_down(&self) -> bool {
+        self.steps.iter().any(|step| step.stops_all())
+    }
+
+    /// The node's state after all steps.
+    pub fn state_of(&self, node: usize) -> NodeState {
+        let after = |step: &Step| match step {
+            Step::Node(fault, which) if which.is_none_or(|which| which == node) => Some(fault.states().1),
+            _ => None,
+        };
+        self.steps.iter().rev().find_map(after).unwrap_or(NodeState::Up)
     }
 
     /// Whether the step makes sense after those so far.
@@ -73,7 +147,23 @@ impl Life {
         let last = |steps: &[Step]| self.steps.iter().rposition(|step| steps.contains(step));
         let fires = |alert| last(&[Fire(alert), FireOld(alert)]) > last(&[Resolve(alert), Expire(alert)]);
         let is_silenced = |alert| last(&[Silence(alert)]) > last(&[EndSilence(alert)]);
+        let count = |state| (0..self.nodes()).filter(|node| self.state_of(*node) == state).count();
+        let is_retried =
+            |index| last(&[Answer(index, 429), Answer(index, 503)]) > last(&[Answer(index, 200), Answer(index, 400)]);
         match step {
+            Silence(_) | EndSilence(_) | Reload | ReloadRule if count(NodeState::Up) == 0 => false,
+            Reload | ReloadRule if count(NodeState::Paused) > 0 => false,
+            Step::Node(fault, None) => count(fault.states().0) == self.nodes(),
+            // While a receiver is retried, a request may be in flight at any moment.
+            Step::Node(fault, Some(node)) => {
+                let stays_up = |other| other != node && self.state_of(other) == NodeState::Up;
+                node < self.nodes()
+                    && self.state_of(node) == fault.states().0
+                    && (0..self.nodes()).any(stays_up)
+                    && !(0..2).any(is_retried)
+            }
+            Step::RestartSender(_) => self.has_link(),
+            Step::Flap(alert) => fires(alert),
             Fire(alert) | FireOld(alert) => !fires(alert),
             Resolve(alert) | Expire(alert) => fires(alert),
             RepeatEnd(alert) => self.has(Setting::Prometheus) && last(&[Resolve(alert)]) > last(&[Expire(alert)]),
@@ -83,46 +173,20 @@ impl Life {
                 let before = self.steps.iter().rfind(|step| matches!(step, Answer(other, _) if *other == index));
                 before.copied().unwrap_or(Answer(index, 200)) != step
             }
-            Reload | ReloadRule | Flush => self.steps.iter().any(|step| matches!(step, Fire(_) | FireOld(_))),
+            Reload | ReloadRule | Flush | Step::Approach | Step::Wait => {
+                self.steps.iter().any(|step| matches!(step, Fire(_) | FireOld(_)))
+            }
         }
     }
 
     /// Adds those of the steps that make sense.
-    fn then(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
+    pub fn then(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
         for step in steps {
             if self.allows(step) {
                 self.steps.push(step);
             }
         }
         self
-    }
-
-    pub fn drawn(seed: u64) -> Self {
-        use Setting::{ChatTakesEnds, InhibitorInGroup, LoadBalancer, Prometheus, QuietHours, Repeats, ThreeNodes};
-        let mut rng = Rng::new(seed, 40);
-        let chances = [(Prometheus, 50), (ChatTakesEnds, 30), (Repeats, 25), (QuietHours, 15), (InhibitorInGroup, 30)];
-        let nodes = rng.pick(&[&[][..], &[], &[ThreeNodes], &[ThreeNodes, LoadBalancer]]);
-        let others = chances.into_iter().filter(|(_, percent)| rng.chance(*percent)).map(|(setting, _)| setting);
-        let mut life = Life { settings: others.chain(nodes.iter().copied()).collect(), steps: Vec::new() };
-        // One node is far cheaper than three.
-        let length = 8 + rng.below(if nodes.is_empty() { 40 } else { 14 });
-        let (alerts, has_outages) = (rng.pick(&[2, 3, 3, 4, 5]), rng.chance(50));
-        while life.steps.len() < length {
-            let alert = rng.below(alerts);
-            life = life.then([match rng.below(34) {
-                0..=8 => Step::Fire(alert),
-                9 => Step::FireOld(alert),
-                10..=15 => Step::Resolve(alert),
-                16 | 17 => Step::Expire(alert),
-                18 | 19 => Step::RepeatEnd(alert),
-                20 => Step::Silence(alert),
-                21..=24 => Step::EndSilence(alert),
-                25 => rng.pick(&[Step::Reload, Step::Reload, Step::ReloadRule]),
-                26..=29 if has_outages => Step::Answer(rng.below(2), rng.pick(&[200, 200, 200, 400, 400, 503, 429])),
-                _ => Step::Flush,
-            }]);
-        }
-        life
     }
 
     /// Every life of up to `depth` steps: from nothing, and after A and B were notified.
@@ -194,6 +258,10 @@ impl Life {
 }
 
 impl Step {
+    pub fn stops_all(self) -> bool {
+        matches!(self, Step::Node(fault, None) if fault.states().1 != NodeState::Up)
+    }
+
     pub fn text(self) -> String {
         match self {
             Step::Fire(alert) => format!("{} fires", ALERTS[alert]),
@@ -207,6 +275,11 @@ impl Step {
             Step::ReloadRule => "a reload removes or restores the inhibition rule".to_owned(),
             Step::Answer(index, status) => format!("integration {index} answers {status} from now on"),
             Step::Flush => "a flush is awaited".to_owned(),
+            Step::Approach | Step::Wait => "time passes".to_owned(),
+            Step::Flap(alert) => format!("{} is resolved and fires again", ALERTS[alert]),
+            Step::RestartSender(seconds) => format!("Prometheus restarts, and is silent for {seconds} s"),
+            Step::Node(fault, None) => format!("all nodes: {fault:?}"),
+            Step::Node(fault, Some(node)) => format!("node {node}: {fault:?}"),
         }
     }
 }

@@ -1,21 +1,26 @@
-//! The classes `mirror` and `mirror-short`: where no node, network or clock fails, the messages of one or three Carillon
-//! nodes equal those of one model of Alertmanager with all its switches on (docs/developing/testing.md).
+//! The specification (docs/developing/testing.md). In the classes `mirror` and `mirror-short` some node stays up, and the
+//! messages equal those of one model of Alertmanager with all its switches on. In `mirror-down` all nodes go down, and the
+//! messages lie between those of that model and those of one that restarts.
 
+mod between;
 mod compare;
+mod draw;
 mod life;
 mod play;
+mod stage;
 
 use std::ops::Range;
 
 use self::{
     compare::{Mismatch, compare},
     life::{Life, Setting},
+    stage::Player,
 };
 use crate::{
     alertmanager::{Differences, ROWS},
     baseline::{self, Baseline, Findings},
     child,
-    twin::{hosts::Program, shrink::shrink},
+    twin::shrink::shrink,
 };
 
 const LIVES: &str = "CARILLON_MIRROR_LIVES";
@@ -28,7 +33,9 @@ fn some_lives() {
     let Ok(lives) = std::env::var(LIVES) else { return };
     let (panics, lives) = (child::prepare(), serde_json::from_str::<Vec<Life>>(&lives).expect("lives"));
     // A new thread has new hash seeds, so that the lives before do not decide the course of this one.
-    let play = |life: Life| std::thread::spawn(move || compare(&life, Program::Carillon)).join().expect("no panic");
+    let play = |life: Life| {
+        std::thread::spawn(move || compare(&life, Player::Carillon, Differences::ALL)).join().expect("no panic")
+    };
     let mismatches: Vec<_> = lives.into_iter().map(play).collect();
     assert_eq!(panics(), 0, "a task has panicked");
     println!("{}{}", child::RESULT, serde_json::to_string(&mismatches).expect("plain data"));
@@ -79,6 +86,10 @@ pub fn run(seeds: Range<u64>, shrinks: usize) {
     check("mirror", seeds.start, &seeds.map(Life::drawn).collect::<Vec<_>>(), shrinks);
 }
 
+pub fn run_down(seeds: Range<u64>, shrinks: usize) {
+    check("mirror-down", seeds.start, &seeds.map(Life::drawn_down).collect::<Vec<_>>(), shrinks);
+}
+
 /// Three nodes cost as much as two more steps on one.
 pub fn run_short(depth: u64, shrinks: usize) {
     use Setting::{LoadBalancer, Prometheus, ThreeNodes};
@@ -91,13 +102,14 @@ pub fn run_short(depth: u64, shrinks: usize) {
 #[test]
 fn some_random_lives_and_the_shortest_equal_the_specification() {
     run(0..if cfg!(debug_assertions) { 8 } else { 30 }, 0);
+    run_down(0..30, 0);
     run_short(2, 0);
 }
 
 /// In each, an ended alert stayed in its group too long, a firing stayed owed too long, or a repeat came late.
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
-    let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::drawn);
+    let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::calm);
     assert_eq!(findings(0, &lives), Findings::new());
 }
 
@@ -110,8 +122,10 @@ fn a_planted_fault_turns_the_mirror_red() {
 #[test]
 fn the_random_lives_need_each_switch() {
     for (switch, _) in ROWS {
-        let without = Program::Specified(Differences::ALL.without(switch));
-        assert!((0..2000).any(|seed| compare(&Life::drawn(seed), without).is_some()), "{switch:?}");
+        let without = Player::Steady(Differences::ALL.without(switch));
+        assert!((0..2000).any(|seed| compare(&Life::calm(seed), without, Differences::ALL).is_some()), "{switch:?}");
     }
-    assert!((0..20).all(|seed| compare(&Life::drawn(seed), Program::Specified(Differences::ALL)).is_none()));
+    assert!(
+        (0..20).all(|seed| compare(&Life::drawn(seed), Player::Steady(Differences::ALL), Differences::ALL).is_none())
+    );
 }

@@ -1,95 +1,77 @@
-//! Plays a life. The model goes first and gives each step a time that is apart from its flushes; Carillon gets the same times.
+//! Plays a life. The models go first and give each step a time that is apart from their flushes; Carillon gets the same times.
 
-use std::{sync::Arc, time::Duration};
+use std::collections::BTreeMap;
 
-use carillon::cluster::sim::SimNet;
-
-use super::life::{ALERTS, GROUP_INTERVAL, GROUP_WAIT, Life, QUIET_FROM, Setting, Step};
+use super::{
+    life::{ALERTS, Fault, GROUP_INTERVAL, Life, NodeState, QUIET_FROM, Setting, Step},
+    stage::{BEAT, FIRST_BEAT, Player, Stage, rhythm},
+};
 use crate::{
-    alertmanager::Differences,
-    chance::Rng,
+    alertmanager::{Alertmanager, Differences},
     process::Wall,
-    routing::Matcher,
     scenario::{Ms, SECOND},
-    twin::{
-        self,
-        destinations::{Delivery, Destinations},
-        hosts::{Around, Confirmed, Program, Station},
-        life::{Advertised, DAY, Ends, HOUR, Host, MINUTE, Problem, Resolves, Sender, Starts, Target},
-        senders::Posting,
-    },
+    twin::{destinations::Delivery, life::MINUTE},
 };
 
-/// Steps, and Prometheus's posts, are a multiple of this apart.
-const BEAT: Ms = 5 * SECOND;
-/// The cluster has settled by then. No beat falls on a whole minute, where time intervals begin and end.
-const FIRST_BEAT: Ms = 22_500;
-const POST_LIFE: Ms = 4 * BEAT;
 /// Within this time after a flush, each node has had its turn.
 pub const TURNS: Ms = 15 * SECOND;
+/// Where a node has failed, a message may be later by this much.
+pub const TAKEOVER: Ms = 10 * SECOND;
 /// Within this time, a failed request is tried again.
 pub const RETRIES: Ms = 40 * SECOND;
+/// The longest time for which the "resolved" of an expired alert is held.
+pub const HOLD: Ms = 15 * MINUTE;
 
+#[derive(Default)]
 pub struct Timeline {
     pub steps: Vec<(Ms, Step)>,
     /// When a receiver came back whose requests were being retried.
     pub returns: Vec<Ms>,
-    end: Ms,
+    /// The first moment with an expired alert whose later posts may have gone to a node that does not answer.
+    pub doubt: Option<Ms>,
+    pub end: Ms,
 }
 
-/// What the sender and the operator know of one alert.
-#[derive(Default)]
-struct Source {
-    fires_since: Option<Wall>,
-    /// When its last firing was over.
-    over_at: Wall,
-    /// The start and end in its last resolution.
-    resolution: (Wall, Wall),
-    silence: Confirmed,
-    silenced_at: Ms,
+/// What a model has of one alert at one moment.
+#[derive(Clone, Copy, Default)]
+pub struct View {
+    pub fires: Option<bool>,
+    pub is_muted: bool,
+    /// Its group was flushed in this beat.
+    pub is_flushed: bool,
 }
 
-struct Stage<'a> {
+/// What a model did.
+pub struct Course {
+    pub deliveries: Vec<Delivery>,
+    /// Its alerts at the end of each beat.
+    pub views: BTreeMap<Ms, [View; ALERTS.len()]>,
+}
+
+struct Lead<'a> {
     life: &'a Life,
-    around: Around,
-    stations: Vec<Station>,
-    sources: [Source; ALERTS.len()],
-    has_rule: bool,
-    rng: Rng,
-    now: Ms,
+    models: Vec<(Stage<'a>, Course)>,
+    timeline: Timeline,
 }
 
-/// The times of the steps, and the messages of the specification.
-pub fn lead(life: &Life) -> (Timeline, Vec<Delivery>) {
-    let (mut stage, mut steps) = (Stage::new(life, Program::Specified(Differences::ALL)), Vec::new());
-    let mut returns = Vec::new();
-    // At the end the receiver works again, and two flushes show what was left.
-    let ending = [Step::Answer(0, 200), Step::Answer(1, 200), Step::Flush, Step::Flush];
-    for step in life.steps.iter().copied().chain(ending) {
-        match step {
-            Step::Flush => {
-                let next = stage.flush_times().into_iter().filter(|at| *at > stage.now).min();
-                stage.wait(next.map_or(GROUP_INTERVAL, |next| next - stage.now + TURNS));
-            }
-            Step::Answer(index, status) if stage.around.destinations.status_of(index) == status => {}
-            // Two groups may leave no gap that is long enough. The life ends there.
-            _ if !stage.wait_for_gap(step) => break,
-            _ => {
-                let needs = stage.time_for(step);
-                returns.extend((matches!(step, Step::Answer(_, 200)) && needs == RETRIES).then_some(stage.now));
-                steps.push((stage.now, step));
-                stage.take(step);
-                stage.wait(needs);
-            }
-        }
-    }
-    stage.wait_for_gap(Step::Flush);
-    (Timeline { steps, returns, end: stage.now }, stage.around.destinations.deliveries.lock().clone())
+/// The times of the steps, and the course of the steady model. That of the restarted one follows if all nodes go down.
+pub fn lead(life: &Life, switches: Differences) -> (Timeline, Vec<Course>) {
+    let players = [Player::Steady(switches)].into_iter().chain(life.goes_down().then_some(Player::Restarted(switches)));
+    let model = |player| (Stage::new(life, player), Course { deliveries: Vec::new(), views: BTreeMap::new() });
+    let mut lead = Lead { life, models: players.map(model).collect(), timeline: Timeline::default() };
+    // Two groups may leave no gap that is long enough for a step. The life ends there.
+    let _ = life.steps.iter().all(|step| lead.play(*step));
+    lead.finish();
+    let course = |(stage, course): (Stage<'_>, Course)| Course {
+        deliveries: stage.around.destinations.deliveries.lock().clone(),
+        ..course
+    };
+    (lead.timeline, lead.models.into_iter().map(course).collect())
 }
 
 /// The messages of another program.
-pub fn follow(life: &Life, timeline: &Timeline, program: Program) -> Vec<Delivery> {
-    let mut stage = Stage::new(life, program);
+pub fn follow(life: &Life, timeline: &Timeline, player: Player) -> Vec<Delivery> {
+    let mut stage = Stage::new(life, player);
     for (at, step) in &timeline.steps {
         stage.wait(at - stage.now);
         stage.take(*step);
@@ -98,96 +80,104 @@ pub fn follow(life: &Life, timeline: &Timeline, program: Program) -> Vec<Deliver
     stage.around.destinations.deliveries.lock().clone()
 }
 
-/// The hosts, the file and the alerts, as the twin's stations take them.
-fn site(life: &Life, nodes: usize) -> twin::life::Life {
-    let host = |address| Host {
-        address,
-        file: 0,
-        serves: Some(0),
-        peers: (nodes > 1).then(|| (0..nodes).collect()),
-        is_named: true,
-        advertises: Advertised::Own,
-        starts_at_once: true,
-    };
-    let problem = |name: &str| Problem {
-        name: name.to_owned(),
-        team: life.team_of(name).to_owned(),
-        severity: "warning".to_owned(),
-        instances: 1,
-        site: 0,
-        sender: Sender::Script { repeats: None, starts: Starts::Truly, ends: Ends::Unsaid, resolves: Resolves::Now },
-        target: Target::All,
-        spans: Vec::new(),
-    };
-    twin::life::Life {
-        seed: 0,
-        gc_interval: HOUR / 2,
-        files: vec![life.file(true)],
-        hosts: (0..nodes).map(host).collect(),
-        problems: ALERTS.map(problem).into(),
-        events: Vec::new(),
-        has_planted_fault: life.has(Setting::PlantedFault),
-    }
-}
-
-impl<'a> Stage<'a> {
-    fn new(life: &'a Life, program: Program) -> Self {
-        let nodes = if program == Program::Carillon && life.has(Setting::ThreeNodes) { 3 } else { 1 };
-        let (site, mut rng) = (Arc::new(site(life, nodes)), Rng::new(life.steps.len() as u64, 41));
-        let around =
-            Around { destinations: Destinations::new(&site), life: site, program, net: SimNet::new(rng.next()) };
-        around.net.set_latency(Duration::from_millis(10), Duration::from_millis(20));
-        let start = |index| {
-            let mut station = Station::new(&around.life, index);
-            // A flush of a cluster lasts longer than that of one node, by the waits for the positions.
-            station.peer_timeout = 2 * SECOND;
-            station.start(&around, 0, &mut rng);
-            station
-        };
-        let stations = (0..nodes).map(start).collect();
-        let mut stage = Stage { life, around, stations, sources: Default::default(), has_rule: true, rng, now: 0 };
-        stage.run(FIRST_BEAT);
-        stage
+impl Lead<'_> {
+    fn steady(&self) -> &Stage<'_> {
+        &self.models[0].0
     }
 
-    fn run(&mut self, time: Ms) {
-        let step = if self.stations.len() > 1 { 20 } else { BEAT / 2 };
-        for _ in 0..time / step {
-            *self.around.destinations.now.lock() = self.now;
-            self.now += step;
-            self.stations.iter().flat_map(|station| &station.process).for_each(|process| process.run_until(self.now));
+    /// Returns `false` if there is no time for the step.
+    fn play(&mut self, step: Step) -> bool {
+        let now = self.steady().now;
+        let to_flush = self.flush_times().into_iter().filter(|at| *at > now).min().map(|next| next - now);
+        match step {
+            Step::Flush => self.wait(to_flush.map_or(GROUP_INTERVAL, |time| time + TURNS)),
+            Step::Approach => self.wait(to_flush.unwrap_or(0).saturating_sub(self.time_for(step))),
+            Step::Wait => self.wait(30 * SECOND),
+            Step::Answer(index, status) if self.steady().around.destinations.status_of(index) == status => {}
+            _ if !self.wait_for_gap(step) => return false,
+            _ => {
+                let (now, needs) = (self.steady().now, self.time_for(step));
+                self.timeline.returns.extend((matches!(step, Step::Answer(_, 200)) && needs == RETRIES).then_some(now));
+                self.timeline.steps.push((now, step));
+                self.models.iter_mut().for_each(|(stage, _)| stage.take(step));
+                self.wait(needs);
+            }
         }
+        true
+    }
+
+    /// At the end the receiver and some node work again, and two flushes show what was left.
+    fn finish(&mut self) {
+        let back = |fault: &Fault| self.steady().nodes.iter().all(|state| *state == fault.states().0);
+        let back = [Fault::Start, Fault::Resume].into_iter().find(back).map(|fault| Step::Node(fault, None));
+        let mut ending = [Step::Answer(0, 200), Step::Answer(1, 200)].into_iter().chain(back).chain([Step::Flush; 2]);
+        if ending.all(|step| self.play(step)) && (self.life.goes_down() || self.timeline.doubt.is_some()) {
+            self.wait(HOLD + 2 * GROUP_INTERVAL);
+        }
+        self.wait_for_gap(Step::Flush);
+        self.timeline.end = self.steady().now;
     }
 
     fn wait(&mut self, time: Ms) {
         for _ in 0..time / BEAT {
-            if self.life.has(Setting::Prometheus) {
-                (0..ALERTS.len()).for_each(|alert| self.post_firing(alert));
+            for (stage, course) in &mut self.models {
+                stage.wait(BEAT);
+                let view = |alert: usize| {
+                    let view = stage.in_model(|model| model.view_of(&stage.around.life.problems[alert].labels(0)));
+                    view.map(|(fires, is_muted, flushed_at)| View {
+                        fires,
+                        is_muted,
+                        is_flushed: flushed_at >= Some((stage.now - BEAT).cast_signed()),
+                    })
+                    .unwrap_or_default()
+                };
+                course.views.insert(stage.now, std::array::from_fn(view));
             }
-            self.run(BEAT);
+            if self.timeline.doubt.is_none() && self.has_doubt() {
+                self.timeline.doubt = Some(self.steady().now - BEAT);
+            }
         }
     }
 
-    /// The beats of the last and the next flush of the model's groups.
+    /// A majority of nodes that have got all posts themselves has no doubt.
+    fn has_doubt(&self) -> bool {
+        let silent = self.steady().nodes.iter().filter(|state| **state != NodeState::Up).count();
+        let was_away =
+            |(_, step): &(Ms, Step)| matches!(step, Step::Node(fault, _) if fault.states().0 != NodeState::Up);
+        let missed_posts = self.life.has(Setting::LoadBalancer) || self.timeline.steps.iter().any(was_away);
+        silent > usize::from(!missed_posts) && self.steady().in_model(Alertmanager::has_expired_alert) == Some(true)
+    }
+
+    /// The beats of the last and the next flush of the models' groups.
     fn flush_times(&self) -> Vec<Ms> {
-        let model = self.stations[0].process.as_ref().and_then(|process| process.alertmanager());
         let beat = |at: Wall| FIRST_BEAT + (at.cast_unsigned() - FIRST_BEAT) / BEAT * BEAT;
-        model.expect("the model leads").flush_times().into_iter().map(beat).collect()
+        self.models
+            .iter()
+            .filter_map(|(stage, _)| stage.in_model(Alertmanager::flush_times))
+            .flatten()
+            .map(beat)
+            .collect()
     }
 
     /// How long it takes until everybody has seen the step.
     fn time_for(&self, step: Step) -> Ms {
-        let is_retried = (0..2).any(|index| matches!(self.around.destinations.status_of(index), 429 | 503));
-        let expires = if matches!(step, Step::Expire(_)) { POST_LIFE } else { 0 };
-        expires + if is_retried { RETRIES } else { BEAT }
+        let is_retried = (0..2).any(|index| matches!(self.steady().around.destinations.status_of(index), 429 | 503));
+        let more = match step {
+            Step::Expire(_) => rhythm(self.life).1,
+            // A node that returns has the state only when it has settled.
+            Step::Node(Fault::Start | Fault::StartEmpty | Fault::Resume, _) if self.life.nodes() > 1 => BEAT,
+            _ => 0,
+        };
+        more + if is_retried { RETRIES } else { BEAT }
     }
 
     fn wait_for_gap(&mut self, step: Step) -> bool {
         for _ in 0..2 * GROUP_INTERVAL / BEAT {
-            let is_near = |flush: &Ms| self.now < flush + TURNS && *flush < self.now + self.time_for(step);
+            let Stage { now, sources, .. } = self.steady();
+            let is_near = |flush: &Ms| *now < flush + TURNS && *flush < now + self.time_for(step);
             // A silence of exactly `group_interval` is on the edge of getting a reminder.
             let is_on_edge =
-                matches!(step, Step::EndSilence(alert) if self.sources[alert].silenced_at + GROUP_INTERVAL == self.now);
+                matches!(step, Step::EndSilence(alert) if sources[alert].silenced_at + GROUP_INTERVAL == *now);
             let meets_quiet_hours = self.life.has(Setting::QuietHours) && is_near(&QUIET_FROM);
             if !meets_quiet_hours && !is_on_edge && !self.flush_times().iter().any(is_near) {
                 return true;
@@ -195,66 +185,5 @@ impl<'a> Stage<'a> {
             self.wait(BEAT);
         }
         false
-    }
-
-    fn take(&mut self, step: Step) {
-        let (now, anywhere) = (self.now.cast_signed(), self.rng.below(self.stations.len()));
-        match step {
-            Step::Fire(alert) | Step::FireOld(alert) => {
-                let old = now - (GROUP_WAIT + BEAT).cast_signed();
-                let is_old = step == Step::FireOld(alert) && old > self.sources[alert].over_at;
-                self.sources[alert].fires_since = Some(if is_old { old } else { now });
-                self.post_firing(alert);
-            }
-            Step::Resolve(alert) => {
-                let source = &mut self.sources[alert];
-                // A sender's clock has moved on when its post arrives.
-                source.resolution = (source.fires_since.take().expect("it fires"), now - 200);
-                source.over_at = now;
-                self.take(Step::RepeatEnd(alert));
-            }
-            Step::RepeatEnd(alert) => {
-                let (start, end) = self.sources[alert].resolution;
-                if now - end < 15 * MINUTE.cast_signed() {
-                    self.post(alert, start, Some(end));
-                }
-            }
-            Step::Expire(alert) => {
-                let start = self.sources[alert].fires_since.take().expect("it fires");
-                self.sources[alert].over_at = now + POST_LIFE.cast_signed();
-                self.post(alert, start, Some(self.sources[alert].over_at));
-            }
-            Step::Silence(alert) => {
-                let (matcher, source) = (Matcher::equal("alertname", ALERTS[alert]), &mut self.sources[alert]);
-                source.silenced_at = self.now;
-                self.stations[anywhere].silence(&matcher, (self.now, DAY), &source.silence);
-            }
-            Step::EndSilence(alert) => {
-                let (id, _) = self.sources[alert].silence.lock().take().expect("the silence was accepted");
-                assert!(self.stations[anywhere].expire(&id), "the silence has not reached node {anywhere}");
-            }
-            Step::Reload | Step::ReloadRule => {
-                self.has_rule ^= step == Step::ReloadRule;
-                for station in &self.stations {
-                    station.write_file(&self.life.file(self.has_rule));
-                    station.reload();
-                }
-            }
-            Step::Answer(index, status) => self.around.destinations.set_status(index, status),
-            Step::Flush => {}
-        }
-    }
-
-    fn post_firing(&mut self, alert: usize) {
-        if let Some(start) = self.sources[alert].fires_since {
-            self.post(alert, start, self.life.has(Setting::Prometheus).then(|| (self.now + POST_LIFE).cast_signed()));
-        }
-    }
-
-    fn post(&mut self, alert: usize, start: Wall, ends_at: Option<Wall>) {
-        let one = self.rng.below(self.stations.len());
-        let targets = if self.life.has(Setting::LoadBalancer) { &self.stations[one..=one] } else { &self.stations[..] };
-        let posting = Posting { at: self.now, firing: 0, starts_at: Some(start), ends_at };
-        targets.iter().for_each(|station| station.post(&self.around.life.problems[alert], posting));
     }
 }
