@@ -79,6 +79,19 @@ pub fn compare(life: Life) -> Verdict {
             });
         }
     }
+    // What the steady model does too is Carillon's specification, and no harm.
+    if findings.iter().any(|finding| finding.trade.is_none()) {
+        let mut run = Run::steady(&life, &reports, &heard);
+        run.until(end);
+        let heard = run.heard();
+        let steady = Account::of(&truth, &heard);
+        let (shared, worse) = (
+            Judge { truth: &truth, heard: &heard, account: &steady, end }.compare(&their_account),
+            judge.compare(&steady),
+        );
+        let has = |list: &[Finding], finding: &Finding| list.iter().any(|other| other.is_same(finding));
+        findings.retain(|finding| finding.trade.is_some() || !has(&shared, finding) || has(&worse, finding));
+    }
     let no_start = |(host, why): (&usize, &String)| Finding {
         harm: Harm::NoStart,
         url: format!("n{host}"),

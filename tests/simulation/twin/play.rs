@@ -9,9 +9,10 @@ use super::{
     destinations::{Delivery, Destinations},
     hosts::{Around, Confirmed, Program, Station},
     life::{DAY, Disk, Life, Sender, Target, What},
-    senders::{Posting, Reports},
+    senders::Reports,
 };
 use crate::{
+    alertmanager::Differences,
     chance::Rng,
     scenario::{Ms, SECOND},
 };
@@ -38,6 +39,8 @@ enum Act {
     Thaw(usize),
     /// The problem, and the index of its posting.
     Post(usize, usize),
+    /// The same for the steady model, at the moment when a node of another run took it.
+    Accept(usize, usize),
 }
 
 /// What the people of one run have seen.
@@ -48,6 +51,8 @@ pub struct Heard {
     pub silences: Vec<(usize, Ms, Ms)>,
     /// The hosts that refused to start, and why.
     pub refusals: BTreeMap<usize, String>,
+    /// When some host first took each post, by problem and index.
+    pub accepted: BTreeMap<(usize, usize), Ms>,
 }
 
 /// What keeps a host from running, and what waits for it.
@@ -59,7 +64,7 @@ struct Control {
     new_disk: Option<MemoryDisk>,
     has_new_file: bool,
     /// Posts in its socket.
-    backlog: Vec<(usize, Posting)>,
+    backlog: Vec<(usize, usize)>,
 }
 
 pub struct Run<'a> {
@@ -75,6 +80,7 @@ pub struct Run<'a> {
     /// By event: the confirmation, and when it was expired.
     silences: BTreeMap<usize, (Confirmed, Option<Ms>)>,
     refusals: BTreeMap<usize, String>,
+    accepted: BTreeMap<(usize, usize), Ms>,
 }
 
 impl<'a> Run<'a> {
@@ -94,6 +100,7 @@ impl<'a> Run<'a> {
             backups: BTreeMap::new(),
             silences: BTreeMap::new(),
             refusals: BTreeMap::new(),
+            accepted: BTreeMap::new(),
         };
         for host in (0..life.hosts.len()).filter(|host| life.hosts[*host].starts_at_once) {
             run.at(300 * (host as u64 + 1), Act::Up(host));
@@ -105,6 +112,29 @@ impl<'a> Run<'a> {
             }
         }
         run.set_network();
+        run
+    }
+
+    /// The steady model: for each site one Alertmanager with our switches, which no fault of a machine or a path hits. It gets
+    /// the posts that a host of `heard` has taken.
+    pub fn steady(life: &Life, reports: &'a [Reports], heard: &Heard) -> Self {
+        let first_beside =
+            |host: usize| life.hosts.iter().position(|other| other.serves == life.hosts[host].serves).unwrap_or(host);
+        let mut calm = life.clone();
+        for (index, host) in calm.hosts.iter_mut().enumerate() {
+            (host.peers, host.starts_at_once) = (None, host.serves.is_some() && first_beside(index) == index);
+        }
+        for event in &mut calm.events {
+            match &mut event.what {
+                What::Reload { host, .. } => *host = first_beside(*host),
+                What::Silence { .. } | What::Outage { host: None, .. } => {}
+                // Events are known by their place in the list. A slow network does nothing to a single node.
+                other => *other = What::Lag,
+            }
+        }
+        let mut run = Run::new(&Arc::new(calm), reports, Program::Specified(Differences::ALL), 0);
+        run.acts.retain(|_, act| !matches!(act, Act::Post(..)));
+        heard.accepted.iter().for_each(|((problem, posting), at)| run.at(*at, Act::Accept(*problem, *posting)));
         run
     }
 
@@ -186,7 +216,8 @@ impl<'a> Run<'a> {
         }
         if self.stations[host].answers() {
             for (problem, posting) in std::mem::take(&mut self.controls[host].backlog) {
-                self.stations[host].post(&self.around.life.problems[problem], posting);
+                self.accepted.entry((problem, posting)).or_insert(self.now);
+                self.stations[host].post(&self.around.life.problems[problem], self.reports[problem].postings[posting]);
             }
             if std::mem::take(&mut self.controls[host].has_new_file) {
                 self.stations[host].reload();
@@ -231,6 +262,12 @@ impl<'a> Run<'a> {
             Act::Freeze(host) => self.controls[host].freezes += 1,
             Act::Thaw(host) => self.controls[host].freezes -= 1,
             Act::Post(problem, posting) => self.post(problem, posting),
+            Act::Accept(problem, posting) => {
+                let site = Some(self.around.life.problems[problem].site);
+                let host =
+                    self.stations.iter().position(|station| station.host.serves == site).expect("a host took it");
+                self.controls[host].backlog.push((problem, posting));
+            }
         }
     }
 
@@ -335,7 +372,7 @@ impl<'a> Run<'a> {
             hosts = vec![Rng::new(self.around.life.seed, postings[number].at).pick(&hosts)];
         }
         hosts.truncate(if problem.target == Target::All { hosts.len() } else { 1 });
-        hosts.into_iter().for_each(|host| self.controls[host].backlog.push((index, postings[number])));
+        hosts.into_iter().for_each(|host| self.controls[host].backlog.push((index, number)));
         if let Some(next) = next {
             self.at(next, Act::Post(index, number + 1));
         }
@@ -354,6 +391,7 @@ impl<'a> Run<'a> {
             deliveries,
             silences: self.silences.iter().filter_map(silence).collect(),
             refusals: self.refusals.clone(),
+            accepted: self.accepted.clone(),
         }
     }
 }
