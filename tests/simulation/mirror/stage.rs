@@ -56,7 +56,7 @@ pub struct Stage<'a> {
     /// The states of the life's nodes, also where a model stands for them. A node that starts is up from the next beat on.
     pub nodes: Vec<NodeState>,
     starting: Vec<usize>,
-    /// The posts that wait in the sockets of paused nodes: station, alert and post.
+    /// The posts that wait, for this beat or in the socket of a paused node: station, alert and post.
     backlog: Vec<(usize, usize, Posting)>,
     pub sources: [Source; ALERTS.len()],
     sender_is_back_at: Ms,
@@ -155,6 +155,7 @@ impl<'a> Stage<'a> {
     }
 
     fn run(&mut self, time: Ms) {
+        self.send_posts();
         let step = if self.stations.len() > 1 { 20 } else { BEAT / 2 };
         for _ in 0..time / step {
             *self.around.destinations.now.lock() = self.now;
@@ -275,9 +276,16 @@ impl<'a> Stage<'a> {
             (Player::Restarted(_), None, _) => self.hit(0, fault),
             _ => {}
         }
-        let up = self.stations_in(NodeState::Up);
-        for (node, alert, posting) in self.backlog.extract_if(.., |(node, ..)| up.contains(node)) {
-            self.stations[node].post(&self.around.life.problems[alert], posting);
+    }
+
+    /// Each node that runs gets the posts of one moment in one request, as from Prometheus.
+    fn send_posts(&mut self) {
+        for node in self.stations_in(NodeState::Up) {
+            let posts: Vec<_> = self.backlog.extract_if(.., |(to, ..)| *to == node).collect();
+            for request in posts.chunk_by(|(.., one), (.., next)| next.at <= one.at) {
+                self.stations[node]
+                    .post(request.iter().map(|(_, alert, posting)| (&self.around.life.problems[*alert], *posting)));
+            }
         }
     }
 
@@ -327,7 +335,6 @@ impl<'a> Stage<'a> {
             }
             up.retain(|node| *node == self.chosen);
         }
-        up.into_iter().for_each(|node| self.stations[node].post(&self.around.life.problems[alert], posting));
-        self.backlog.extend(paused.into_iter().map(|node| (node, alert, posting)));
+        self.backlog.extend(up.into_iter().chain(paused).map(|node| (node, alert, posting)));
     }
 }

@@ -182,22 +182,23 @@ impl Station {
         }
     }
 
-    /// The host must answer.
-    pub fn post(&self, problem: &Problem, posting: Posting) {
-        let process = self.process.as_ref().expect("it answers");
-        let Posting { firing, starts_at, ends_at, .. } = posting;
-        let instances = (0..problem.instances).map(|instance| problem.labels(instance));
-        if let Some(model) = process.alertmanager() {
-            let post = |labels| model.post(&Post { labels: Arc::new(labels), note: firing, starts_at, ends_at });
-            return process.inside(|| instances.for_each(post));
+    /// Makes one request with all of these. The host must answer.
+    pub fn post<'p>(&self, posts: impl IntoIterator<Item = (&'p Problem, Posting)>) {
+        let (process, mut alerts) = (self.process.as_ref().expect("it answers"), Vec::new());
+        for (problem, Posting { firing, starts_at, ends_at, .. }) in posts {
+            let link = matches!(problem.sender, Sender::Prometheus { .. }).then_some("http://prometheus/graph");
+            for labels in (0..problem.instances).map(|instance| problem.labels(instance)) {
+                if let Some(model) = process.alertmanager() {
+                    process.inside(|| model.post(&Post { labels: Arc::new(labels), note: firing, starts_at, ends_at }));
+                } else {
+                    alerts.push(json!({"labels": labels, "annotations": {"firing": firing.to_string()},
+                        "startsAt": starts_at.map(text), "endsAt": ends_at.map(text), "generatorURL": link}));
+                }
+            }
         }
-        let link = matches!(problem.sender, Sender::Prometheus { .. }).then_some("http://prometheus/graph");
-        let alert = |labels| {
-            let (starts_at, ends_at) = (starts_at.map(text), ends_at.map(text));
-            json!({"labels": labels, "annotations": {"firing": firing.to_string()}, "startsAt": starts_at, "endsAt": ends_at,
-                "generatorURL": link})
-        };
-        self.request("POST", "/alerts".to_owned(), &instances.map(alert).collect(), drop);
+        if !alerts.is_empty() {
+            self.request("POST", "/alerts".to_owned(), &alerts.into(), drop);
+        }
     }
 
     /// Silences from now until `until`, by the operator's clock, which is right. The host must answer.

@@ -217,7 +217,8 @@ impl<'a> Run<'a> {
         if self.stations[host].answers() {
             for (problem, posting) in std::mem::take(&mut self.controls[host].backlog) {
                 self.accepted.entry((problem, posting)).or_insert(self.now);
-                self.stations[host].post(&self.around.life.problems[problem], self.reports[problem].postings[posting]);
+                self.stations[host]
+                    .post([(&self.around.life.problems[problem], self.reports[problem].postings[posting])]);
             }
             if std::mem::take(&mut self.controls[host].has_new_file) {
                 self.stations[host].reload();
