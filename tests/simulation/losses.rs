@@ -84,14 +84,22 @@ impl Course<'_> {
         }
     }
 
-    /// Whether the retries of the firing's last flush have failed. Alertmanager gives up then too.
+    /// Whether Alertmanager gives the firing up too: the request of its last flush was refused for good, or the retries of that
+    /// flush have failed until the next one, which comes after the firing's end.
     fn was_given_up(&self, number: usize, period: &Period) -> bool {
         let is_it = |status: &Status| status.firing && (status.alert, status.period as usize) == (self.alert, number);
-        let mut failed = self
-            .requests
-            .iter()
-            .filter(|request| request.integration == self.integration && request.statuses.iter().any(is_it));
-        failed.any(|request| request.until().saturating_add(self.scenario.group_interval) >= period.ends)
+        let failed = || {
+            self.requests
+                .iter()
+                .filter(|request| request.integration == self.integration && request.statuses.iter().any(is_it))
+        };
+        let (Some(first), interval) = (failed().next(), self.scenario.group_interval) else { return false };
+        // The first request may have waited for its turn.
+        let next_flush = period.ends.max((first.sent + interval).saturating_sub(TURNS));
+        failed().any(|request| match request.end() {
+            Some(End::Denied) => request.sent + interval >= period.ends,
+            _ => request.until() >= next_flush,
+        })
     }
 
     /// Whether a flush must have seen this firing, on a node that runs, and found that the receiver does not know.

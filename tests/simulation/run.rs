@@ -574,7 +574,8 @@ fn to_post(posted: &PostedAlert, facts: &Facts) -> Posted<'static> {
         fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
         labels,
         annotations: vec![("period".into(), text(posted.period))],
-        generator_url: "http://prometheus/graph".into(),
+        // Every third alert comes from a script.
+        generator_url: if posted.alert % 3 == 2 { "" } else { "http://prometheus/graph" }.into(),
         starts_at: wall(posted.starts_at),
         ends_at: wall(posted.ends_at),
         timeout: false,
