@@ -76,13 +76,6 @@ impl Pauses {
         last.filter(|(from, to)| *from < handled && handled < *to + BACKLOG).map_or(handled, |(from, _)| from)
     }
 
-    /// How long a message that is handled now can have waited.
-    #[must_use]
-    pub fn longest_wait(&self) -> Duration {
-        let now = self.clock.monotonic();
-        now - self.earliest_sent(now)
-    }
-
     /// Since when posts may have been lost, once for each long pause. A wall clock that jumps forward counts too: the
     /// monotonic one stands still while the machine is suspended, and alerts run out just as well.
     #[must_use]
@@ -112,6 +105,11 @@ mod tests {
     use chrono::TimeDelta;
 
     use super::*;
+
+    fn longest_wait(pauses: &Pauses) -> Duration {
+        let now = pauses.clock.monotonic();
+        now - pauses.earliest_sent(now)
+    }
     use crate::base::clock::Correction;
 
     fn pauses() -> (Pauses, Correction) {
@@ -127,17 +125,17 @@ mod tests {
     async fn after_a_gap_messages_may_date_from_its_beginning_for_a_while() {
         let (pauses, _) = pauses();
         pass(60).await;
-        assert_eq!((pauses.longest_wait(), pauses.take_missed_posts()), (Duration::ZERO, None), "nobody beats");
+        assert_eq!((longest_wait(&pauses), pauses.take_missed_posts()), (Duration::ZERO, None), "nobody beats");
         pauses.beat();
         pass(1).await;
         assert_eq!(pauses.woke_at(), None);
         pass(29).await;
         for second in 30..35 {
-            assert_eq!(pauses.longest_wait().as_secs(), second);
+            assert_eq!(longest_wait(&pauses).as_secs(), second);
             pass(1).await;
             pauses.beat();
         }
-        assert_eq!(pauses.longest_wait(), Duration::ZERO);
+        assert_eq!(longest_wait(&pauses), Duration::ZERO);
     }
 
     #[tokio::test(start_paused = true)]
@@ -156,7 +154,7 @@ mod tests {
         let (pauses, correction) = pauses();
         pauses.beat();
         correction.set(TimeDelta::seconds(600));
-        assert_eq!((pauses.take_missed_posts(), pauses.longest_wait()), (Some(Time::UNIX_EPOCH), Duration::ZERO));
+        assert_eq!((pauses.take_missed_posts(), longest_wait(&pauses)), (Some(Time::UNIX_EPOCH), Duration::ZERO));
         correction.set(TimeDelta::zero());
         assert_eq!(pauses.take_missed_posts(), None);
     }

@@ -9,7 +9,6 @@
 mod absence;
 mod budget;
 mod forgotten;
-mod late_posts;
 mod limit;
 mod table;
 
@@ -128,17 +127,14 @@ impl Alerts {
 
     /// Applies the alerts of one request.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
+        // After a pause, the grace periods have to begin before the posts that end them.
+        let _ = self.absence();
         let mut outcome = PutOutcome::default();
-        let moment = now - delta(self.pauses.longest_wait());
         let mut inner = self.write();
         for chunk in batch.chunks(PREFETCH_BATCH) {
             inner.prefetch(chunk);
             for posted in chunk {
-                if moment < now {
-                    inner.put_late(posted, moment, now, &mut outcome);
-                } else {
-                    inner.put(posted, now, &mut outcome);
-                }
+                inner.put(posted, now, &mut outcome);
             }
         }
         drop(inner);

@@ -6,10 +6,8 @@ use chrono::TimeDelta;
 
 use super::{
     AlertsConfig, PutOutcome,
-    absence::grace_until,
     budget::{self, Admission, Budget, NameId, Newcomer, Routing},
     forgotten::Tombstones,
-    late_posts::{self, Late},
     limit::Limiter,
 };
 use crate::{
@@ -18,7 +16,7 @@ use crate::{
         change_between, merge, merge_from_peer, prefetch, prefetch_annotations,
     },
     base::{
-        clock::{self, Time, delta},
+        clock::{self, Time},
         shrink::shrink,
     },
 };
@@ -68,37 +66,6 @@ impl Table {
         let entries: Vec<&Entry> = known.map(|entry| &**entry).collect();
         prefetch(entries.iter().copied());
         prefetch_annotations(entries.into_iter());
-    }
-
-    /// Applies a post that may have waited since `stopped_at`.
-    pub fn put_late(&mut self, posted: &Posted<'_>, stopped_at: Time, now: Time, outcome: &mut PutOutcome) {
-        let known = self.entries.get(&posted.fingerprint).map(|entry| entry.alert());
-        match late_posts::classify(posted, known.as_ref(), stopped_at, now) {
-            Late::Old => outcome.refreshed += 1,
-            Late::End(at) | Late::Anew(at) => self.put(posted, at, outcome),
-            Late::Fires { updated_at } => {
-                let changes = outcome.changes.len();
-                self.put(posted, stopped_at, outcome);
-                let Some(entry) = self.entries.get(&posted.fingerprint) else { return };
-                let mut alert = entry.lock();
-                // A flush may have seen it expired since the pause, and taken it out of its group.
-                if known.is_some_and(|known| known.resolved_at(now)) && !alert.resolved_at(now) {
-                    outcome.refreshed -= usize::from(outcome.changes.len() == changes);
-                    outcome.changes.truncate(changes);
-                    outcome.changes.push((Arc::clone(entry), Change::Refired));
-                }
-                if !alert.explicit {
-                    alert.updated_at = updated_at;
-                }
-                // Later posts may have been lost, and one that has run out may have been a resolution.
-                let until = grace_until(&alert, now);
-                if alert.has_expired(now)
-                    || (alert.has_expired(until) && now - stopped_at > delta(crate::base::pauses::LOSES_POSTS))
-                {
-                    entry.set_grace(Some(until));
-                }
-            }
-        }
     }
 
     pub fn put(&mut self, posted: &Posted<'_>, now: Time, outcome: &mut PutOutcome) {

@@ -256,97 +256,6 @@ fn a_full_name_takes_no_new_alert_until_one_has_ended() {
     assert_eq!(change(&alerts, &post("a", 2, 130, 200), 131), Some(Change::New));
 }
 
-/// Each connection that waited has a task of its own, and they are taken up in any order.
-#[tokio::test(start_paused = true)]
-async fn of_posts_that_waited_no_order_makes_an_end_of_a_firing() {
-    // Posted every 5 s with a lifetime of 20 s. The process is paused from 10 to 40.
-    let firing = |sent: i64| post("a", 0, 0, sent + 20);
-    for order in
-        [[12, 17, 22, 27, 32, 37], [37, 32, 27, 22, 17, 12], [37, 12, 32, 17, 27, 22], [27, 37, 12, 17, 32, 22]]
-    {
-        let alerts = store(0);
-        alerts.put(&[firing(0)], at(0));
-        tokio::time::advance(Duration::from_secs(10)).await;
-        alerts.pauses().beat();
-        alerts.put(&[firing(10)], at(10));
-        tokio::time::advance(Duration::from_secs(30)).await;
-        alerts.pauses().beat();
-        for sent in order {
-            alerts.put(&[firing(sent)], at(40));
-            let alert = alerts.get(firing(0).fingerprint).unwrap().alert();
-            assert!(!alert.explicit, "{order:?}, at {sent}");
-        }
-        let alert = alerts.get(firing(0).fingerprint).unwrap().alert();
-        assert_eq!((alert.ends_at, alert.updated_at, alert.period), (Some(at(57)), at(37), 1));
-        // A resolution older than the last firing post is ignored.
-        assert!(alerts.put(&[post("a", 0, 0, 14)], at(40)).changes.is_empty());
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_firing_from_before_the_end_that_is_taken_up_last_changes_nothing() {
-    let alerts = store(0);
-    alerts.put(&[post("a", 0, 0, 20)], at(0));
-    tokio::time::advance(Duration::from_secs(10)).await;
-    alerts.pauses().beat();
-    tokio::time::advance(Duration::from_secs(30)).await;
-    alerts.pauses().beat();
-    alerts.put(&[post("a", 0, 0, 18), post("a", 0, 25, 45), post("a", 0, 0, 32)], at(40));
-    let alert = alerts.get(post("a", 0, 0, 0).fingerprint).unwrap().alert();
-    assert_eq!((alert.starts_at, alert.period, alert.explicit), (at(25), 2, false));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_firing_that_waited_beyond_its_end_is_late_and_one_that_began_after_it_is_a_new_period() {
-    let alerts = store(0);
-    alerts.put(&[post("a", 0, 43, 150)], at(43));
-    tokio::time::advance(Duration::from_secs(95)).await;
-    alerts.pauses().beat();
-    tokio::time::advance(Duration::from_secs(23)).await;
-    let changes =
-        [(43, 107), (43, 190), (112, 190)].map(|(start, end)| change(&alerts, &post("a", 0, start, end), 118));
-    assert_eq!(changes, [Some(Change::Resolved), None, Some(Change::Refired)]);
-}
-
-/// The alert's lifetime is still unknown at the second pause.
-#[tokio::test(start_paused = true)]
-async fn an_alert_that_was_first_heard_of_late_is_not_ended_by_the_next_stop() {
-    let alerts = store(0);
-    let firing = |sent: i64| post("a", 0, 12, sent + 20);
-    alerts.pauses().beat();
-    tokio::time::advance(Duration::from_secs(40)).await;
-    alerts.pauses().beat();
-    alerts.put(&[firing(37)], at(40));
-    tokio::time::advance(Duration::from_secs(1)).await;
-    alerts.pauses().beat();
-    tokio::time::advance(Duration::from_secs(39)).await;
-    alerts.pauses().beat();
-    alerts.put(&[firing(42)], at(80));
-    assert!(!alerts.get(firing(0).fingerprint).unwrap().alert().explicit);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_end_that_waited_while_the_node_stood_still_is_an_end_and_a_firing_is_not() {
-    let alerts = store(0);
-    let [ended, fires, short] = [0, 1, 2].map(|instance| post("a", instance, 0, if instance == 2 { 20 } else { 240 }));
-    alerts.put(&[ended, fires, short], at(0));
-    tokio::time::advance(Duration::from_secs(1)).await;
-    alerts.pauses().beat();
-    tokio::time::advance(Duration::from_secs(299)).await;
-    alerts.pauses().beat();
-    // Two firings were sent a few seconds after the stop, and have run out meanwhile.
-    let waited = [post("a", 0, 0, 175), post("a", 1, 0, 245), post("a", 2, 0, 25)];
-    let changes = alerts.put(&waited, at(300)).changes;
-    let found: Vec<_> = changes.iter().map(|(entry, change)| (entry.fingerprint(), *change)).collect();
-    assert_eq!(found, [(waited[0].fingerprint, Change::Resolved)]);
-    assert_eq!(alerts.get(waited[0].fingerprint).unwrap().alert().updated_at, at(175));
-    // The other two have a grace period until their next posts.
-    let is_doubtful = |posted: &Posted<'_>| alerts.get(posted.fingerprint).unwrap().grace_until().is_some();
-    assert_eq!(waited.each_ref().map(is_doubtful), [false, true, true]);
-    alerts.put(&[post("a", 1, 0, 540)], at(301));
-    assert_eq!(waited.each_ref().map(is_doubtful), [false, false, true]);
-}
-
 #[tokio::test(start_paused = true)]
 async fn an_end_that_waited_behind_a_long_firing_ends_it() {
     let alerts = store(0);
@@ -360,27 +269,6 @@ async fn an_end_that_waited_behind_a_long_firing_ends_it() {
         alerts.put(&[post("a", instance, start, 90_000)], at(40));
         assert_eq!(change(&alerts, &post("a", instance, start, 25), 40), Some(Change::Resolved), "{instance}");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn posts_that_waited_do_not_end_what_a_pause_has_put_off() {
-    let alerts = store(0);
-    alerts.put(&[post("a", 0, 0, 20)], at(0));
-    tokio::time::advance(Duration::from_secs(1)).await;
-    alerts.pauses().beat();
-    tokio::time::advance(Duration::from_secs(29)).await;
-    alerts.pauses().beat();
-    let absence = alerts.absence();
-    // Sent at 5 and 10, taken up in any order.
-    alerts.put(&[post("a", 0, 0, 30)], at(30));
-    alerts.put(&[post("a", 0, 0, 25)], at(30));
-    let entry = alerts.get(post("a", 0, 0, 20).fingerprint).unwrap();
-    let alert = entry.alert();
-    assert_eq!((alert.ends_at, alert.explicit), (Some(at(30)), false));
-    let phase = |now| Phase::of(&alert, entry.source(), entry.grace_until(), &absence, at(now));
-    assert_eq!([39, 41].map(phase), [Phase::Awaited, Phase::Expired]);
-    alerts.put(&[post("a", 0, 0, 51)], at(31));
-    assert_eq!(alerts.get(alert.fingerprint()).unwrap().alert().ends_at, Some(at(51)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -615,13 +503,4 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
     let entry = alerts.get(posted.fingerprint).unwrap();
     entry.set_grace(Some(at(7_230)));
     assert_eq!([7_215, 40].map(|now| entry.may_fire(at(now))), [true, false]);
-}
-
-#[test]
-fn a_post_that_waited_during_a_pause_is_not_dated_before_its_start() {
-    let (alerts, next) = (store(0), post("a", 0, 106, 146));
-    alerts.put(&[post("a", 0, 25, 75)], at(25));
-    alerts.put(&[post("a", 0, 25, 45)], at(45));
-    let ended = alerts.get(next.fingerprint).unwrap().alert();
-    assert_eq!(late_posts::classify(&next, Some(&ended), at(102), at(140)), late_posts::Late::Anew(at(106)));
 }
