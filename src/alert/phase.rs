@@ -53,7 +53,7 @@ pub enum Answered {
 /// Which posts this node may have missed, at one moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Absence {
-    /// The start of the process, until it has received posts for [`HOLD`]. Its senders may have restarted with it.
+    /// The start of the process, during its first [`HOLD`]. Its senders may have restarted with it.
     pub started_at: Option<Time>,
     /// The last post of any alert to this node.
     pub last_post: Option<Time>,
@@ -73,12 +73,11 @@ impl Phase {
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
         let is_in_grace = || grace_lasts(grace_until, now);
         // A sender that repeats its posts would reach this node. If no sender does, the node may be a restored copy.
-        let is_believed = || alert.is_long_lived() && (alert.is_one_post() || absence.last_post.is_some());
+        let is_far_end = || alert.is_long_lived() && (alert.is_one_post() || absence.last_post.is_some());
+        let is_believed = || alert.is_event() || (is_far_end() && !is_in_grace());
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, clock::TOLERANCE));
         match alert.ends_at.filter(has_passed) {
-            None if source == Source::Disk && (absence.may_be_copy || is_in_grace() || !is_believed()) => {
-                Phase::Remembered
-            }
+            None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Remembered,
             None => Phase::Firing,
             Some(_) if source == Source::Disk && absence.may_be_copy => Phase::Held,
             // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
@@ -131,9 +130,9 @@ impl Alert {
         !self.timeout && self.ends_at.is_none_or(|end| end - self.updated_at > TimeDelta::minutes(59))
     }
 
-    /// Whether a script has posted it once.
+    /// Whether a script has posted it once. A rule gives both a link and an end.
     #[must_use]
     pub fn is_event(&self) -> bool {
-        self.is_from_script() && self.is_one_post()
+        (self.is_from_script() || self.timeout) && self.is_one_post()
     }
 }

@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::{sync::Notify, time::Instant};
 
 use crate::base::clock::{Clock, Time, delta};
 
@@ -13,6 +13,8 @@ use crate::base::clock::{Clock, Time, delta};
 pub const GAP: Duration = Duration::from_secs(1);
 /// The longest time between heartbeats.
 pub const BEAT: Duration = Duration::from_millis(750);
+/// After a longer pause, a flush that fell into it is no longer on time.
+pub const MISSES_FLUSHES: Duration = Duration::from_secs(4);
 /// Prometheus's default timeout for a post. A shorter pause loses no posts.
 pub const LOSES_POSTS: Duration = Duration::from_secs(10);
 /// How long after a pause requests may still come from its backlog.
@@ -23,6 +25,7 @@ const BACKLOG: Duration = Duration::from_secs(5);
 pub struct Pauses {
     clock: Clock,
     state: Arc<Mutex<State>>,
+    woken: Arc<Notify>,
 }
 
 #[derive(Debug, Default)]
@@ -40,7 +43,7 @@ struct State {
 impl Pauses {
     #[must_use]
     pub fn new(clock: &Clock) -> Self {
-        Pauses { clock: clock.clone(), state: Arc::default() }
+        Pauses { clock: clock.clone(), state: Arc::default(), woken: Arc::default() }
     }
 
     /// Must be called every [`BEAT`], from the first call on.
@@ -60,6 +63,17 @@ impl Pauses {
     #[must_use]
     pub fn woke_at(&self) -> Option<Instant> {
         self.look(|state, _| state.last.map(|(_, woke_at)| woke_at))
+    }
+
+    /// When the last pause ended, if it was longer than [`MISSES_FLUSHES`].
+    #[must_use]
+    pub fn returned_at(&self) -> Option<Instant> {
+        self.look(|state, _| state.last.filter(|(from, to)| *to - *from > MISSES_FLUSHES).map(|(_, to)| to))
+    }
+
+    /// Returns when a pause has ended. Only one task may wait here.
+    pub async fn woken(&self) {
+        self.woken.notified().await;
     }
 
     /// Whether one pause follows another. The next may begin at any moment, so nothing should be waited for.
@@ -91,6 +105,7 @@ impl Pauses {
             if gap > GAP {
                 state.is_repeated = state.last.is_some_and(|(_, woke_at)| at < woke_at + BACKLOG);
                 (state.last, state.beat) = (Some((at, now.0)), Some(now));
+                self.woken.notify_one();
             }
             if gap > LOSES_POSTS || now.1 - wall > delta(LOSES_POSTS) {
                 (state.missed_since, state.beat) = (state.missed_since.or(Some(wall)), Some(now));

@@ -71,7 +71,11 @@ impl Handler for Answerer {
             Some(Request::ReadAlertmanagers(reason, asks)) => {
                 return Box::pin(self.clone().read_for_peer(reason, asks));
             }
-            None => None,
+            Some(Request::Groups(hash)) if hash == self.records.replica.config_hash.content() => {
+                let groups = self.records.intake.dispatcher.shared_groups();
+                groups.map(|groups| Response::Groups(self.clock.now().timestamp_millis(), groups))
+            }
+            Some(Request::Groups(_)) | None => None,
         };
         Box::pin(std::future::ready(response.map(|response| message::encode(&response))))
     }

@@ -9,7 +9,7 @@ use crate::{
         codec::{self, Blob},
     },
     pipeline::notify::peer::{
-        Life, Mark,
+        Life, Mark, PeerGroup,
         claims::{Claim, RelayedClaim},
     },
     state::outbox::Kind,
@@ -36,6 +36,8 @@ pub(super) enum Request {
     SilenceActivity(Blob),
     /// Asks the receiver to read the Alertmanagers' state. The claims in the questions are ignored.
     ReadAlertmanagers(ReadReason, Asks),
+    /// Asks for the receiver's groups, if the content of its configuration has this hash.
+    Groups(u64),
 }
 
 /// Asks for permission to notify, and for records that the asker lacks.
@@ -82,6 +84,8 @@ pub(super) enum Response {
         silences: Vec<Blob>,
         log: Vec<Blob>,
     },
+    /// The answerer's time in Unix milliseconds, and its groups.
+    Groups(i64, Vec<PeerGroup>),
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

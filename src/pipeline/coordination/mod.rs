@@ -148,7 +148,8 @@ impl Coordinator {
     #[must_use]
     pub fn peer(&self) -> Peer {
         let Coordinator { clock, membership, claims, gate, alertmanagers, questions, .. } = self.clone();
-        Peer::among(Arc::new(ClusterPeer { clock, membership, claims, gate, alertmanagers, questions }))
+        let config_hash = self.replica.config_hash.clone();
+        Peer::among(Arc::new(ClusterPeer { clock, membership, claims, gate, alertmanagers, questions, config_hash }))
     }
 
     /// Joins the cluster. Peers' alerts reach the dispatcher from now on; it may be started afterwards.

@@ -5,13 +5,23 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::time::Instant;
 
-use super::{alertmanagers::Alertmanagers, asking::Questions, claims::ClaimDriver, gate::Gate, membership::Membership};
+use super::{
+    alertmanagers::Alertmanagers,
+    asking::Questions,
+    claims::ClaimDriver,
+    gate::Gate,
+    membership::Membership,
+    message::{self, Request, Response},
+};
 use crate::{
     alert::Answered,
     base::clock::Clock,
-    pipeline::notify::peer::{Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
-    state::nflog::LogKey,
+    pipeline::notify::peer::{Members, Neighbours, Order, Others, Outlook, PeerGroup, Position, Question, Step},
+    state::{nflog::LogKey, replication::ConfigHashes},
 };
+
+/// How long flushes wait for a peer's groups. The times of a peer whose clock differs by more are of no use either.
+const GROUPS_LIMIT: Duration = Duration::from_secs(1);
 
 pub(super) struct ClusterPeer {
     pub clock: Clock,
@@ -20,6 +30,7 @@ pub(super) struct ClusterPeer {
     pub gate: Arc<Gate>,
     pub alertmanagers: Arc<Alertmanagers>,
     pub questions: Arc<Questions>,
+    pub config_hash: Arc<ConfigHashes>,
 }
 
 impl fmt::Debug for ClusterPeer {
@@ -62,6 +73,22 @@ impl Neighbours for ClusterPeer {
         let mut order = self.claims.order(key, log_count);
         self.alertmanagers.insert_into(&mut order.nodes, key);
         order
+    }
+
+    fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
+        Box::pin(async {
+            let Some(cluster) = self.membership.cluster() else { return Vec::new() };
+            let request = message::encode(&Request::Groups(self.config_hash.content()));
+            let mut answers = cluster.call(self.membership.live_peers(), request, GROUPS_LIMIT);
+            while let Some((_, bytes)) = answers.next().await {
+                if let Some(Response::Groups(at, groups)) = message::decode(&bytes)
+                    && Duration::from_millis(at.abs_diff(self.clock.now().timestamp_millis())) <= GROUPS_LIMIT
+                {
+                    return groups;
+                }
+            }
+            Vec::new()
+        })
     }
 
     fn members(&self) -> Members {

@@ -10,7 +10,7 @@ use super::{
     DispatcherParts,
     attempt::{Attempt, NotDue, Target, Wait, WaitReason},
     content::{Composer, Content},
-    flush_times, report, stages,
+    report, schedule, stages,
     views::HeldEnds,
 };
 use crate::{
@@ -225,7 +225,7 @@ impl Arbiter {
         };
         let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
         let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);
-        let flush = flush_times::next_after(entry.due_at, after, target.route.route.group_interval);
+        let flush = schedule::next_after(entry.due_at, after, target.route.route.group_interval);
         since + (flush - due_at).to_std().unwrap_or_default()
     }
 
@@ -276,9 +276,9 @@ impl Arbiter {
         let (target, absence) = (&attempt.target, Absence { answered, ..self.alerts.absence() });
         let ends_wait_until = self.outlook(&target.key).ends_wait_until;
         let state = &mut *target.group.lock();
-        attempt.flushed_at = state.flushed_at;
+        attempt.flushed_at = state.schedule.flushed_at();
         // A group that has started over sends nothing before its first flush.
-        state.flushed_at.filter(|_| !state.removed)?;
+        state.schedule.flushed_at().filter(|_| !state.removed)?;
         let found = stages::evaluate(state, &self.composer.silences, &absence, self.clock.now());
         Some(self.composer.content(target, state, &found, self.nflog.peek(&target.key), ends_wait_until))
     }

@@ -2,7 +2,6 @@
 
 use std::{cell::LazyCell, collections::HashSet, sync::Arc};
 
-use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::{
@@ -10,12 +9,12 @@ use super::{
     attempt::{Attempt, Outcome, Target},
     content::{self, Composer},
     delivery::Deliveries,
-    flush_times,
     group::{Group, GroupState},
     groups::Groups,
     members::{Member, Members, Role},
     plan::IntegrationInfo,
     report::Reporter,
+    schedule::SAME_FLUSH,
     stages::{self, Evaluation},
 };
 use crate::{
@@ -37,11 +36,9 @@ use crate::{
 /// A larger group is copied for each of several integrations only when there is room for its message.
 const PREPARED_ALERTS_MAX: usize = 1000;
 
-/// Flush times that are closer than this are the same one.
-const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
-
 pub(super) struct Flusher {
     clock: Clock,
+    started_at: Time,
     alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
     peer: Peer,
@@ -73,6 +70,7 @@ impl Flusher {
     ) -> Self {
         Flusher {
             clock: parts.clock.clone(),
+            started_at: parts.clock.now(),
             alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),
             peer: parts.peer.clone(),
@@ -91,21 +89,42 @@ impl Flusher {
             return Vec::new();
         }
         let now = self.clock.now();
-        // A timer may fire an instant early. One that is much earlier means that the wall clock was set back.
-        let moment = if state.tick - now > SAME_FLUSH { now } else { now.max(state.tick) };
-        let is_first = state.flushed_at.replace(moment).is_none();
+        let is_first = state.schedule.flushed_at().is_none();
+        state.schedule.flushed(state.route.route.group_interval, now);
         state.flushes += 1;
         let found = stages::evaluate(state, &self.composer.silences, &absence, now);
         state.members.iter_mut().zip(&found.facts).for_each(|(member, fact)| member.note_muting(fact));
         self.reporter.evaluated(state, &found);
         let candidates = self.candidates(group, state, &found);
-        let is_on_time = follow_log(state, &candidates, &found, moment, is_first);
+        let is_on_time = self.follow_log(state, &candidates, &found, is_first);
         let attempts = if is_on_time { self.dispatch(group, state, &found, &candidates, &absence) } else { Vec::new() };
         if !state.removed {
-            let next = flush_times::next_after(state.anchor, moment, state.route.route.group_interval);
-            self.groups.schedule(group, state, found.grace_until.map_or(next, |until| until.min(next)));
+            if let Some(until) = found.grace_until.filter(|until| *until < state.schedule.next()) {
+                state.schedule.move_to(until);
+            }
+            self.groups.set_timer(group, state);
         }
         attempts
+    }
+
+    /// Moves an open group to the flush times of its last message, whichever node sent it. Returns `false` if this flush
+    /// then has to wait for the next of those times.
+    fn follow_log(&self, state: &mut GroupState, candidates: &[Candidate], found: &Evaluation, is_first: bool) -> bool {
+        let interval = state.route.route.group_interval;
+        let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
+        let newest = entries.filter(|(at, _)| Some(*at) >= state.flush().since).max_by_key(|(at, _)| *at);
+        let Some((tick, candidate)) = newest.filter(|(at, _)| state.schedule.differs_from(*at, interval)) else {
+            return true;
+        };
+        // Nobody may have made the flushes since a message from before this node's start, unless Alertmanagers have.
+        let is_current = tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
+        if is_current && candidate.dedup(found.now).continues(&found.facts) {
+            return state.schedule.peer_sent(tick, interval, is_first);
+        }
+        if is_first {
+            state.schedule.disown(tick);
+        }
+        true
     }
 
     fn candidates(&self, group: &Group, state: &GroupState, found: &Evaluation) -> Vec<Candidate> {
@@ -167,12 +186,6 @@ impl Flusher {
             if !fact.phase.is_over() || made_at.is_none_or(|at| fact.ends_at <= at) {
                 member.note_phase(fact, now);
             }
-            // Once it is delivered, it is a memory like any other, and causes no repeat.
-            if matches!(member.role, Role::Undelivered(_))
-                && candidates.iter().all(|one| one.dedup(now).told(fact) == Told::Firing)
-            {
-                member.role = Role::Active;
-            }
         }
         if has_ends {
             self.sweep(group, state, absence, now);
@@ -213,7 +226,7 @@ impl Flusher {
         };
         let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
         let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
-        attempt.flushed_at = state.flushed_at;
+        attempt.flushed_at = state.schedule.flushed_at();
         if found.facts.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
             attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
         }
@@ -242,7 +255,7 @@ impl Flusher {
         let (Target { group, integration, key, .. }, state) = (&attempt.target, &mut *attempt.target.group.lock());
         let (entry, has_flushed_since) = (
             self.nflog.peek(key),
-            attempt.flushed_at.is_some() && !state.removed && state.flushed_at != attempt.flushed_at,
+            attempt.flushed_at.is_some() && !state.removed && state.schedule.flushed_at() != attempt.flushed_at,
         );
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
         let mut has_given_up = false;
@@ -263,7 +276,7 @@ impl Flusher {
             && std::mem::replace(&mut pending.followed_up, state.flushes) != state.flushes;
         let goes_on = has_ends_left || (has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some());
         // In a group that has started over, what is owed waits for the first flush.
-        let is_done = !has_flushed_since && !goes_on && (state.flushed_at.is_some() || state.removed);
+        let is_done = !has_flushed_since && !goes_on && (state.schedule.flushed_at().is_some() || state.removed);
         if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && is_done {
             self.settle(group, state, integration, key, entry.as_deref());
         }
@@ -335,30 +348,4 @@ fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool 
         // An idle alert that has only expired may be held.
         standing.is_end() && (member.role == Role::Over || fact.phase == Phase::Ended)
     })
-}
-
-/// Moves an open group to the flush times of its last notification, whichever node sent it. Returns `false` if this flush
-/// then has to wait for the next of those times.
-fn follow_log(
-    state: &mut GroupState,
-    candidates: &[Candidate],
-    found: &Evaluation,
-    moment: Time,
-    is_first: bool,
-) -> bool {
-    let interval = state.route.route.group_interval;
-    let last = |anchor| flush_times::last_until(anchor, moment, interval);
-    state.last_tick = last(state.anchor);
-    let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
-    let newest = entries.filter(|(at, _)| Some(*at) >= state.flush().since).max_by_key(|(at, _)| *at);
-    let Some((anchor, candidate)) = newest.filter(|(at, _)| last(*at) != state.last_tick) else { return true };
-    if !candidate.dedup(found.now).continues(&found.facts) {
-        // That notification was of an earlier group with this name.
-        state.since = if is_first { Some(anchor + TimeDelta::nanoseconds(1)).min(Some(moment)) } else { state.since };
-        return true;
-    }
-    (state.anchor, state.last_tick) = (anchor, last(anchor));
-    let is_about_to_come =
-        flush_times::next_after(anchor, moment, interval) - moment < SAME_FLUSH.min(delta(interval / 2));
-    !is_about_to_come && (!is_first || state.last_tick == anchor)
 }

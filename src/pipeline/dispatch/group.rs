@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::{
     members::{Member, Members},
     plan::RouteInfo,
+    schedule::Schedule,
 };
 use crate::{
     alert::{Fingerprint, Labels, Source},
@@ -39,20 +40,10 @@ pub(super) struct Group {
 pub(super) struct GroupState {
     pub route: Arc<RouteInfo>,
     pub members: Members,
-    /// The next flush, by the wall clock.
-    pub tick: Time,
+    /// After a change, `Groups::set_timer` has to follow.
+    pub schedule: Schedule,
     /// The next flush, by the monotonic clock. Timers for other instants are stale.
     pub wake: Instant,
-    /// Any point on the grid of flush times.
-    pub anchor: Time,
-    /// The point of that grid that the last flush stood for. A reload or a grace period adds flushes between the points.
-    pub last_tick: Time,
-    /// See [`Flush::since`].
-    pub since: Option<Time>,
-    /// When the first alert came.
-    pub began_at: Time,
-    /// `None` while the group waits for its first flush.
-    pub flushed_at: Option<Time>,
     /// The integrations for which a flush has found something due that is not delivered yet.
     pub pending: Vec<Pending>,
     pub flushes: u64,
@@ -93,13 +84,8 @@ impl GroupState {
         GroupState {
             route,
             members: Members::default(),
-            tick: now,
+            schedule: Schedule::new(now, now),
             wake: instant,
-            anchor: now,
-            last_tick: now,
-            since: None,
-            began_at: now,
-            flushed_at: None,
             pending: Vec::new(),
             flushes: 0,
             runs: Vec::new(),
@@ -120,7 +106,8 @@ impl GroupState {
     /// The last flush.
     pub fn flush(&self) -> Flush {
         // Routes with the same key share a log entry, but each keeps its own schedule.
-        Flush { tick: self.last_tick, since: if self.route.shares_name { Some(Time::MAX_UTC) } else { self.since } }
+        let flush = self.schedule.last_flush();
+        if self.route.shares_name { Flush { since: Some(Time::MAX_UTC), ..flush } } else { flush }
     }
 
     /// Whether one Alertmanager would have no such group, so that the next alert gets `group_wait`.

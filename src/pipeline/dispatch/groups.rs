@@ -16,7 +16,7 @@ use super::{
 use crate::{
     alert::Fingerprint,
     base::{
-        clock::{Clock, Time, delta},
+        clock::{Clock, delta},
         metrics::Metrics,
         shrink::shrink,
     },
@@ -100,12 +100,13 @@ impl Groups {
         groups
     }
 
-    /// Sets the group's next flush to `tick`, or to the end of `--dispatch.start-delay` if that is later.
-    pub fn schedule(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time) {
-        (state.tick, state.wake) = (tick, self.clock.instant_of(tick));
+    /// Sets the timer for the group's next flush, or for the end of `--dispatch.start-delay` if that is later.
+    pub fn set_timer(&self, group: &Arc<Group>, state: &mut GroupState) {
+        let next = state.schedule.next();
+        state.wake = self.clock.instant_of(next);
         if state.wake < self.start_at {
             state.wake = self.start_at;
-            state.tick = tick.max(self.clock.now() + delta(self.start_at - self.clock.monotonic()));
+            state.schedule.move_to(next.max(self.clock.now() + delta(self.start_at - self.clock.monotonic())));
         }
         self.timers.set(state.wake, Timer::Flush(group.clone()));
     }

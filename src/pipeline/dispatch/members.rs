@@ -6,7 +6,10 @@ use std::{mem, sync::Arc};
 use crate::{
     alert::{Absence, Column, Entry, Fingerprint, FingerprintMap, Lookahead, Phase, Source, prefetch, prefetch_labels},
     base::clock::Time,
-    pipeline::notify::due::{Fact, Muting},
+    pipeline::notify::{
+        due::{Fact, Muting},
+        peer::PeerEnd,
+    },
     state::nflog::AlertHash,
 };
 
@@ -30,11 +33,9 @@ pub(super) enum Role {
     Active,
     /// A flush has found it resolved. It leaves when all integrations have succeeded.
     Over,
-    /// Alertmanager's group would not have it: its "resolved" is muted or held, or only a disk knows it. A group with only
-    /// such alerts starts over with its next one.
+    /// Alertmanager's group would not have it: its "resolved" is muted or held. A group with only such alerts starts
+    /// over with its next one.
     Idle,
-    /// Only a disk knows it, and it was accepted but never delivered. It counts as firing from this time on.
-    Undelivered(Time),
 }
 
 /// One alert in one group, with what the group remembers of it.
@@ -43,6 +44,8 @@ pub(super) struct Member {
     pub entry: Arc<Entry>,
     pub hash: AlertHash,
     pub role: Role,
+    /// Only a disk knows it. An Alertmanager that has restarted lacks it, so its group starts over with the next post.
+    pub is_stored: bool,
     pub state: AlertState,
     /// Muted at the last flush, by any stage.
     pub muted: bool,
@@ -55,27 +58,49 @@ pub(super) struct Member {
 impl Member {
     pub fn new(entry: Arc<Entry>, routed: u64) -> Self {
         let hash = AlertHash::of(entry.labels());
-        Member { entry, hash, role: Role::Idle, state: AlertState::Unprocessed, muted: false, seen_over: None, routed }
+        let is_stored = entry.source() == Source::Disk;
+        Member {
+            entry,
+            hash,
+            role: Role::Idle,
+            is_stored,
+            state: AlertState::Unprocessed,
+            muted: false,
+            seen_over: None,
+            routed,
+        }
     }
 
     /// Its state at `now`, before the mute stages.
     #[inline]
     pub fn fact(&self, absence: &Absence, now: Time) -> Fact {
         let alert = self.entry.lock();
-        let phase = match (Phase::of(&alert, self.entry.source(), self.entry.grace_until(), absence, now), self.role) {
-            (Phase::Remembered, Role::Undelivered(from)) if from <= now && !absence.may_be_copy => Phase::Firing,
-            (phase, _) => phase,
-        };
+        let phase = Phase::of(&alert, self.entry.source(), self.entry.grace_until(), absence, now);
         Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
     }
 
     /// When its phase changes without a post, so that its group needs an extra flush.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
-        match (phase, self.role) {
-            (Phase::Remembered, Role::Undelivered(from)) => Some(from),
-            (Phase::Awaited, _) => self.entry.grace_until(),
-            _ => None,
+        let changes = phase == Phase::Awaited || (phase == Phase::Remembered && self.entry.lock().is_long_lived());
+        if changes { self.entry.grace_until() } else { None }
+    }
+
+    /// What a peer that was away has to know of it, if it is or was over.
+    pub fn shared(&self, now: Time) -> Option<PeerEnd> {
+        let end =
+            PeerEnd { alert: self.entry.fingerprint().0, is_idle: self.role == Role::Idle, seen_over: self.seen_over };
+        (self.seen_over.is_some() || self.entry.resolved_at(now)).then_some(end)
+    }
+
+    /// Takes over what a peer's flushes have found. That peer would have got a later firing, so a stored end is in no doubt.
+    pub fn adopt(&mut self, theirs: PeerEnd, now: Time) {
+        self.seen_over = theirs.seen_over;
+        self.role = if theirs.is_idle && self.entry.resolved_at(now) { Role::Idle } else { Role::Active };
+        if self.is_stored && self.entry.lock().explicit {
+            self.is_stored = false;
+            self.entry.set_source(Source::Peer);
+            self.entry.set_grace(None);
         }
     }
 
@@ -99,9 +124,7 @@ impl Member {
         self.role = match (fact.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
             (Phase::Expired | Phase::Ended, _) => Role::Over,
-            (_, Role::Undelivered(_)) if fact.is_muted() => Role::Idle,
-            (Phase::Remembered, role) | (_, role @ Role::Undelivered(_)) => role,
-            (Phase::Firing, _) => Role::Active,
+            (Phase::Firing | Phase::Remembered, _) => Role::Active,
         };
         // A hold hides no new firing, with one exception. A Prometheus that restarts with this node gives a new start to
         // what has fired all along, and that must not page again.
@@ -153,7 +176,7 @@ impl Members {
 
     /// Whether Alertmanager's group would have any of them. Asked for each alert of a storm.
     pub fn has_active(&mut self) -> bool {
-        let is_active = |member: &Member| matches!(member.role, Role::Active | Role::Over);
+        let is_active = |member: &Member| member.role != Role::Idle && !member.is_stored;
         self.list.get(self.active_at).is_some_and(is_active)
             || self.list.iter().position(is_active).inspect(|place| self.active_at = *place).is_some()
     }

@@ -8,6 +8,8 @@
 //! | `tree::Router` | finds an alert's routes | the routes of each known alert |
 //! | `placement::Placer` | adds the alert to one group for each route | |
 //! | `groups::Groups` | finds groups, and sets their timers | the map of groups |
+//! | `schedule::Schedule` | says when a group is flushed | the times of one group |
+//! | `catch_up::CatchUp` | takes those times from a peer after a start or a pause | |
 //! | `finished::Finished` | finds resolved alerts that a peer has notified as firing | the alerts that have left their groups |
 //! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
 //! | `flush::Flusher` | compares a group with the notification log | |
@@ -25,11 +27,11 @@
 
 mod arbiter;
 mod attempt;
+mod catch_up;
 mod content;
 mod delivery;
 mod finished;
 mod flush;
-mod flush_times;
 mod group;
 mod groups;
 mod members;
@@ -37,6 +39,7 @@ mod placement;
 mod plan;
 mod report;
 mod runner;
+mod schedule;
 mod send;
 mod stages;
 mod timers;
@@ -56,8 +59,8 @@ use parking_lot::RwLock;
 use tokio::time::Instant;
 
 use self::{
-    delivery::Deliveries, groups::Groups, placement::Placer, plan::Epoch, report::Reporter, runner::Runner,
-    timers::Timers, views::Inspector,
+    catch_up::CatchUp, delivery::Deliveries, groups::Groups, placement::Placer, plan::Epoch, report::Reporter,
+    runner::Runner, timers::Timers, views::Inspector,
 };
 pub use self::{
     members::AlertState,
@@ -76,7 +79,10 @@ use crate::{
     config::Receiver,
     history::{decision_log::Decisions, event_recorder::Events},
     net::trace::{self, Tracer},
-    pipeline::{inhibit::Inhibitor, notify::Peer},
+    pipeline::{
+        inhibit::Inhibitor,
+        notify::{Peer, peer::PeerGroup},
+    },
     state::{
         alert_store::Alerts,
         nflog::{LogEntry, LogKey, Nflog},
@@ -114,7 +120,8 @@ struct Inner {
     peer: Peer,
     alerts: Arc<Alerts>,
     epoch: Arc<RwLock<Epoch>>,
-    placer: Placer,
+    placer: Arc<Placer>,
+    catch_up: Arc<CatchUp>,
     groups: Arc<Groups>,
     deliveries: Arc<Deliveries>,
     reporter: Arc<Reporter>,
@@ -134,8 +141,10 @@ impl Dispatcher {
         let groups = Arc::new(Groups::new(&parts, timers.clone()));
         let deliveries = Arc::new(Deliveries::new(&parts, timers.clone()));
         let reporter = Arc::new(Reporter::new(&parts));
+        let placer = Arc::new(Placer::new(&parts, groups.clone(), reporter.clone()));
         Dispatcher(Arc::new(Inner {
-            placer: Placer::new(&parts, groups.clone(), reporter.clone()),
+            catch_up: Arc::new(CatchUp::new(&parts, placer.clone(), groups.clone(), deliveries.clone())),
+            placer,
             inspector: Inspector::new(&parts, deliveries.clone()),
             runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
             clock: parts.clock,
@@ -158,7 +167,7 @@ impl Dispatcher {
         self.0.placer.load(&epoch, &alerts(), true);
         drop(epoch);
         if !self.0.started.swap(true, Ordering::Relaxed) {
-            tokio::spawn(lasting("flushes", self.0.runner.clone().run(self.0.epoch.clone())));
+            tokio::spawn(lasting("flushes", self.0.runner.clone().run(self.0.epoch.clone(), self.0.catch_up.clone())));
         }
     }
 
@@ -264,6 +273,13 @@ impl Dispatcher {
         }
         let state = group.lock();
         Some(state.members.iter().map(|member| member.entry.clone()).collect())
+    }
+
+    /// The groups for a peer that was away; `None` while this node has to catch up itself.
+    #[must_use]
+    pub fn shared_groups(&self) -> Option<Vec<PeerGroup>> {
+        let _no_reload = blocking::read(&self.0.epoch);
+        self.0.catch_up.shared()
     }
 
     /// Puts alerts back into their groups that a sender has resolved, and that a peer's log entry has as firing.

@@ -6,30 +6,23 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
 use super::{
     DispatcherParts,
-    flush_times::{self, FirstFlush},
     group::{Group, GroupState},
     groups::Groups,
     members::{Member, Role},
     plan::{Epoch, IntegrationInfo, RouteInfo},
     report::Reporter,
+    schedule::{self, Arrival, Schedule},
     tree::{self, RouteIndex},
 };
 use crate::{
-    alert::{Absence, Alert, Entry, Fingerprint, Source, label_set},
-    base::clock::{self, Clock, Time},
-    pipeline::notify::{
-        due::{self, Dedup, Fact, Told},
-        mute::Stages,
-    },
-    state::{
-        nflog::{LogEntry, Nflog},
-        silence::Silences,
-    },
+    alert::{Absence, Entry, Fingerprint, label_set},
+    base::clock::{Clock, Time},
+    pipeline::notify::due::{self, Dedup, Fact, Told},
+    state::nflog::{LogEntry, Nflog},
 };
 
 /// Why an alert is being placed.
@@ -37,8 +30,12 @@ use crate::{
 enum Trigger {
     /// It is new or changed.
     Event,
-    /// The process is starting, or a resolved alert may have become due again.
+    /// The process is starting.
     Start,
+    /// It is resolved, and a peer has notified it as firing.
+    Reopened,
+    /// It is over, and a peer's group still has it.
+    Adopted,
     /// The configuration is new. With `was_grouped`, the alert was in a group that the reload has removed.
     Reload { was_grouped: bool },
 }
@@ -46,7 +43,6 @@ enum Trigger {
 pub(super) struct Placer {
     clock: Clock,
     nflog: Arc<Nflog>,
-    silences: Arc<Silences>,
     groups: Arc<Groups>,
     reporter: Arc<Reporter>,
     /// The next [`Group::number`]. Starts at the time in nanoseconds, so that a restart repeats none.
@@ -56,14 +52,7 @@ pub(super) struct Placer {
 impl Placer {
     pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, reporter: Arc<Reporter>) -> Self {
         let next_number = AtomicU64::new(parts.clock.now().timestamp_nanos_opt().unwrap_or_default().cast_unsigned());
-        Placer {
-            clock: parts.clock.clone(),
-            nflog: parts.nflog.clone(),
-            silences: parts.silences.clone(),
-            groups,
-            reporter,
-            next_number,
-        }
+        Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, reporter, next_number }
     }
 
     /// Adds the alert to one group for each of its routes.
@@ -73,7 +62,7 @@ impl Placer {
 
     /// Adds a resolved alert to those of its groups in which its end is due.
     pub fn place_if_due(&self, epoch: &Epoch, entry: &Arc<Entry>) {
-        self.join_all(epoch, entry, Trigger::Start);
+        self.join_all(epoch, entry, Trigger::Reopened);
     }
 
     /// The groups that have the alert, each with its route.
@@ -110,21 +99,32 @@ impl Placer {
     fn join_all(&self, epoch: &Epoch, entry: &Arc<Entry>, trigger: Trigger) {
         let paths = epoch.router.paths_of(entry.fingerprint(), entry.labels());
         for route in paths.routes.iter().filter_map(|index| epoch.route(*index)) {
-            let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
-            loop {
-                let known = self.groups.get(id);
-                let group = known.clone().unwrap_or_else(|| self.new_group(route, entry));
-                let state = &mut *group.lock();
-                // Another thread may have removed or created the group since the look-up.
-                if state.removed || (known.is_none() && !self.groups.insert(id, &group)) {
-                    continue;
-                }
-                self.join(&group, state, Member::new(entry.clone(), epoch.number), trigger);
-                if state.members.is_empty() {
-                    self.groups.remove(&group, state);
-                }
-                break;
+            self.join_route(epoch, route, entry, trigger);
+        }
+    }
+
+    /// Adds an alert that a peer's group of this route has.
+    pub fn place_as_peer(&self, epoch: &Epoch, route: &Arc<RouteInfo>, entry: &Arc<Entry>) {
+        if epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes.contains(&route.index) {
+            self.join_route(epoch, route, entry, Trigger::Adopted);
+        }
+    }
+
+    fn join_route(&self, epoch: &Epoch, route: &Arc<RouteInfo>, entry: &Arc<Entry>, trigger: Trigger) {
+        let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
+        loop {
+            let known = self.groups.get(id);
+            let group = known.clone().unwrap_or_else(|| self.new_group(route, entry));
+            let state = &mut *group.lock();
+            // Another thread may have removed or created the group since the look-up.
+            if state.removed || (known.is_none() && !self.groups.insert(id, &group)) {
+                continue;
             }
+            self.join(&group, state, Member::new(entry.clone(), epoch.number), trigger);
+            if state.members.is_empty() {
+                self.groups.remove(&group, state);
+            }
+            break;
         }
     }
 
@@ -138,26 +138,21 @@ impl Placer {
 
     /// Adds the alert to the group or updates it there, and sets the timer if the group begins with it.
     fn join(&self, group: &Arc<Group>, state: &mut GroupState, mut new: Member, trigger: Trigger) {
-        let (entry, now) = (new.entry.clone(), self.clock.now());
+        let (entry, is_stored, now) = (new.entry.clone(), new.is_stored, self.clock.now());
         let (alert, route, is_empty) = (entry.alert(), state.route.clone(), state.members.is_empty());
-        let is_live = !alert.explicit && !alert.resolved_at(now) && entry.source() != Source::Disk;
+        let fires = !alert.explicit && !alert.resolved_at(now);
+        let is_confirmed =
+            !is_stored && state.members.get_mut(entry.fingerprint()).is_some_and(|member| member.is_stored);
+        let is_live = is_confirmed || (fires && !is_stored);
         let is_dormant = is_live && state.is_dormant();
         let mut fact = Fact::of(&alert, new.hash, now);
-        let mut ends_hold = false;
         if let Some(member) = state.members.get_mut(entry.fingerprint()) {
-            ends_hold = alert.explicit
-                && entry.was_restored()
-                && entry.source() == Source::Sender
-                && member.role == Role::Idle
-                && !member.muted;
-            (member.entry, member.routed) = (new.entry, new.routed);
+            (member.entry, member.routed, member.is_stored) = (new.entry, new.routed, is_stored);
             member.role = if is_live { Role::Active } else { member.role };
             fact = member.fact(&Absence::default(), now);
         } else {
-            if is_live {
+            if fires {
                 new.role = Role::Active;
-            } else if !alert.explicit && !alert.resolved_at(now) {
-                new.role = self.role_of_memory(group, &route, &entry, &fact, now);
             } else if !self.admits_end(group, &route, &mut new, trigger, now) {
                 return self.groups.finished.insert(new.hash, entry.fingerprint());
             }
@@ -166,40 +161,40 @@ impl Placer {
                 self.reporter.alert_grouped(group, &route, &entry);
             }
         }
-        let is_reload = matches!(trigger, Trigger::Reload { .. });
+        // An Alertmanager that has restarted knows only the post that has come now.
+        let arrival = if is_confirmed {
+            Arrival { starts_at: alert.newest_start(), accepted_at: alert.updated_at }
+        } else {
+            Arrival { starts_at: alert.starts_at, accepted_at: alert.accepted_at }
+        };
+        let tick = arrival.first_tick(route.route.group_wait, now);
+        let is_among_first =
+            matches!(trigger, Trigger::Reload { .. }) || (!is_confirmed && state.schedule.began_with(arrival));
         if is_empty {
-            // For a posted alert the first flush reads the log. After a reload, a new group does not wait for the old times.
-            let open = self.logs(group, &route).flatten().filter(|log| due::says_firing(log));
-            let notified_at = if trigger == Trigger::Start { open.map(|log| log.due_at).max() } else { None };
-            self.begin(group, state, first_flush(&route, &alert, now, notified_at), is_reload.then_some(now));
-            if let Some(at) = notified_at {
-                (state.anchor, state.flushed_at) = (at, Some(at));
-            }
-        } else if is_dormant && !self.is_told(group, &route, &fact, now) {
-            state.began_at = now;
+            state.schedule = self.first_schedule(group, &route, trigger, tick, now);
+        } else if is_dormant && (is_confirmed || !self.is_told(group, &route, &fact, now)) {
             state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
-            self.begin(group, state, first_flush(&route, &alert, now, None), Some(now));
-        } else if is_live && state.flushed_at.is_none() && (alert.accepted_at <= state.began_at || is_reload) {
+            state.schedule = Schedule::anew(tick, now);
+        } else if fires && is_among_first && state.schedule.waits_beyond(tick) && (is_live || state.is_dormant()) {
             // Alerts reach the nodes in any order, so the earliest flush that one of the first asks for counts.
-            let tick = first_flush(&route, &alert, now, None);
-            if tick < state.tick {
-                let since = state.since;
-                self.begin(group, state, tick, since);
-            }
-        } else if ends_hold
-            && state.pending.is_empty()
-            && state.flushed_at > alert.ends_at
-            && now + clock::TOLERANCE < state.tick
-        {
-            // A flush has held this end for the post that has come now. The rest of that post gets a moment to follow.
-            self.groups.schedule(group, state, now + clock::TOLERANCE);
+            state.schedule.move_to(tick);
+        } else {
+            return;
         }
+        self.groups.set_timer(group, state);
     }
 
-    /// Sets the group's first flush. If the start delay postpones it, the later flushes move with it.
-    fn begin(&self, group: &Arc<Group>, state: &mut GroupState, tick: Time, since: Option<Time>) {
-        self.groups.schedule(group, state, tick);
-        (state.anchor, state.since, state.flushed_at) = (state.tick, since, None);
+    /// The schedule of a new group, whose alert asks for a flush at `tick`.
+    fn first_schedule(&self, group: &Group, route: &RouteInfo, trigger: Trigger, tick: Time, now: Time) -> Schedule {
+        match trigger {
+            Trigger::Event | Trigger::Start | Trigger::Adopted => Schedule::new(tick, now),
+            Trigger::Reload { .. } => Schedule::anew(tick, now),
+            Trigger::Reopened => {
+                let open = self.logs(group, route).flatten().filter(|log| due::says_firing(log));
+                let continuing = |tick| Schedule::continuing(tick, route.route.group_interval, now);
+                open.map(|log| log.due_at).max().map_or(Schedule::new(tick, now), continuing)
+            }
+        }
     }
 
     /// The log entry of each integration.
@@ -210,22 +205,6 @@ impl Placer {
     /// Whether the last message of each integration had this firing.
     fn is_told(&self, group: &Group, route: &RouteInfo, fact: &Fact, now: Time) -> bool {
         self.logs(group, route).all(|log| Dedup::new(log.as_deref(), None, now).told(fact) == Told::Firing)
-    }
-
-    /// An alert from disk that no receiver has was either muted, or accepted just before the node went down. In the second case
-    /// its sender may never post it again. It gets time to be resolved, and is then sent while its end is still ahead.
-    fn role_of_memory(&self, group: &Group, route: &RouteInfo, entry: &Entry, fact: &Fact, now: Time) -> Role {
-        let is_open = |log: Option<Arc<LogEntry>>| log.is_some_and(|log| log.has_as_firing(fact.hash));
-        if self.logs(group, route).all(is_open) {
-            return Role::Active;
-        }
-        let interval = route.intervals.muting(fact.updated_at).map(|(stage, _)| stage);
-        let stages = Stages { inhibitor: &route.inhibitor, silences: &self.silences, interval, now };
-        let was_muted = stages.mute(entry.fingerprint(), entry.labels()).is_some()
-            || self.silences.lifted(entry.labels(), fact.updated_at, Duration::ZERO, now).is_some();
-        // A peer's memory has no grace period here. That peer sends it.
-        let until = entry.grace_until().filter(|_| !was_muted);
-        until.map_or(Role::Idle, |until| Role::Undelivered(until.min(now + (fact.ends_at - now) / 2)))
     }
 
     /// Whether an alert that is over joins the group: if a receiver has it as firing, or if its end is news since the last
@@ -239,7 +218,7 @@ impl Placer {
         });
         if let Some(log) = awaiting {
             // A flush that this node has missed would have seen the end.
-            let tick = flush_times::last_until(log.due_at, now, route.route.group_interval);
+            let tick = schedule::last_until(log.due_at, now, route.route.group_interval);
             if tick > fact.ends_at.max(fact.updated_at) {
                 member.note_phase(&fact, tick);
             }
@@ -250,10 +229,11 @@ impl Placer {
         let is_event = member.entry.lock().is_event();
         let ended_at = if is_event && !is_logged() { fact.ends_at.max(fact.updated_at) } else { fact.ends_at };
         let is_recent =
-            |log: &Arc<LogEntry>| flush_times::last_until(log.due_at, now, route.route.group_interval) < ended_at;
+            |log: &Arc<LogEntry>| schedule::last_until(log.due_at, now, route.route.group_interval) < ended_at;
         match trigger {
             Trigger::Event => logs.iter().all(is_recent),
-            Trigger::Start => false,
+            Trigger::Start | Trigger::Reopened => false,
+            Trigger::Adopted => true,
             Trigger::Reload { was_grouped } => was_grouped && logs.is_empty(),
         }
     }
@@ -296,27 +276,10 @@ impl Placer {
                 .pending
                 .retain(|pending| route.integrations.iter().any(|integration| key(integration) == pending.key));
             state.runs.clear();
-            if state.flushed_at.is_some() {
-                if route.route.group_interval != state.route.route.group_interval {
-                    state.anchor = now;
-                }
-                state.since = Some(now);
-                self.groups.schedule(group, state, now);
-            }
+            state.schedule.reloaded(route.route.group_interval != state.route.route.group_interval, now);
+            self.groups.set_timer(group, state);
             state.route = route;
             true
         })
     }
-}
-
-/// The first tick of a group that begins with this alert.
-fn first_flush(route: &RouteInfo, alert: &Alert, now: Time, notified_at: Option<Time>) -> Time {
-    flush_times::first_tick(&FirstFlush {
-        now,
-        notified_at,
-        starts_at: alert.starts_at,
-        accepted_at: alert.accepted_at,
-        group_wait: route.route.group_wait,
-        group_interval: route.route.group_interval,
-    })
 }

@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout};
 use super::{
     DispatcherParts,
     attempt::{Attempt, Outcome, Record},
+    catch_up::CatchUp,
     delivery::Deliveries,
     flush::Flusher,
     groups::Groups,
@@ -69,10 +70,13 @@ impl Runner {
     }
 
     /// Handles timers until the shutdown.
-    pub async fn run(self: Arc<Self>, epoch: Arc<RwLock<Epoch>>) {
+    pub async fn run(self: Arc<Self>, epoch: Arc<RwLock<Epoch>>, catch_up: Arc<CatchUp>) {
         let mut in_a_row = 0;
         loop {
             self.has_moved.store(true, Ordering::Relaxed);
+            if catch_up.is_needed() {
+                catch_up.run(&epoch).await;
+            }
             match self.timers.next(self.clock.monotonic()) {
                 Next::Expired(at, timer) => {
                     self.handle(timer, at, &epoch);
@@ -84,7 +88,11 @@ impl Runner {
                 }
                 Next::Sleep(until) => {
                     in_a_row = 0;
-                    self.timers.sleep(until).await;
+                    tokio::select! {
+                        biased;
+                        () = self.timers.sleep(until) => {}
+                        () = self.pauses.woken() => {}
+                    }
                     if let Some(at) = self.pauses.woke_at().filter(|at| self.clock.monotonic() < *at + POSTS_FIRST) {
                         tokio::time::sleep_until(at + POSTS_FIRST).await;
                     }

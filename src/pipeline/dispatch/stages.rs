@@ -53,7 +53,7 @@ pub(super) struct Evaluation {
 pub(super) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Absence, now: Time) -> Evaluation {
     state.members.sort();
     let (route, members) = (&state.route, &state.members);
-    let flushed_at = state.flushed_at.unwrap_or(now);
+    let flushed_at = state.schedule.flushed_at().unwrap_or(now);
     let (interval, muted_by) = route.intervals.muting(flushed_at).unzip();
     let begun = interval.or_else(|| (flushed_at < now).then(|| route.intervals.muting(now))?.map(|(stage, _)| stage));
     let stages = mute::Stages { inhibitor: &route.inhibitor, silences, interval, now };

@@ -183,8 +183,8 @@ impl GroupSnapshot {
             receiver: state.route.receiver.clone(),
             labels: group.labels.clone(),
             entries: state.members.iter().map(|member| member.entry.clone()).collect(),
-            next_flush: state.tick,
-            has_flushed: state.flushed_at.is_some(),
+            next_flush: state.schedule.next(),
+            has_flushed: state.schedule.flushed_at().is_some(),
             muted_by: state.route.intervals.muting(now),
             group: group.clone(),
         };

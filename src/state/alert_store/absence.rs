@@ -24,7 +24,7 @@ pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
 #[derive(Debug)]
 pub(super) struct Hearing {
     started_at: Time,
-    first_post: Option<Instant>,
+    holds_until: Instant,
     last_post: Option<Time>,
     /// When a post last came for an alert whose post before had gone to a peer.
     balanced_at: Option<Instant>,
@@ -36,7 +36,7 @@ impl Hearing {
     pub fn new(clock: &Clock) -> Self {
         Hearing {
             started_at: clock.now(),
-            first_post: None,
+            holds_until: clock.monotonic() + HOLD,
             last_post: None,
             balanced_at: None,
             clock_lead: TimeDelta::zero(),
@@ -45,7 +45,6 @@ impl Hearing {
     }
 
     pub fn note_post(&mut self, clock: &Clock) {
-        self.first_post.get_or_insert_with(|| clock.monotonic());
         self.last_post = Some(clock.now());
         self.may_be_copy = false;
     }
@@ -60,7 +59,7 @@ impl Hearing {
     pub fn absence(&self, clock: &Clock) -> Absence {
         let now = clock.monotonic();
         Absence {
-            started_at: self.first_post.is_none_or(|first| now < first + HOLD).then_some(self.started_at),
+            started_at: (now < self.holds_until).then_some(self.started_at),
             last_post: self.last_post,
             is_balanced: self.balanced_at.is_some_and(|at| now < at + 2 * HOLD),
             may_be_copy: self.may_be_copy,

@@ -14,7 +14,9 @@ mod tests;
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use chrono::serde::{ts_nanoseconds, ts_nanoseconds_option};
 use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::{
@@ -50,6 +52,46 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     fn order(&self, key: &LogKey, log_count: u64) -> Order;
 
     fn members(&self) -> Members;
+
+    /// Asks for the groups of a peer that has this node's configuration. There are none if no such peer answers.
+    fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
+        Box::pin(async { Vec::new() })
+    }
+}
+
+/// What a peer's flushes have made of a group, as far as the log does not say so.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PeerGroup {
+    /// The route's index and the fingerprint of the group's labels.
+    pub id: (u32, u64),
+    pub times: FlushTimes,
+    /// A message of its last flush is still under way.
+    pub is_sending: bool,
+    /// Its alerts that are over, or that a flush has found so.
+    pub ends: Vec<PeerEnd>,
+}
+
+/// A group's schedule, as it travels.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct FlushTimes {
+    #[serde(with = "ts_nanoseconds")]
+    pub next: Time,
+    #[serde(with = "ts_nanoseconds")]
+    pub anchor: Time,
+    #[serde(with = "ts_nanoseconds_option")]
+    pub since: Option<Time>,
+    #[serde(with = "ts_nanoseconds_option")]
+    pub flushed_at: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct PeerEnd {
+    pub alert: u64,
+    /// It does not keep its group's timer alive.
+    pub is_idle: bool,
+    /// When a flush last found it over.
+    #[serde(with = "ts_nanoseconds_option")]
+    pub seen_over: Option<Time>,
 }
 
 /// What the peers have said about one key.

@@ -1,0 +1,102 @@
+//! After a start or a long pause, a node takes its groups' times from a peer that has made the flushes meanwhile. Without
+//! such a peer it flushes as an Alertmanager would, and the log prevents duplicates.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use parking_lot::{Mutex, RwLock};
+use tokio::time::{Instant, timeout};
+
+use super::{
+    DispatcherParts, delivery::Deliveries, group::Group, groups::Groups, placement::Placer, plan::Epoch,
+    tree::RouteIndex,
+};
+use crate::{
+    alert::Fingerprint,
+    base::{blocking, clock::Clock},
+    pipeline::notify::{Peer, peer::PeerGroup},
+    state::alert_store::Alerts,
+};
+
+/// How long flushes wait for the peers' alerts, before the peers are asked for their times.
+const SETTLE_MAX: Duration = Duration::from_secs(2);
+/// So many groups and ends fit into one answer. Further groups keep the times that this node has given them.
+const SHARED_MAX: usize = 50_000;
+
+pub(super) struct CatchUp {
+    clock: Clock,
+    peer: Peer,
+    alerts: Arc<Alerts>,
+    placer: Arc<Placer>,
+    groups: Arc<Groups>,
+    deliveries: Arc<Deliveries>,
+    /// When the last run began.
+    done_at: Mutex<Option<Instant>>,
+}
+
+impl CatchUp {
+    pub fn new(parts: &DispatcherParts, placer: Arc<Placer>, groups: Arc<Groups>, deliveries: Arc<Deliveries>) -> Self {
+        let (clock, peer, alerts) = (parts.clock.clone(), parts.peer.clone(), parts.alerts.clone());
+        CatchUp { clock, peer, alerts, placer, groups, deliveries, done_at: Mutex::default() }
+    }
+
+    pub fn is_needed(&self) -> bool {
+        !self.peer.is_alone() && self.done_at.lock().is_none_or(|at| Some(at) < self.alerts.pauses().returned_at())
+    }
+
+    /// No group may be flushed meanwhile. A process that is paused again and again waits for nothing.
+    pub async fn run(&self, epoch: &RwLock<Epoch>) {
+        let began = self.clock.monotonic();
+        if self.peer.position().others > 0 && !self.alerts.pauses().is_starved() {
+            if let Some(settling) = self.peer.settling() {
+                let _ = timeout(SETTLE_MAX, settling).await;
+            }
+            let asked_in = blocking::read(epoch).number;
+            let groups = self.peer.groups().await;
+            let epoch = blocking::read(epoch);
+            if epoch.number == asked_in {
+                groups.iter().for_each(|theirs| self.adopt(&epoch, theirs));
+            }
+        }
+        *self.done_at.lock() = Some(began);
+    }
+
+    /// The groups that have more than stored alerts; `None` while this node has to catch up itself.
+    pub fn shared(&self) -> Option<Vec<PeerGroup>> {
+        let (now, mut room) = (self.clock.now(), SHARED_MAX);
+        let share = |group: &Arc<Group>| {
+            let state = group.lock();
+            let confirmed = || state.members.iter().filter(|member| !member.is_stored);
+            confirmed().next()?;
+            let ends: Vec<_> = confirmed().filter_map(|member| member.shared(now)).collect();
+            room = room.checked_sub(1 + ends.len())?;
+            Some(PeerGroup {
+                id: (state.route.index.0, group.fingerprint.0),
+                times: state.schedule.shared(),
+                is_sending: state.pending.iter().any(|pending| self.deliveries.status(&pending.key).is_some()),
+                ends,
+            })
+        };
+        (!self.is_needed()).then(|| self.groups.all().iter().filter_map(share).collect())
+    }
+
+    fn adopt(&self, epoch: &Epoch, theirs: &PeerGroup) {
+        let Some(route) = epoch.route(RouteIndex(theirs.id.0)) else { return };
+        let ends: HashMap<Fingerprint, _> = theirs.ends.iter().map(|end| (Fingerprint(end.alert), *end)).collect();
+        for entry in ends.keys().filter_map(|alert| self.alerts.get(*alert)) {
+            self.placer.place_as_peer(epoch, route, &entry);
+        }
+        let Some(group) = self.groups.get((route.index, Fingerprint(theirs.id.1))) else { return };
+        let (state, now, interval) = (&mut *group.lock(), self.clock.now(), route.route.group_interval);
+        for member in state.members.iter_mut() {
+            if let Some(end) = ends.get(&member.entry.fingerprint()) {
+                member.adopt(*end, now);
+            }
+        }
+        state.schedule.adopt(theirs.times, interval, interval.max(route.route.group_wait), now);
+        // This node has to find that message due too, or it could not take it over.
+        if theirs.is_sending && theirs.times.flushed_at.is_some() {
+            state.schedule.move_to(now);
+        }
+        self.groups.set_timer(&group, state);
+    }
+}

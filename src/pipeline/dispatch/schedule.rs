@@ -1,0 +1,282 @@
+//! When a group is flushed (docs/developing/notifying.md). Pure: events go in, and the time of the next flush comes out.
+//!
+//! As in Alertmanager, a group is first flushed `group_wait` after its first alert, and then every `group_interval`, whether
+//! anything is due or not. These times (ticks) form a grid. Nodes with different grids all move to that of the newest message.
+
+use std::time::Duration;
+
+use chrono::TimeDelta;
+
+use crate::{
+    base::{
+        clock::{self, Time, delta},
+        pauses,
+    },
+    pipeline::notify::{due::Flush, peer::FlushTimes},
+};
+
+/// Flush times that are closer than this are the same one.
+pub const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
+
+/// The times of one group.
+#[derive(Clone, Copy, Debug)]
+pub struct Schedule {
+    next: Time,
+    /// Any tick of the grid.
+    anchor: Time,
+    /// The tick that the last flush stood for. A reload or a grace period adds flushes between the ticks.
+    last_tick: Time,
+    /// See [`Flush::since`].
+    since: Option<Time>,
+    /// When the first alert came.
+    began_at: Time,
+    flushed_at: Option<Time>,
+}
+
+/// When an alert began, and when it reached a node.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    pub starts_at: Time,
+    pub accepted_at: Time,
+}
+
+impl Arrival {
+    /// The first flush of a group that begins with this alert. One that has fired for longer than `group_wait` does not wait again.
+    pub fn first_tick(self, group_wait: Duration, now: Time) -> Time {
+        if self.starts_at + delta(group_wait) < now {
+            now
+        } else {
+            (self.accepted_at.min(now) + delta(group_wait)).max(now)
+        }
+    }
+}
+
+impl Schedule {
+    /// A new group. A peer may have begun it earlier, so its first flush looks for that peer's message.
+    pub fn new(first_tick: Time, now: Time) -> Self {
+        Schedule { next: first_tick, anchor: first_tick, last_tick: now, since: None, began_at: now, flushed_at: None }
+    }
+
+    /// A group that starts over, whatever was sent for it before.
+    pub fn anew(first_tick: Time, now: Time) -> Self {
+        Schedule { since: Some(now), ..Schedule::new(first_tick, now) }
+    }
+
+    /// A group that goes on from a peer's message of the flush at `tick`.
+    pub fn continuing(tick: Time, interval: Duration, now: Time) -> Self {
+        let next = next_after(tick, now - TimeDelta::nanoseconds(1), interval);
+        Schedule { anchor: tick, flushed_at: Some(tick), ..Schedule::new(next, now) }
+    }
+
+    pub fn next(&self) -> Time {
+        self.next
+    }
+
+    /// `None` while the group waits for its first flush.
+    pub fn flushed_at(&self) -> Option<Time> {
+        self.flushed_at
+    }
+
+    pub fn last_flush(&self) -> Flush {
+        Flush { tick: self.last_tick, since: self.since }
+    }
+
+    /// Whether some node had this alert when the group began here.
+    pub fn began_with(&self, arrival: Arrival) -> bool {
+        arrival.accepted_at <= self.began_at
+    }
+
+    /// Whether the group waits for a first flush that is later than `tick`.
+    pub fn waits_beyond(&self, tick: Time) -> bool {
+        self.flushed_at.is_none() && tick < self.next
+    }
+
+    /// Moves the next flush. If that is the first one, all later ones move with it.
+    pub fn move_to(&mut self, tick: Time) {
+        self.next = tick;
+        if self.flushed_at.is_none() {
+            self.anchor = tick;
+        }
+    }
+
+    /// The timer has fired.
+    pub fn flushed(&mut self, interval: Duration, now: Time) {
+        // A timer may fire an instant early. One that is much earlier means that the wall clock was set back.
+        let moment = if self.next - now > SAME_FLUSH { now } else { now.max(self.next) };
+        if now - self.next > delta(pauses::MISSES_FLUSHES) {
+            // As in Alertmanager, the grid moves with a late flush, unless a peer has sent that flush's message.
+            (self.anchor, self.since) = (now, Some(self.next - clock::TOLERANCE));
+        }
+        self.flushed_at = Some(moment);
+        self.move_grid(self.anchor, interval);
+    }
+
+    /// Whether a message of the flush at `tick` lies on another grid.
+    pub fn differs_from(&self, tick: Time, interval: Duration) -> bool {
+        last_until(tick, self.moment(), interval) != self.last_tick
+    }
+
+    /// The flush has found a peer's message of the flush at `tick`. Returns `false` if it has to wait for that grid's next tick.
+    pub fn peer_sent(&mut self, tick: Time, interval: Duration, is_first: bool) -> bool {
+        self.move_grid(tick, interval);
+        let is_about_to_come = self.next - self.moment() < SAME_FLUSH.min(delta(interval / 2));
+        !is_about_to_come && (!is_first || self.last_tick == tick)
+    }
+
+    /// The first flush has found that the message of the flush at `tick` belongs to an earlier group with this name.
+    pub fn disown(&mut self, tick: Time) {
+        self.since = Some(self.moment().min(tick + TimeDelta::nanoseconds(1)));
+    }
+
+    /// As in Alertmanager, a reload gives an extra flush to a group that is past its `group_wait`.
+    pub fn reloaded(&mut self, has_new_interval: bool, now: Time) {
+        if self.flushed_at.is_some() {
+            (self.next, self.since) = (now, Some(now));
+            self.anchor = if has_new_interval { now } else { self.anchor };
+        }
+    }
+
+    /// The times for a peer that was away.
+    pub fn shared(&self) -> FlushTimes {
+        FlushTimes { next: self.next, anchor: self.anchor, since: self.since, flushed_at: self.flushed_at }
+    }
+
+    /// This node was away, and a peer has made the flushes meanwhile. The next one is at most `wait_max` away.
+    pub fn adopt(&mut self, theirs: FlushTimes, interval: Duration, wait_max: Duration, now: Time) {
+        let FlushTimes { next, anchor, since, flushed_at } = theirs;
+        (self.next, self.anchor, self.since, self.flushed_at) =
+            (next.min(plus(now, nanos(wait_max))), anchor, since, flushed_at);
+        self.last_tick = last_until(anchor, self.moment(), interval);
+    }
+
+    fn moment(&self) -> Time {
+        self.flushed_at.unwrap_or(self.began_at)
+    }
+
+    fn move_grid(&mut self, anchor: Time, interval: Duration) {
+        self.anchor = anchor;
+        self.last_tick = last_until(anchor, self.moment(), interval);
+        self.next = next_after(anchor, self.moment(), interval);
+    }
+}
+
+/// The first moment of the grid through `anchor` that lies after `now`; at most one interval away, also
+/// when the wall clock was set back.
+#[must_use]
+pub fn next_after(anchor: Time, now: Time, interval: Duration) -> Time {
+    let interval = nanos(interval);
+    let since = span(anchor, now).rem_euclid(interval);
+    plus(now, interval - since)
+}
+
+/// The last moment of the grid through `anchor` that lies not after `now`.
+#[must_use]
+pub fn last_until(anchor: Time, now: Time, interval: Duration) -> Time {
+    plus(now, -span(anchor, now).rem_euclid(nanos(interval)))
+}
+
+fn nanos(interval: Duration) -> i128 {
+    i128::try_from(interval.as_nanos()).unwrap_or(i128::MAX / 4).max(1_000_000)
+}
+
+fn span(from: Time, to: Time) -> i128 {
+    let whole = |at: Time| i128::from(at.timestamp()) * 1_000_000_000 + i128::from(at.timestamp_subsec_nanos());
+    whole(to) - whole(from)
+}
+
+fn plus(at: Time, nanos: i128) -> Time {
+    let nanos = i64::try_from(nanos).unwrap_or(i64::MAX);
+    at.checked_add_signed(TimeDelta::nanoseconds(nanos)).unwrap_or(at)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn at(seconds: f64) -> Time {
+        #[allow(clippy::cast_possible_truncation, reason = "test times are small")]
+        let millis = (seconds * 1000.0).round() as i64;
+        Time::from_timestamp_millis(1_700_000_000_000 + millis).unwrap()
+    }
+
+    const INTERVAL: Duration = Duration::from_secs(300);
+
+    fn begin(now: f64, starts_at: f64, accepted_at: f64) -> Time {
+        Arrival { starts_at: at(starts_at), accepted_at: at(accepted_at) }.first_tick(Duration::from_secs(30), at(now))
+    }
+
+    fn flushed(first_tick: f64, now: f64) -> Schedule {
+        let mut schedule = Schedule::new(at(first_tick), at(0.0));
+        schedule.flushed(INTERVAL, at(now));
+        schedule
+    }
+
+    #[test]
+    fn only_a_flush_that_is_seconds_late_moves_the_later_ones() {
+        assert_eq!([30.0, 32.0, 90.0].map(|now| flushed(30.0, now).next()), [330.0, 330.0, 390.0].map(at));
+    }
+
+    #[test]
+    fn a_reload_adds_a_flush_and_only_a_new_interval_moves_the_later_ones() {
+        for (has_new_interval, next) in [(false, 330.0), (true, 400.0)] {
+            let mut schedule = flushed(30.0, 30.0);
+            schedule.reloaded(has_new_interval, at(100.0));
+            assert_eq!(schedule.next(), at(100.0));
+            schedule.flushed(INTERVAL, at(100.0));
+            assert_eq!(schedule.next(), at(next));
+        }
+    }
+
+    #[test]
+    fn a_node_that_returns_takes_the_times_of_a_peer_but_never_waits_longer_than_its_route_says() {
+        for (theirs, next) in [(30.0, 330.0), (9000.0, 400.0)] {
+            let mut schedule = Schedule::anew(at(100.0), at(100.0));
+            schedule.adopt(flushed(theirs, theirs).shared(), INTERVAL, INTERVAL, at(100.0));
+            assert_eq!(schedule.next(), at(next));
+        }
+    }
+
+    #[test]
+    fn a_new_group_waits_group_wait_from_the_acceptance() {
+        assert_eq!(begin(0.0, 0.0, 0.0), at(30.0));
+        assert_eq!(begin(9.0, -10.0, 0.0), at(30.0), "a node that receives it later has the same tick");
+    }
+
+    #[test]
+    fn an_alert_that_fires_longer_than_group_wait_is_due_at_once() {
+        assert_eq!(begin(0.0, -30.1, 0.0), at(0.0));
+        assert_eq!(begin(0.0, -30.0, 0.0), at(30.0), "not at the limit itself");
+    }
+
+    #[test]
+    fn a_group_that_was_notified_goes_on_in_its_schedule() {
+        assert_eq!(Schedule::continuing(at(10.0), INTERVAL, at(1000.0)).next(), at(1210.0));
+        assert_eq!(
+            Schedule::continuing(at(10.0), INTERVAL, at(310.0)).next(),
+            at(310.0),
+            "a tick that is just due is taken"
+        );
+    }
+
+    #[test]
+    fn ticks_lie_on_the_grid_and_after_now() {
+        let interval = Duration::from_secs(10);
+        assert_eq!(next_after(at(2.0), at(2.0), interval), at(12.0));
+        assert_eq!(next_after(at(2.0), at(35.0), interval), at(42.0));
+        assert_eq!(last_until(at(2.0), at(35.0), interval), at(32.0));
+        assert_eq!(last_until(at(2.0), at(32.0), interval), at(32.0));
+    }
+
+    proptest! {
+        #[test]
+        fn the_next_tick_is_at_most_one_interval_away(anchor in -1e9..1e9, now in -1e9..1e9, seconds in 1u64..100_000) {
+            let (anchor, now, interval) = (at(anchor), at(now), Duration::from_secs(seconds));
+            let next = next_after(anchor, now, interval);
+            prop_assert!(next > now && next - now <= delta(interval));
+            let last = last_until(anchor, now, interval);
+            prop_assert!(last <= now && next - last == delta(interval));
+        }
+    }
+}
