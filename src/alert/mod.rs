@@ -15,7 +15,7 @@ use std::{
     borrow::Cow,
     sync::{
         Arc,
-        atomic::{AtomicI64, AtomicU8, AtomicU16, AtomicU32, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU16, AtomicU32, Ordering},
     },
 };
 
@@ -171,7 +171,7 @@ pub struct Entry {
     /// The end of the grace period in milliseconds since 1970; 0: none.
     grace: AtomicI64,
     source: AtomicU8,
-    was_restored: bool,
+    was_restored: AtomicBool,
     /// See [`Entry::weight`].
     weight: AtomicU32,
     destination: AtomicU16,
@@ -192,7 +192,7 @@ impl Entry {
             alert: Mutex::new(alert),
             grace: AtomicI64::new(0),
             source: AtomicU8::new(Source::Sender as u8),
-            was_restored: false,
+            was_restored: AtomicBool::new(false),
             weight: AtomicU32::new(0),
             destination: AtomicU16::new(0),
         }
@@ -201,7 +201,8 @@ impl Entry {
     /// An alert that is a record of a peer or of the disk.
     #[must_use]
     pub fn from_record(alert: Alert, source: Source) -> Self {
-        Entry { source: AtomicU8::new(source as u8), was_restored: source == Source::Disk, ..Entry::new(alert) }
+        let was_restored = AtomicBool::new(source == Source::Disk && !alert.explicit);
+        Entry { source: AtomicU8::new(source as u8), was_restored, ..Entry::new(alert) }
     }
 
     #[must_use]
@@ -214,10 +215,15 @@ impl Entry {
         self.source.store(source as u8, Ordering::Relaxed);
     }
 
-    /// Whether it first came from disk, whatever was posted since.
+    /// Whether it fired before this node's start, and no sender has resolved it since.
     #[must_use]
     pub fn was_restored(&self) -> bool {
-        self.was_restored
+        self.was_restored.load(Ordering::Relaxed)
+    }
+
+    /// A sender has resolved it.
+    pub fn note_end(&self) {
+        self.was_restored.store(false, Ordering::Relaxed);
     }
 
     /// Gives the sender until then to post again, because this node was down or paused. `None` ends the grace period.
@@ -243,19 +249,13 @@ impl Entry {
         self.grace_until().filter(|_| self.source() == Source::Disk)
     }
 
-    /// Whether only a disk knows it, and no far end speaks for it.
+    /// Whether only a disk knows it, and it is no event that lasts.
     #[must_use]
     pub fn is_memory(&self, now: Time) -> bool {
         self.source() == Source::Disk && {
             let alert = self.lock();
-            !alert.is_long_lived() || alert.resolved_at(now)
+            !alert.is_event() || alert.resolved_at(now)
         }
-    }
-
-    /// Whether it counts as the source of an inhibition. A memory does so only in its grace period.
-    #[must_use]
-    pub fn inhibits(&self, now: Time) -> bool {
-        self.may_fire(now) && (!self.is_memory(now) || self.is_in_grace(now))
     }
 
     /// The bytes that the store has charged to the memory budget for it.

@@ -13,7 +13,7 @@ mod sources;
 
 use std::{
     cell::LazyCell,
-    collections::HashSet,
+    collections::HashMap,
     hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState},
     sync::Arc,
 };
@@ -25,7 +25,7 @@ use self::{
     sources::{PASSED_MAX, Place, Slot, Sources},
 };
 use crate::{
-    alert::{Entry, Fingerprint, Labels, matcher::Matchers},
+    alert::{Entry, Fingerprint, Labels, Source, matcher::Matchers},
     base::clock::Time,
     config::InhibitRule,
 };
@@ -43,7 +43,7 @@ pub struct Inhibitor {
     hasher: RandomState,
     sources: RwLock<Sources>,
     /// The possible targets that this node knew before its start.
-    restored: RwLock<HashSet<Fingerprint>>,
+    restored: RwLock<HashMap<Fingerprint, Arc<Entry>>>,
 }
 
 #[derive(Debug)]
@@ -101,8 +101,8 @@ impl Inhibitor {
             }
             true
         });
-        if entry.was_restored() && self.by_target.count(labels) > 0 {
-            self.restored.write().insert(entry.fingerprint());
+        if (entry.was_restored() || entry.source() == Source::Disk) && self.by_target.count(labels) > 0 {
+            self.restored.write().insert(entry.fingerprint(), entry.clone());
         }
         if !found.is_empty() {
             self.write().add(entry, found);
@@ -205,16 +205,21 @@ impl Inhibitor {
         // The slot's key is a hash, so the values are compared as well.
         let is_equal =
             |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
-        let was_restored = LazyCell::new(|| self.restored.read().contains(&labels.fingerprint()));
+        let target = LazyCell::new(|| self.restored.read().get(&labels.fingerprint()).cloned());
         let mut passed = 0;
         let mut first = |is_target: bool| {
             let mut firing = slot.of(index, is_target).filter(|source| {
-                let fires = source.inhibits(lookup.now);
+                let fires = source.may_fire(lookup.now);
                 passed += usize::from(!fires);
                 fires
             });
-            // A source from disk may be gone, so it keeps back only what it kept back before.
-            let reaches = |source: &Entry| !source.is_memory(lookup.now) || *was_restored;
+            // A memory may be gone. It keeps back what only a disk knows too, and during its grace period what it kept back before.
+            let reaches = |source: &Entry| {
+                !source.is_memory(lookup.now)
+                    || target.as_ref().is_some_and(|target| {
+                        target.source() == Source::Disk || (target.was_restored() && source.is_in_grace(lookup.now))
+                    })
+            };
             firing.find(|source| reaches(source) && is_equal(source.labels())).map(|source| source.fingerprint())
         };
         let may_be_of_both = slot.of(index, true).next().is_some() && !rule.source.matches(labels);

@@ -67,8 +67,8 @@ impl Slot {
     }
 
     pub fn tidy(&mut self, now: Time) {
-        let revived: Vec<_> = self.aside.extract_if(.., |_, entry| entry.inhibits(now)).collect();
-        self.aside.extend(self.sources.extract_if(.., |_, entry| !entry.inhibits(now)));
+        let revived: Vec<_> = self.aside.extract_if(.., |_, entry| entry.may_fire(now)).collect();
+        self.aside.extend(self.sources.extract_if(.., |_, entry| !entry.may_fire(now)));
         self.sources.extend(revived);
         self.checked_at = now;
     }

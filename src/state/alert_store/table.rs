@@ -140,6 +140,9 @@ impl Table {
             entry.set_grace(None);
         }
         let change = change_between(&held, &merged, now);
+        if merged.explicit {
+            entry.note_end();
+        }
         *held = merged;
         drop(held);
         reweigh(entry, &mut self.budget);
@@ -276,6 +279,9 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,
         change => change,
     };
+    if alert.explicit {
+        entry.note_end();
+    }
     if source == Source::Disk { confirmed(change) } else { change }
 }
 
