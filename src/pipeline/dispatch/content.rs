@@ -39,6 +39,8 @@ pub(super) struct Content {
     pub log_only: bool,
     /// All alerts that make it due were posted to other nodes only.
     pub is_takeover: bool,
+    /// It lists a firing that only a disk knows, and that the receiver has already.
+    pub has_stored: bool,
     pub seen: Option<Arc<LogEntry>>,
     /// Resolved alerts were left out because of an orphaned request, and may be sent from this instant.
     pub ends_wait_until: Option<Instant>,
@@ -106,7 +108,8 @@ impl Composer {
         let (pending, terms) = (state.pending(&target.key), terms(&state.route, &target.integration));
         let dedup = Dedup::new(seen.as_deref(), pending.map(|pending| &pending.owed), found.now);
         let (due, silence_ended) = self.reason(state, found, &dedup, terms);
-        let omits_ends = ends_wait_until.is_some() || pending.is_some_and(|pending| pending.omits_ends);
+        let is_shortened = pending.is_some_and(|pending| pending.is_shortened);
+        let omits_ends = ends_wait_until.is_some() || is_shortened;
         let reason =
             due.filter(|due| !omits_ends || !matches!(due, Reason::SomeAlertsResolved | Reason::AllAlertsResolved));
         let held = found
@@ -119,6 +122,7 @@ impl Composer {
             causes: Vec::new(),
             notification: self.notification(target, reason, seen.as_deref(), found.now),
             log_only: false,
+            has_stored: false,
             is_takeover: reason.is_some(),
             ends_wait_until: ends_wait_until.filter(|_| due.is_some()),
             held_until: held
@@ -131,7 +135,7 @@ impl Composer {
             due: state.flush().tick,
         };
         if reason.is_some() {
-            content.fill(state, found, &dedup, omits_ends);
+            content.fill(state, found, &dedup, omits_ends, is_shortened && content.is_page());
             content.finish(&state.route, terms);
         }
         content
@@ -170,15 +174,24 @@ impl Composer {
 }
 
 impl Content {
-    fn fill(&mut self, state: &GroupState, found: &Evaluation, dedup: &Dedup<'_>, omits_ends: bool) {
+    fn fill(
+        &mut self,
+        state: &GroupState,
+        found: &Evaluation,
+        dedup: &Dedup<'_>,
+        omits_ends: bool,
+        omits_stored: bool,
+    ) {
         self.notification.alerts.reserve(found.facts.len());
-        // An owed firing that is over comes last, so that a limit such as `max_alerts` cuts it off before a live one.
+        // Stored alerts, and owed firings that are over, come last. A limit such as `max_alerts` cuts them off before a live one.
         let mut last = Vec::new();
         for (member, fact) in state.members.iter().zip(&found.facts) {
             let (standing, fact @ Fact { hash, phase, .. }) = dedup.standing(fact);
             tracing::trace!(at = %found.now, reason = ?self.reason, labels = ?member.entry.labels(), ?standing, ?fact, "due");
+            let is_known = member.is_stored && standing != Standing::NewFiring;
             // The status is fixed here: the alert must not turn resolved while the message is rendered and sent.
-            let ends_at = if standing.is_firing() {
+            let ends_at = if standing.is_firing() && !(is_known && omits_stored) {
+                self.has_stored |= is_known;
                 self.firing.push((hash, fact.period));
                 None
             } else if standing.is_end() && !omits_ends {
@@ -197,15 +210,16 @@ impl Content {
             }
             self.is_takeover &= !is_cause || member.entry.source() == Source::Peer;
             let alert = Alert { ends_at, explicit: ends_at.is_some() && phase == Phase::Ended, ..member.entry.alert() };
-            if ends_at.is_none() && phase.is_over() {
-                last.push(alert);
+            if member.is_stored || (ends_at.is_none() && phase.is_over()) {
+                last.push((!is_cause, alert));
             } else {
                 self.notification.alerts.push(alert);
                 self.notification.fingerprints.push(member.entry.fingerprint());
             }
         }
-        self.notification.fingerprints.extend(last.iter().map(Alert::fingerprint));
-        self.notification.alerts.append(&mut last);
+        last.sort_by_key(|(is_no_cause, _)| *is_no_cause);
+        self.notification.fingerprints.extend(last.iter().map(|(_, alert)| alert.fingerprint()));
+        self.notification.alerts.extend(last.into_iter().map(|(_, alert)| alert));
     }
 
     /// Renders the route's labels over all alerts, and then removes those that the integration does not take.

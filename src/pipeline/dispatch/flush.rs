@@ -267,7 +267,7 @@ impl Flusher {
                 (None, false) => Answer::Refusal(refusal_cuts(interval, position.peer_timeout * position.others)),
             };
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
-            pending.omits_ends &= failure.error.retry;
+            pending.is_shortened &= failure.error.retry;
         }
         // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager sends it at 70.
         let has_ends_left = matches!(outcome, Outcome::Notified { .. })

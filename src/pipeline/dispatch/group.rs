@@ -58,8 +58,8 @@ pub(super) struct GroupState {
 pub(super) struct Pending {
     pub key: LogKey,
     pub owed: Owed,
-    /// The receiver has refused a message with firing and resolved alerts, and the next attempt has only the firing ones.
-    pub omits_ends: bool,
+    /// The receiver has refused a page with resolved or stored alerts, and the next attempt leaves those out.
+    pub is_shortened: bool,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
     pub followed_up: u64,
     /// At the last flush, only the retries of firings that are over were left. One Alertmanager has closed the group by then.
@@ -126,7 +126,7 @@ impl GroupState {
             self.pending.push(Pending {
                 key: key.clone(),
                 owed: Owed::default(),
-                omits_ends: false,
+                is_shortened: false,
                 followed_up: 0,
                 outlives_group: false,
             });

@@ -114,12 +114,13 @@ impl Sender {
             // The receiver may have got these ends, so a later firing has to count as a new one.
             self.nflog.note_ends(&target.key, &content.ends);
         }
-        // Resolved alerts must not make a page too large for its receiver, so it is tried once more without them.
-        let has_both = content.is_page() && target.integration.send_resolved && !content.ends.is_empty();
+        // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without them.
+        let has_both =
+            content.is_page() && (content.has_stored || (target.integration.send_resolved && !content.ends.is_empty()));
         if let Some(Failure { error, .. }) =
             failure.as_mut().filter(|failure| has_both && failure.error.may_be_content && !failure.error.retry)
         {
-            (error.retry, target.group.lock().pending_mut(&target.key).omits_ends) = (true, true);
+            (error.retry, target.group.lock().pending_mut(&target.key).is_shortened) = (true, true);
         }
         Err(failure.map_or(Outcome::Abandoned, Outcome::Failed))
     }
