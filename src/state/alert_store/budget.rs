@@ -5,6 +5,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     fmt,
+    ops::RangeInclusive,
 };
 
 use xxhash_rust::xxh64::xxh64;
@@ -84,6 +85,11 @@ impl NameId {
         NameId { destination, hash: (xxh64(name.as_bytes(), 0) >> 32) as u32 }
     }
 
+    /// All names of its destination.
+    pub fn neighbours(self) -> RangeInclusive<NameId> {
+        NameId { hash: 0, ..self }..=NameId { hash: u32::MAX, ..self }
+    }
+
     pub fn of(entry: &Entry) -> Self {
         NameId::new(entry.destination(), entry.name())
     }
@@ -149,6 +155,11 @@ impl Budget {
         self.used().saturating_add(new.bytes) <= self.limit
     }
 
+    /// Whether any alert may have to give way to it.
+    pub fn may_displace(&self, new: Newcomer) -> bool {
+        new.fires && new.bytes <= self.limit / 4
+    }
+
     /// The largest destination gives way to one that is less than half its size, so that two never take turns. Otherwise the
     /// same holds for the names of the newcomer's own destination.
     pub fn admission(&self, new: Newcomer) -> Admission {
@@ -156,7 +167,7 @@ impl Budget {
         if self.has_room(new) {
             return Admission::Admit;
         }
-        if !new.fires || new.bytes > self.limit / 4 {
+        if !self.may_displace(new) {
             return Admission::Refuse;
         }
         let own = self.names.get(&new.name);
@@ -214,13 +225,19 @@ impl Budget {
         self.change(name, |name| name.bytes = (name.bytes + to).saturating_sub(from));
     }
 
-    /// Removes the newest alert of the name.
-    pub fn pop(&mut self, name: NameId, bytes: usize) {
+    /// Whether the name takes less than an eighth of the budget, so that it is not what has filled it.
+    pub fn is_small(&self, name: NameId) -> bool {
+        self.names.get(&name).is_none_or(|name| name.bytes < self.limit / 8)
+    }
+
+    pub fn remove(&mut self, name: NameId, alert: Fingerprint, bytes: usize) {
         // Its group leaves later. Until it is counted again, the alert takes its share of all groups with it.
         self.groups -= self.groups / (self.used / bytes.max(1)).max(1);
         self.change(name, |name| {
             name.bytes = name.bytes.saturating_sub(bytes);
-            name.alerts.pop();
+            if let Some(place) = name.alerts.iter().rposition(|other| *other == alert) {
+                name.alerts.remove(place);
+            }
         });
     }
 

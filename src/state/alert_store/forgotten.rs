@@ -52,9 +52,10 @@ impl Tombstones {
         Tombstones { count_max, periods: FingerprintMap::default(), order: VecDeque::new() }
     }
 
-    pub(super) fn insert(&mut self, fingerprint: Fingerprint, period: u64, ended: Option<Time>, until: Time) {
+    pub(super) fn insert(&mut self, fingerprint: Fingerprint, alert: &Alert, until: Time) {
+        let ended = alert.ends_at.filter(|_| alert.explicit);
         let until = Seconds::of(until);
-        self.periods.insert(fingerprint, Tombstone { period: narrow(period), until, ended });
+        self.periods.insert(fingerprint, Tombstone { period: narrow(alert.period), until, ended });
         self.order.push_back((until, fingerprint));
         while self.order.len() > self.count_max {
             self.drop_oldest();

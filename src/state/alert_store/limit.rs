@@ -1,7 +1,7 @@
 //! `--alerts.per-alertname-limit`: so many alerts of one name, and no more.
 //!
 //! A known alert is always updated. When a name is full, a new alert takes the place of the one that
-//! ends first, if that one has already ended; the alert that lost its place stays in the store until it
+//! ends first, if that one has already ended or only a disk knows it; the alert that lost its place stays in the store until it
 //! is cleaned up, and needs a place again when it fires anew.
 
 use std::{
@@ -11,7 +11,7 @@ use std::{
 };
 
 use crate::{
-    alert::{Entry, Fingerprint, Posted},
+    alert::{Entry, Fingerprint, Posted, Source},
     base::clock::Time,
 };
 
@@ -25,7 +25,7 @@ pub(super) struct Limiter {
 /// The alerts of one name.
 #[derive(Debug, Default)]
 struct Name {
-    /// Sorted by the end at insertion. Refreshes do not update it.
+    /// Sorted by the end at the last change. Refreshes, which only move an end later, do not update it.
     by_end: BTreeSet<(Time, Fingerprint)>,
     end_of: HashMap<Fingerprint, Time>,
 }
@@ -64,6 +64,16 @@ impl Limiter {
         if self.limit > 0 {
             let end = end_of(entry);
             self.name(entry.name()).add(entry.fingerprint(), end);
+        }
+    }
+
+    /// The alert's end may have become earlier.
+    pub(super) fn changed(&mut self, entry: &Entry) {
+        if self.limit > 0
+            && let Some(name) = self.names.get_mut(entry.name())
+            && name.end_of.contains_key(&entry.fingerprint())
+        {
+            name.add(entry.fingerprint(), end_of(entry));
         }
     }
 
@@ -111,6 +121,12 @@ impl Name {
     }
 }
 
+/// Until when the alert keeps its place.
 fn end_of(entry: &Entry) -> Time {
-    entry.lock().ends_at.unwrap_or(Time::MAX_UTC)
+    let alert = entry.lock();
+    if alert.explicit || entry.source() == Source::Disk {
+        Time::MIN_UTC
+    } else {
+        alert.ends_at.unwrap_or(Time::MAX_UTC)
+    }
 }

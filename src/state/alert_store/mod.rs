@@ -10,6 +10,7 @@ mod absence;
 mod budget;
 mod forgotten;
 mod limit;
+mod spare;
 mod table;
 
 use std::{
@@ -32,7 +33,7 @@ use self::{
 use crate::{
     alert::{Absence, Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted, Source},
     base::{
-        clock::{Clock, Time, delta},
+        clock::{Clock, Time},
         pauses::Pauses,
     },
 };
@@ -95,7 +96,6 @@ pub struct Alerts {
     clock: Clock,
     pauses: Pauses,
     hearing: Mutex<Hearing>,
-    config: AlertsConfig,
     /// The limit of the budget, for readers that hold other locks.
     memory_max: AtomicUsize,
 }
@@ -109,7 +109,6 @@ impl Alerts {
             clock: clock.clone(),
             pauses,
             hearing,
-            config,
             memory_max: config.memory_max.into(),
         }
     }
@@ -307,7 +306,7 @@ impl Alerts {
         let over: Vec<(Arc<Entry>, Time)> =
             self.snapshot().into_iter().filter_map(|entry| over_since(entry, now)).collect();
         let free: Vec<_> = over.into_iter().filter(|(entry, _)| !is_needed(entry)).collect();
-        self.write().collect(free, now, now + delta(self.config.retention))
+        self.write().collect(free, now)
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Table> {

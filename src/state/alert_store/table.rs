@@ -9,6 +9,7 @@ use super::{
     budget::{self, Admission, Budget, NameId, Newcomer, Routing},
     forgotten::Tombstones,
     limit::Limiter,
+    spare::Spare,
 };
 use crate::{
     alert::{
@@ -16,7 +17,7 @@ use crate::{
         change_between, merge, merge_from_peer, prefetch, prefetch_annotations,
     },
     base::{
-        clock::{self, Time},
+        clock::{self, Time, delta},
         shrink::shrink,
     },
 };
@@ -30,7 +31,10 @@ const SAME_POST: TimeDelta = TimeDelta::milliseconds(750);
 pub(super) struct Table {
     pub entries: FingerprintMap<Arc<Entry>>,
     limiter: Limiter,
+    spare: Spare,
     tombstones: Tombstones,
+    /// How long a tombstone lasts.
+    retention: TimeDelta,
     texts: Interner,
     pub budget: Budget,
     routing: Routing,
@@ -50,6 +54,8 @@ impl Table {
             entries: FingerprintMap::default(),
             limiter: Limiter::new(config.per_alertname_limit),
             tombstones: Tombstones::within(config.memory_max),
+            spare: Spare::default(),
+            retention: delta(config.retention),
             texts: Interner::default(),
             budget: Budget::new(config.memory_max),
             routing: Routing::new(|_| 0),
@@ -75,7 +81,12 @@ impl Table {
         }
         let Some(entry) = self.entries.get(&posted.fingerprint) else {
             let fires = posted.ends_at > now;
-            if !self.make_room(Newcomer::posted(posted, fires), || Labels::from_sorted(&posted.labels), now) {
+            if !self.make_room(
+                Newcomer::posted(posted, fires),
+                Source::Sender,
+                || Labels::from_sorted(&posted.labels),
+                now,
+            ) {
                 self.limiter.forget(posted.name(), posted.fingerprint);
                 // The end of an unknown alert changes nothing.
                 outcome.refused += usize::from(fires);
@@ -92,6 +103,10 @@ impl Table {
             Change::Refreshed => outcome.refreshed += 1,
             change => {
                 reweigh(entry, &mut self.budget);
+                self.limiter.changed(entry);
+                if self.is_routed && change == Change::Resolved {
+                    self.spare.add(entry);
+                }
                 outcome.changes.push((Arc::clone(entry), change));
             }
         }
@@ -108,7 +123,7 @@ impl Table {
     /// Merges a record. `None` if nothing changed, or there is no room.
     pub fn restore(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         let Some(entry) = self.entries.get(&alert.fingerprint()) else {
-            if !self.make_room(Newcomer::record(alert, !alert.explicit), || alert.labels.clone(), now) {
+            if !self.make_room(Newcomer::record(alert, !alert.explicit), source, || alert.labels.clone(), now) {
                 return None;
             }
             let mut alert = self.shared(alert);
@@ -146,6 +161,7 @@ impl Table {
         *held = merged;
         drop(held);
         reweigh(entry, &mut self.budget);
+        self.limiter.changed(entry);
         Some((Arc::clone(entry), if is_vouched { confirmed(change) } else { change }))
     }
 
@@ -188,7 +204,7 @@ impl Table {
     }
 
     /// Whether the alert may enter. Others give way if that is needed and fair.
-    fn make_room(&mut self, mut new: Newcomer, labels: impl FnOnce() -> Labels, now: Time) -> bool {
+    fn make_room(&mut self, mut new: Newcomer, source: Source, labels: impl FnOnce() -> Labels, now: Time) -> bool {
         if self.budget.is_nearly_full() {
             self.crowded_at = Some(now);
         }
@@ -197,28 +213,37 @@ impl Table {
             new.name.destination = self.routing.destination(&labels());
         }
         loop {
-            match self.budget.admission(new) {
+            let victim = match self.budget.admission(new) {
                 Admission::Admit => return true,
-                Admission::Evict(alert) => self.evict(alert, now),
-                Admission::Refuse => {
-                    self.full_at = Some(now);
-                    return false;
-                }
-            }
+                Admission::Evict(alert) => self.entries.get(&alert),
+                Admission::Refuse => None,
+            };
+            let name = victim.map_or(new.name, |entry| NameId::of(entry));
+            let from_any_name = victim.is_none() && self.budget.is_small(name);
+            let is_live = source != Source::Disk && self.budget.may_displace(new);
+            let spare = if is_live { self.spare.take(name, from_any_name, &self.entries, now) } else { None };
+            let Some(alert) = spare.or(victim.map(|entry| entry.fingerprint())) else {
+                self.full_at = Some(now);
+                return false;
+            };
+            self.evict(alert, now);
         }
     }
 
-    /// Removes the newest alert of its name. Its sender will post it again.
+    /// Removes an alert to make room. If it fires, its sender will post it again.
     pub fn evict(&mut self, fingerprint: Fingerprint, now: Time) {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
         self.limiter.forget(entry.name(), fingerprint);
-        self.budget.pop(NameId::of(&entry), entry.weight());
+        self.budget.remove(NameId::of(&entry), fingerprint, entry.weight());
+        if entry.resolved_at(now) {
+            self.tombstones.insert(fingerprint, &entry.lock(), now + self.retention);
+        }
         self.evicted.push(entry);
         self.full_at = Some(now);
     }
 
     /// Removes these resolved alerts, except those that were updated since the time beside them. Returns which went.
-    pub fn collect(&mut self, over: Vec<(Arc<Entry>, Time)>, now: Time, remember_until: Time) -> Vec<Fingerprint> {
+    pub fn collect(&mut self, over: Vec<(Arc<Entry>, Time)>, now: Time) -> Vec<Fingerprint> {
         let (mut gone, mut freed) = (Vec::with_capacity(over.len()), HashMap::<NameId, usize>::new());
         for (entry, updated_at) in over {
             let fingerprint = entry.fingerprint();
@@ -230,7 +255,7 @@ impl Table {
             }
             self.entries.remove(&fingerprint);
             self.limiter.forget(entry.name(), fingerprint);
-            self.tombstones.insert(fingerprint, alert.period, alert.ends_at.filter(|_| alert.explicit), remember_until);
+            self.tombstones.insert(fingerprint, &alert, now + self.retention);
             *freed.entry(NameId::of(&entry)).or_default() += entry.weight();
             gone.push(fingerprint);
         }
@@ -238,6 +263,7 @@ impl Table {
             self.budget.retain(name, bytes, |alert| self.entries.contains_key(alert));
         }
         self.is_routed &= self.is_crowded(now);
+        self.spare = Spare::default();
         self.tombstones.expire(now);
         self.texts.sweep();
         shrink!(self.entries);

@@ -364,7 +364,10 @@ mod budget {
     const LIMIT: usize = 64 << 10;
 
     fn small_store() -> Alerts {
-        Alerts::new(AlertsConfig { memory_max: LIMIT, ..store(0).config }, &Clock::simulated(at(0)))
+        Alerts::new(
+            AlertsConfig { memory_max: LIMIT, per_alertname_limit: 0, retention: Duration::from_secs(1_000) },
+            &Clock::simulated(at(0)),
+        )
     }
 
     fn labelled(pairs: &[(&'static str, String)], text_bytes: usize) -> Posted<'static> {
@@ -414,6 +417,22 @@ mod budget {
 
         alerts.gc(at(200), &|_| false);
         assert_eq!((alerts.len(), alerts.memory_used()), (0, 0));
+    }
+
+    #[test]
+    fn an_ended_or_stored_storm_gives_up_its_room_and_a_live_one_takes_no_other_end() {
+        let (alerts, restarted) = (small_store(), small_store());
+        let storm =
+            |from: usize, end| (from..from + 5000).map(|number| post("Storm", number, 0, end)).collect::<Vec<_>>();
+        let other = post("Other", 0, 0, 0);
+        alerts.put(std::slice::from_ref(&other), at(0));
+        assert!(alerts.put(&storm(0, 100), at(5)).refused > 0);
+        assert!(alerts.get(other.fingerprint).is_some());
+        alerts.snapshot().iter().for_each(|entry| _ = restarted.restore(&entry.alert(), at(5), || None));
+        alerts.put(&storm(0, 5), at(5));
+        for store in [alerts, restarted] {
+            assert_eq!(store.put(&storm(5000, 100)[..20], at(5)).refused, 0);
+        }
     }
 
     #[test]
@@ -503,4 +522,14 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
     let entry = alerts.get(posted.fingerprint).unwrap();
     entry.set_grace(Some(at(7_230)));
     assert_eq!([7_215, 40].map(|now| entry.may_fire(at(now))), [true, false]);
+}
+
+#[test]
+fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
+    let (alerts, restarted) = (store(2), store(2));
+    alerts.put(&[post("A", 1, 0, 100), post("A", 2, 0, 200)], at(0));
+    alerts.snapshot().iter().for_each(|entry| assert!(restarted.restore(&entry.alert(), at(5), || None)));
+    alerts.put(&[post("A", 2, 0, 5)], at(5));
+    let new = [3, 4, 5].map(|instance| post("A", instance, 6, 300));
+    assert_eq!([alerts, restarted].map(|store| store.put(&new, at(6)).limited.len()), [2, 1]);
 }
