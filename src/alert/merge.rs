@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 use chrono::TimeDelta;
 
-use super::{Alert, Labels, Zones, bounds::Reach};
+use super::{Alert, HOLD, Labels, Zones, bounds::Reach};
 use crate::base::clock::{self, Time};
 
 /// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
@@ -104,6 +104,13 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let began = lower.starts_at.min(lower.accepted_at);
     if lower.period < higher.period && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began) {
         return Alert { period: higher.period.saturating_add(1), ..lower.clone() };
+    }
+    // Such a firing may have any old start. It is new if it came when the other's end was no longer shared.
+    for (old, new) in [(a, b), (b, a)] {
+        let is_later = |end: Time| new.accepted_at - end.max(old.accepted_at) > clock::delta(HOLD);
+        if old.explicit && new.period <= old.period && new.has_fired() && old.ends_at.is_some_and(is_later) {
+            return Alert { period: old.period.saturating_add(1), ..new.clone() };
+        }
     }
     // The higher period may be only an expiry that one node has seen for lack of posts. The later post decides.
     if lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at {

@@ -33,7 +33,7 @@ pub struct Fact {
     pub accepted_at: Time,
     /// The last post.
     pub updated_at: Time,
-    /// The newest start that a sender gave in this period.
+    /// The newest start that a sender gave in this period. One that lies ahead orders no firings, so the acceptance stands for it.
     pub newest_start: Time,
     pub ends_at: Time,
     /// When a flush of this node last found the alert over.
@@ -65,6 +65,7 @@ impl Fact {
     #[must_use]
     #[inline]
     pub fn in_phase(alert: &Alert, hash: AlertHash, phase: Phase) -> Self {
+        let start = alert.newest_start();
         Fact {
             hash,
             phase,
@@ -72,7 +73,11 @@ impl Fact {
             period: alert.period,
             accepted_at: alert.accepted_at,
             updated_at: alert.updated_at,
-            newest_start: alert.newest_start(),
+            newest_start: if clock::is_after(start, alert.updated_at, clock::TOLERANCE * 4) {
+                alert.accepted_at
+            } else {
+                start
+            },
             ends_at: alert.ends_at.unwrap_or(Time::MAX_UTC),
             seen_over: None,
         }

@@ -8,7 +8,10 @@ use std::collections::VecDeque;
 
 use crate::{
     alert::{Alert, Fingerprint, FingerprintMap},
-    base::{clock::Time, shrink::shrink},
+    base::{
+        clock::{self, Time},
+        shrink::shrink,
+    },
 };
 
 /// About 12 MB. Beyond it the oldest is dropped: by then peers have cleaned up as well.
@@ -53,7 +56,8 @@ impl Tombstones {
     }
 
     pub(super) fn insert(&mut self, fingerprint: Fingerprint, alert: &Alert, until: Time) {
-        let ended = alert.ends_at.filter(|_| alert.explicit);
+        // A script may date its end back to before its firing came.
+        let ended = alert.ends_at.max(Some(alert.accepted_at)).filter(|_| alert.explicit);
         let until = Seconds::of(until);
         self.periods.insert(fingerprint, Tombstone { period: narrow(alert.period), until, ended });
         self.order.push_back((until, fingerprint));
@@ -75,7 +79,11 @@ impl Tombstones {
     /// The explicit end of the firing in a peer's record, if it is known.
     pub(super) fn end_of(&self, alert: &Alert) -> Option<Time> {
         let tombstone = self.periods.get(&alert.fingerprint())?;
-        let is_of_it = |end: &Time| alert.period <= u64::from(tombstone.period) && alert.newest_start() < *end;
+        let is_of_it = |end: &Time| {
+            alert.period <= u64::from(tombstone.period)
+                && alert.newest_start() < *end
+                && !clock::is_after(alert.accepted_at, *end, clock::TOLERANCE * 4)
+        };
         tombstone.ended.filter(is_of_it).filter(|_| !alert.explicit)
     }
 

@@ -533,3 +533,16 @@ fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
     let new = [3, 4, 5].map(|instance| post("A", instance, 6, 300));
     assert_eq!([alerts, restarted].map(|store| store.put(&new, at(6)).limited.len()), [2, 1]);
 }
+
+#[test]
+fn an_old_end_does_not_end_a_firing_with_the_same_start_that_a_new_node_has_got() {
+    for is_collected in [false, true] {
+        let (old, new) = (store(0), store(0));
+        old.put(&[post("A", 1, 0, 100)], at(0));
+        old.put(&[post("A", 1, 0, 10)], at(10));
+        old.gc(at(1000), &|_| !is_collected);
+        new.put(&[post("A", 1, 0, 2000)], at(1000));
+        let (entry, _) = old.insert(&new.snapshot()[0].alert(), at(1000)).unwrap();
+        assert!(!entry.resolved_at(at(1000)), "{is_collected}");
+    }
+}
