@@ -11,7 +11,7 @@ use crate::base::clock::{self, Time};
 
 /// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
 /// end is held for longer.
-pub(super) const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
+pub const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
 /// An end that moves by less is not worth a write.
 const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
 

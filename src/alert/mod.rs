@@ -25,7 +25,7 @@ pub use bounds::Bounds;
 pub use heartbeat::has_heartbeat_name;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
-pub use merge::{Change, change_between, merge, merge_from_peer};
+pub use merge::{Change, SHORT_LIFE, change_between, merge, merge_from_peer};
 pub use phase::{Absence, Answered, HOLD, Phase, Source};
 pub use post::{END_REPEATED_FOR, Meaning, accept};
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};

@@ -1,5 +1,5 @@
-//! Shortly before an alert expires, asks the peers for a later end. Behind a load balancer, where each refresh reaches
-//! only one node, this keeps the alert firing on the others.
+//! Asks the peers for a later end when half of an alert's life is over. Behind a load balancer, where each refresh reaches
+//! only one node, this keeps the alert firing on the others, also if that node dies.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,14 +9,14 @@ use super::{
     records::{Records, Room, mark_of},
 };
 use crate::{
-    alert::Fingerprint,
+    alert::{Fingerprint, SHORT_LIFE, Source},
     base::clock::{self, Clock, Time, delta},
     cluster::codec::Blob,
     pipeline::notify::peer::Life,
     state::outbox::Kind,
 };
 
-/// How long before its end an alert is asked for.
+/// How long before its end an alert is asked for at the latest.
 const MARGIN: Duration = Duration::from_secs(5);
 /// Time between scans of all alerts.
 const SCAN_MIN: Duration = Duration::from_secs(1);
@@ -30,14 +30,13 @@ pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<
     loop {
         tokio::time::sleep(wait).await;
         let (ending, next) = ending(&records, clock.now());
-        // Those that got no later end are asked for again, in case the answer was lost or a post comes just in time.
-        wait = if ending.is_empty() { next.clamp(SCAN_MIN, SCAN_MAX) } else { SCAN_MIN };
+        wait = next.clamp(SCAN_MIN, SCAN_MAX);
         futures_util::future::join_all(ending.chunks(ASKED_MAX).map(|part| ask(&membership, &records, part.to_vec())))
             .await;
     }
 }
 
-/// Firing alerts that are about to expire, and the time until the next one is.
+/// The firing alerts to ask for, and the time until the next scan. Those that get no later end are asked for again.
 fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
     let margin = now + delta(MARGIN);
     let mut next = SCAN_MAX;
@@ -45,9 +44,16 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
     for entry in records.alerts().snapshot() {
         let alert = entry.lock();
         let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
-        if end > margin {
-            next = next.min((end - margin).to_std().unwrap_or_default());
-        } else {
+        next = next.min((end - margin).to_std().unwrap_or_default());
+        // The node that gets a post shares it unasked if the life is long, or if it is a script's second one.
+        let life = end - alert.updated_at;
+        let mut is_stale = false;
+        if life <= SHORT_LIFE && !alert.is_event() {
+            next = next.min((life / 8).to_std().unwrap_or_default());
+            // A copy from a peer is asked for one scan earlier, so that it always has half a life left.
+            is_stale = end - now < life / 8 * if entry.source() == Source::Sender { 4 } else { 5 };
+        }
+        if is_stale || end <= margin {
             ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
         }
     }
