@@ -1,9 +1,11 @@
 //! Decides whether this node's clock is corrected (docs/cluster.md).
 
+use std::time::Duration;
+
 use chrono::TimeDelta;
 
 use super::{Member, View};
-use crate::base::clock::TOLERANCE;
+use crate::base::clock::{TOLERANCE, delta};
 
 /// Clocks that are this close agree. It leaves room for the error of measuring them.
 const AGREEMENT: TimeDelta = TimeDelta::seconds(1);
@@ -44,6 +46,12 @@ impl View {
     }
 }
 
+/// A peer's offset after a measurement, which may be wrong by half its round trip. A slow one changes only what it disproves.
+pub(super) fn offset_after(known: Option<TimeDelta>, measured: TimeDelta, round_trip: Duration) -> TimeDelta {
+    let error = delta(round_trip / 2);
+    if error < TOLERANCE { measured } else { known.unwrap_or_default().clamp(measured - error, measured + error) }
+}
+
 fn offset_of(member: &Member) -> Option<TimeDelta> {
     if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset }
 }
@@ -70,6 +78,18 @@ mod tests {
     fn outcome(view: &View) -> (i64, bool) {
         let correction = view.clock_correction();
         (correction.num_milliseconds(), view.disputed_clock(correction).is_some())
+    }
+
+    #[test]
+    fn a_slow_round_trip_changes_only_what_it_disproves() {
+        let after = |known: Option<i64>, measured, took| {
+            offset_after(known.map(TimeDelta::seconds), TimeDelta::seconds(measured), Duration::from_secs(took))
+                .num_seconds()
+        };
+        assert_eq!(
+            [after(None, 2, 4), after(Some(120), 122, 4), after(None, 120, 4), after(None, 2, 0)],
+            [0, 120, 118, 2]
+        );
     }
 
     #[test]

@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::{
-    ClusterMetrics, Member, MemberState,
+    ClusterMetrics, Member, MemberState, clocks,
     delivery::Acked,
     discovery::Discovery,
     env::{Handshake, Process},
@@ -163,8 +163,8 @@ impl Peer {
         }
     }
 
-    pub fn on_compared(&mut self, same: bool, clock_offset: TimeDelta, now: Instant) {
-        self.clock_offset = Some(clock_offset);
+    pub fn on_compared(&mut self, same: bool, (took, offset): (Duration, TimeDelta), now: Instant) {
+        self.clock_offset = Some(clocks::offset_after(self.clock_offset, offset, took));
         self.exchanged_at = Some(now);
         self.needs_exchange |= !same;
     }
@@ -418,7 +418,7 @@ impl Peers {
         if let Some((took, offset)) = measured {
             peer.path.round_trip = Some(took);
             peer.path.tcp_took = Some(took);
-            peer.clock_offset = Some(offset);
+            peer.clock_offset = Some(clocks::offset_after(peer.clock_offset, offset, took));
         }
     }
 

@@ -112,8 +112,8 @@ impl Comparisons {
     pub fn on_compared(&mut self, compared: &Compared, peers: &mut Peers, now: Instant) -> bool {
         let Some(pending) = self.pending.remove(&compared.nonce) else { return false };
         let Some(peer) = peers.get_mut(&compared.from) else { return false };
-        let offset = clock_offset(pending.wall, compared.wall, now.saturating_duration_since(pending.sent_at));
-        peer.on_compared(compared.same, offset, now);
+        let took = now.saturating_duration_since(pending.sent_at);
+        peer.on_compared(compared.same, (took, clock_offset(pending.wall, compared.wall, took)), now);
         if !compared.same {
             self.on_activity(now);
         }
