@@ -27,6 +27,7 @@ use crate::{
         },
     },
     state::{
+        alert_store::Alerts,
         nflog::{AlertHash, LastStatus, LogEntry, LogKey, Nflog, Writer},
         silence::Silences,
     },
@@ -44,6 +45,7 @@ const ONE_NOTIFICATION: TimeDelta = TimeDelta::milliseconds(1);
 pub(super) struct DecisionWriter {
     decisions: Decisions,
     clock: Clock,
+    alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
     silences: Arc<Silences>,
     peer: Peer,
@@ -54,6 +56,7 @@ impl DecisionWriter {
         DecisionWriter {
             decisions: parts.decisions.clone(),
             clock: parts.clock.clone(),
+            alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),
             silences: parts.silences.clone(),
             peer: parts.peer.clone(),
@@ -283,13 +286,15 @@ impl DecisionWriter {
                 ))
             });
         }
+        let absence = self.alerts.absence();
         for member in members {
-            let entry = &member.entry;
+            // The end of an alert from disk may be stale, so one that is in doubt is not recorded.
+            let (entry, is_resolved) = (&member.entry, member.fact(&absence, now).phase.is_resolved());
             let (starts_at, ends_at) = {
                 let alert = entry.lock();
                 // A post with only `endsAt` gets that as its start.
                 let starts_at = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
-                (starts_at, alert.ends_at.filter(|_| alert.resolved_at(now)))
+                (starts_at, alert.ends_at.filter(|_| is_resolved))
             };
             let status = if ends_at.is_some() { Status::Resolved } else { Status::Firing };
             count(&mut decision.totals, status, member.muted);
@@ -399,7 +404,7 @@ fn signature_of(found: &Evaluation) -> Signature {
         signature = signature.with_text(name);
     }
     found.facts.iter().fold(signature, |signature, fact| {
-        let flags = fact.period << 2 | u64::from(fact.phase.is_over()) << 1 | u64::from(fact.is_muted());
+        let flags = fact.period << 2 | u64::from(fact.phase.is_resolved()) << 1 | u64::from(fact.is_muted());
         signature.with(fact.hash.0.wrapping_add(flags))
     })
 }
