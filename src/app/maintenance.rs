@@ -52,7 +52,7 @@ struct Janitor {
     memory: Memory,
     sweeper: Arc<Sweeper>,
     writer: WriterMode,
-    has_cluster: bool,
+    has_copies: bool,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
 }
@@ -76,7 +76,7 @@ impl Maintenance {
             intake: api.intake.clone(),
             memory: opened.env.memory,
             sweeper,
-            has_cluster: opened.coordinator.is_some(),
+            has_copies: opened.has_copies,
             writer: opened.env.machine.writer,
             snapshots: Mutex::default(),
         });
@@ -171,7 +171,7 @@ impl Janitor {
     fn collect_alerts(&self) {
         let now = self.clock.now();
         // While room is short, firing alerts come before the ends that a returning node may lack.
-        let keeps_ends = self.has_cluster && !self.alerts.is_crowded(now);
+        let keeps_ends = self.has_copies && !self.alerts.is_crowded(now);
         let ends_a_copy = |entry: &Entry| keeps_ends && copies_fire_until(&entry.lock()) > Some(now);
         let is_needed = |entry: &Entry| {
             entry.may_fire(now)

@@ -30,6 +30,8 @@ pub struct Opened {
     pub store: Store,
     pub(super) env: Env,
     pub(super) decisions: Decisions,
+    /// Other nodes may have copies of its alerts: it is in a cluster, or its data directory has been.
+    pub(super) has_copies: bool,
     member: Option<Member>,
 }
 
@@ -72,7 +74,8 @@ impl Opened {
         let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
         let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
         let state = State::open(&env, &name, &outbox, &store)?;
-        if member.is_none() && matches!(store.disk().read(cluster_setup::FILE), Ok(Some(_))) {
+        let has_copies = member.is_some() || matches!(store.disk().read(cluster_setup::FILE), Ok(Some(_)));
+        if member.is_none() && has_copies {
             state.alerts.set_may_be_copy();
             tracing::warn!(
                 path = store.disk().path_of(cluster_setup::FILE),
@@ -93,7 +96,7 @@ impl Opened {
                 peer_timeout: cluster.peer_timeout,
             })
         });
-        Ok(Opened { name, state, coordinator, store, env, decisions, member })
+        Ok(Opened { name, state, coordinator, store, env, decisions, has_copies, member })
     }
 
     /// `None` when clustering is off.
