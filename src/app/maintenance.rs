@@ -204,7 +204,11 @@ impl Janitor {
         let write = move || {
             let now = worker.clock.now();
             let alive = worker.alive();
-            (worker.silences.maintain(now), worker.nflog.maintain(now, &|hash| alive.contains(&hash)))
+            let silences = worker.silences.maintain(now);
+            if silences.is_ok() {
+                worker.nflog.mark_snapshots(now);
+            }
+            (silences, worker.nflog.maintain(now, &|hash| alive.contains(&hash)))
         };
         let written = match self.writer {
             WriterMode::Thread => tokio::task::spawn_blocking(write).await,

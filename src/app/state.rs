@@ -60,6 +60,15 @@ impl State {
             clock,
         ));
         let keeper = AlertKeeper::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
+        if let Some(written_at) = nflog.replaced_snapshots() {
+            let gone = silences.follow_snapshot(written_at);
+            tracing::warn!(
+                silences = gone.len(),
+                "another program has written the snapshot files since the last run; the stored alerts are dropped, and so \
+                 are the silences that it has removed"
+            );
+            nflog.forget_marker();
+        }
         Ok(State { alerts, silences, nflog, keeper, config_hash: Arc::default() })
     }
 

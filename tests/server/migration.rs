@@ -124,10 +124,14 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
     // Carillon again.
     let node = started(OURS, &flags, &web, dir.path());
     assert_eq!(silences(&node), found);
+    let listed = |node: &Node| node.get("/api/v2/alerts").unwrap().as_array().unwrap().len();
+    assert_eq!(listed(&node), 0, "Alertmanager may have got the end of any stored alert");
     senders_repeat(&node, &["Network", "New", "Quiet", "Later"]);
     let notifications = hook.notifications();
     assert_eq!(notifications.len(), 4, "nothing is told again: {notifications:?}");
     assert_eq!(count(&notifications, "Quiet", "firing") + count(&notifications, "Later", "firing"), 0);
+    node.kill();
+    assert_eq!(listed(&started(OURS, &flags, &web, dir.path())), 4, "only the first start drops them");
 }
 
 #[test]

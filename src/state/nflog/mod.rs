@@ -4,6 +4,7 @@
 //! to storage and peers, and removes expired ones.
 
 mod entry;
+mod marker;
 mod notified;
 mod past;
 mod wire;
@@ -74,6 +75,7 @@ pub struct Logged {
 /// The log. Shared by reference; every method is short and never waits.
 pub struct Nflog {
     entries: Entries,
+    marker: Mutex<marker::Marker>,
     /// The last change of the newest entry that [`Nflog::shed`] has dropped. Peers do not bring such entries back.
     shed_until: Mutex<Option<Time>>,
     config: NflogConfig,
@@ -97,6 +99,7 @@ impl Nflog {
     ) -> Result<Arc<Self>, LoadError> {
         let log = Arc::new(Nflog {
             entries: Entries::default(),
+            marker: Mutex::default(),
             shed_until: Mutex::default(),
             config,
             store,
@@ -117,6 +120,10 @@ impl Nflog {
             let message = MeshEntry::decode(bytes).map_err(|error| self.store.damaged(&error))?;
             let (key, read) = wire::read(message).map_err(|error| self.store.damaged(&error))?;
             let entry = understand(read, None);
+            if marker::is_marker(&key) {
+                self.marker.lock().at = Some(entry.notified_at);
+                return Ok(());
+            }
             self.hold(&key, &entry);
             self.entries.near(&key).insert(names.share(key), Arc::new(entry));
             stored.add(bytes);
@@ -132,8 +139,13 @@ impl Nflog {
         let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
         let mut names = Names::default();
         let mut changes = Vec::new();
+        self.marker.lock().is_missing = true;
         for message in snapshot::decode_new::<MeshEntry>(&bytes, stored).map_err(damaged)? {
             let (key, read) = wire::read(message).map_err(damaged)?;
+            if marker::is_marker(&key) {
+                self.marker.lock().is_missing = false;
+                continue;
+            }
             let mut entries = self.entries.near(&key);
             let before = entries.get(&key);
             let mut joined = understand(read, before.map(Arc::as_ref));
@@ -444,13 +456,17 @@ impl Nflog {
 
     fn write_snapshot(&self) -> io::Result<()> {
         let began = self.clock.monotonic();
-        let entries = self.all();
+        let (mut entries, marker) = (self.all(), self.marker.lock().at.map(marker::record));
+        entries.extend(marker.clone().map(|(key, entry)| (key, Arc::new(entry))));
         let mut buffer = Vec::new();
         let size = self.store.disk().replace(SNAPSHOT, &mut |out| {
             entries.iter().try_for_each(|(key, entry)| {
                 snapshot::encode(&wire::message(key, entry).fitting_snapshot(), &mut buffer, out)
             })
         })?;
+        if let Some((key, entry)) = marker {
+            self.store.write_unwatched(Table::Log, vec![change(&key, &entry)]);
+        }
         self.metrics.nflog_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
         self.metrics.nflog_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
         Ok(())

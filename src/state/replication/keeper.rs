@@ -154,6 +154,8 @@ impl AlertKeeper {
     fn restore(&self, alerts: &Alerts, nflog: &Nflog, now: Time) -> Result<(), OpenError> {
         let (log, mut from, mut keys) = (nflog.by_alert(), None, Keys::default());
         let (mut dropped, mut left_out) = (Vec::new(), 0);
+        // Alertmanager has run since, and may have got the end of any of them.
+        let is_outdated = nflog.replaced_snapshots().is_some();
         self.store.load_each(Table::Alerts, &mut |stored_key, bytes| {
             let number = stored_key.try_into().map_or(0, u64::from_be_bytes);
             // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one then.
@@ -170,7 +172,7 @@ impl AlertKeeper {
                 (!is_notified() && !has_ended_before(&alert, now - delta(LONG_AGO)))
                     .then(|| *from.get_or_insert_with(|| grace_begins(&**self.store.disk(), now)))
             };
-            if is_long_over(&alert, logged, now) {
+            if is_outdated || is_long_over(&alert, logged, now) {
                 dropped.push(number);
             } else if alerts.restore(&alert, now, grace) {
                 keys.by_alert.extend(is_own.then(|| (alert.fingerprint(), number)));

@@ -340,8 +340,12 @@ impl Ledger {
         self.known.retain(|_, known| std::mem::take(&mut known.is_used));
         shrink!(self.known);
         shrink!(self.by_id);
+        self.remove_if(|silence| silence.expires_at <= now)
+    }
+
+    pub fn remove_if(&mut self, goes: impl Fn(&Silence) -> bool) -> Vec<SilenceId> {
         let garbage: Vec<Slot> =
-            self.records.iter().filter(|(_, entry)| entry.silence.expires_at <= now).map(|(slot, _)| *slot).collect();
+            self.records.iter().filter(|(_, entry)| goes(&entry.silence)).map(|(slot, _)| *slot).collect();
         garbage.into_iter().filter_map(|slot| self.remove(slot)).collect()
     }
 

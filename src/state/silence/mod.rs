@@ -19,6 +19,7 @@ mod schedule;
 mod wire;
 
 use std::{
+    collections::HashSet,
     io,
     sync::{
         Arc, OnceLock,
@@ -247,6 +248,26 @@ impl Silences {
             self.store.write_unwatched(Table::Silences, changes);
         }
         Ok(())
+    }
+
+    /// Another program has replaced the snapshot file that was written at `written_at`. Removes the silences of that time
+    /// which the file no longer has, and returns them.
+    pub fn follow_snapshot(&self, written_at: Time) -> Vec<SilenceId> {
+        let file = self.store.disk().read(SNAPSHOT).ok().flatten();
+        let Some(listed) = file.and_then(|bytes| snapshot::decode::<MeshSilence>(&bytes).ok()) else {
+            return Vec::new();
+        };
+        let listed: HashSet<SilenceId> = listed.into_iter().filter_map(|one| Some(wire::read(one).ok()?.id)).collect();
+        let is_gone = |silence: &Silence| silence.updated_at <= written_at && !listed.contains(&silence.id);
+        // A record leaves the digest for the peers only by expiring.
+        for silence in self.all().iter().filter(|silence| is_gone(silence)) {
+            self.hold(&Silence { expires_at: Time::UNIX_EPOCH, ..Silence::clone(silence) });
+        }
+        let mut ledger = self.ledger();
+        let gone = ledger.remove_if(is_gone);
+        self.note_sizes(&ledger);
+        self.store.write_unwatched(Table::Silences, gone.iter().map(|id| (key(id), Value::Deleted)).collect());
+        gone
     }
 
     /// The record as this node holds it, wherever it came from.
