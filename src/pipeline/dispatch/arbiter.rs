@@ -154,6 +154,17 @@ impl Arbiter {
             others.turn = others.turn.min(if skips_back_off { since } else { attempt.floor.moment() });
             let now = self.clock.monotonic();
             let wait = |until, reason| Wait { until, reason };
+            // The receiver of this name may be somebody else here, so the peer keeps the message for as long as it retries.
+            if let Some(until) = outlook.retried_until.filter(|_| content.is_takeover && !content.log_only) {
+                attempt.floor.not_before(until);
+                let owed = attempt
+                    .target
+                    .group
+                    .lock()
+                    .pending(key)
+                    .and_then(|pending| pending.owed.first_deadline(content.seen.as_deref()));
+                break wait(owed.map_or(until, |deadline| deadline.min(until)), WaitReason::PeerRetries);
+            }
             match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {
                 Decision::Skip => return self.nothing_to_send(attempt, content),
                 Decision::Wait(until) if others.claim_until == Some(until) => break wait(until, WaitReason::Claimed),

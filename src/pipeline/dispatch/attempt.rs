@@ -68,6 +68,8 @@ pub(super) struct Request {
     pub alerts: Vec<AlertHash>,
     /// See [`Content::log_only`].
     pub log_only: bool,
+    /// See [`Content::is_takeover`].
+    pub is_takeover: bool,
     pub sent: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
@@ -129,6 +131,8 @@ pub(super) enum WaitReason {
     BackOff,
     /// A peer has an earlier position.
     Position,
+    /// A peer that got the post has failed, and retries.
+    PeerRetries,
 }
 
 pub(super) struct Failure {
@@ -193,6 +197,7 @@ impl Request {
             causes: content.causes.clone(),
             alerts,
             log_only: content.log_only,
+            is_takeover: content.is_takeover,
             sent,
             began,
             episode,

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::{
     DispatcherParts,
-    attempt::{Attempt, Outcome, Target},
+    attempt::{Attempt, Outcome, Target, Wait, WaitReason},
     content::{self, Composer},
     delivery::Deliveries,
     group::{Group, GroupState},
@@ -268,6 +268,9 @@ impl Flusher {
             };
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
             pending.is_shortened &= failure.error.retry;
+        } else if matches!(outcome, Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. })) {
+            // The peer's failures stand for this node's, so both give a firing up at the same time.
+            has_given_up = pending.owed.failed(&[], self.clock.monotonic(), Answer::Error);
         }
         // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager sends it at 70.
         let has_ends_left = matches!(outcome, Outcome::Notified { .. })

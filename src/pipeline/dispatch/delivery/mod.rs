@@ -265,7 +265,8 @@ impl Deliveries {
                 End::SteppedBack
             }
             Outcome::Failed(failure) => {
-                follow_up.failing = self.fail(table, target, failure);
+                let is_takeover = attempt.request.as_ref().is_some_and(|request| request.is_takeover);
+                follow_up.failing = self.fail(table, target, failure, is_takeover);
                 follow_up.failing.map_or(End::NotDue, End::Failed)
             }
             Outcome::Abandoned => End::Failed(self.abandoned(key)),
@@ -403,7 +404,7 @@ impl Deliveries {
     }
 
     /// Schedules the retry, if there is one. Returns what the peers need to know.
-    fn fail(&self, table: &mut Table, target: &Target, failure: &Failure) -> Option<Failing> {
+    fn fail(&self, table: &mut Table, target: &Target, failure: &Failure, is_takeover: bool) -> Option<Failing> {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
         let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
         let Job { delivery: Delivery { failures, .. }, is_over, .. } = table.by_key.get_mut(key)?;
@@ -413,7 +414,15 @@ impl Deliveries {
             }
             // Each peer tries once; this node waits for the next flush.
             let (retry_at, limit) = (now + interval / 2, failures.attempt_limit);
-            return Some(Failing { retry_at, hand_over: true, permanent: true, given_up: false, limit, log_count });
+            return Some(Failing {
+                retry_at,
+                hand_over: true,
+                permanent: true,
+                is_takeover,
+                given_up: false,
+                limit,
+                log_count,
+            });
         }
         let (elsewhere, longest) = (self.peer.outlook(key, log_count).failures, retry::longest_wait(interval));
         failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
@@ -432,7 +441,7 @@ impl Deliveries {
         self.handle(table, key, Event::Failed { failure, retry_at, floor });
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
         let limit = table.by_key.get(key)?.delivery.failures.attempt_limit;
-        Some(Failing { retry_at, hand_over, permanent: false, given_up, limit, log_count })
+        Some(Failing { retry_at, hand_over, permanent: false, is_takeover, given_up, limit, log_count })
     }
 
     /// Lets the peers take over at once.
@@ -442,6 +451,7 @@ impl Deliveries {
             retry_at: self.clock.monotonic(),
             hand_over: true,
             permanent: false,
+            is_takeover: false,
             given_up: true,
             limit,
             log_count,

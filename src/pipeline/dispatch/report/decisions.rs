@@ -228,7 +228,7 @@ impl DecisionWriter {
             attempt::Outcome::Wait(wait) => {
                 until = Some(moment.time_of(wait.until));
                 match wait.reason {
-                    WaitReason::BackOff => (Outcome::Deferred, Why::BackOff),
+                    WaitReason::BackOff | WaitReason::PeerRetries => (Outcome::Deferred, Why::BackOff),
                     WaitReason::Claimed => {
                         claim = self.holder(key);
                         (Outcome::Deferred, Why::Claimed)

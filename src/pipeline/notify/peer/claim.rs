@@ -50,7 +50,7 @@ pub struct Claim {
     pub log_count: u64,
     /// Since the attempt began; 0 if it failed.
     pub age: u64,
-    /// How long the attempt may take.
+    /// How long the attempt may take. After a failure, 0 lets nodes take over that did not get the post.
     pub limit: u64,
     /// Until others may try, when failing.
     pub retry_in: u64,

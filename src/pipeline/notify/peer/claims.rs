@@ -64,9 +64,10 @@ impl Claims {
         let (claim_until, base) = (state.valid_until(log_count, roster, now), state.base(log_count, base, roster));
         let rank = |name| state.rank_of(name, log_count, roster);
         let turn = base + turn_of(roster, rank);
-        if claim_until.is_some() || turn > now || state.orphans.until(now).is_some() {
+        let other_wait = state.orphans.until(now).max(state.retried_until(log_count, roster, now));
+        if claim_until.is_some() || turn > now || other_wait.is_some() {
             state.waiting = Some(key.clone());
-            state.waits_until = claim_until.max(Some(turn)).max(state.orphans.until(now));
+            state.waits_until = claim_until.max(Some(turn)).max(other_wait);
         }
         Others { claim_until, turn }
     }
@@ -114,6 +115,7 @@ impl Claims {
             ends_wait_until: self.orphaned_until(key, now),
             limit: self.limit(key),
             failures: self.failures(key, log_count, roster),
+            retried_until: self.keys.get(&key).and_then(|state| state.retried_until(log_count, roster, now)),
             ..Outlook::default()
         }
     }
@@ -222,6 +224,7 @@ impl Claims {
             incumbent: !hands_over,
             given_up: failing.given_up,
             is_next_free,
+            is_open_to_all: failing.permanent || failing.is_takeover,
             refusals,
             since,
         };
@@ -257,7 +260,7 @@ impl Claims {
             phase: own.phase,
             log_count: own.log_count,
             age: millis(now.saturating_duration_since(began)),
-            limit: millis(own.limit),
+            limit: if is_over && failed.is_some_and(|failed| failed.is_open_to_all) { 0 } else { millis(own.limit) },
             retry_in: failed
                 .filter(|failed| !failed.is_next_free)
                 .map_or(0, |failed| millis(failed.retry_at.saturating_duration_since(now))),

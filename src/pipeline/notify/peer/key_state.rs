@@ -17,6 +17,8 @@ pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
 pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 /// How long a claim stays valid beyond its limit.
 pub const OVERDUE: Duration = Duration::from_secs(10);
+/// A node that retries is heard of again within this time: the longest `Retry-After`, and the turns of its peers.
+const RETRIES_WITHIN: Duration = Duration::from_secs(75);
 /// How long a failure is kept beyond its retry time.
 pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
 
@@ -41,6 +43,8 @@ pub struct Failed {
     pub given_up: bool,
     /// Others need not wait for this node's next attempt.
     pub is_next_free: bool,
+    /// This node did not get the post, or does not retry before the next flush.
+    pub is_open_to_all: bool,
     /// Refusals in a row, and when the first of these attempts began.
     pub refusals: u32,
     pub since: Instant,
@@ -177,6 +181,12 @@ impl KeyState {
         self.others.iter().filter(move |remote| {
             remote.phase == Phase::Failing && !remote.is_released(log_count) && roster.live.contains(&remote.holder)
         })
+    }
+
+    /// See [`super::Outlook::retried_until`].
+    pub fn retried_until(&self, log_count: u64, roster: &Roster, now: Instant) -> Option<Instant> {
+        let retrying = self.failing(log_count, roster).filter(|remote| !remote.limit.is_zero());
+        retrying.map(|remote| remote.retry_at + RETRIES_WITHIN).max().filter(|until| now < *until)
     }
 
     pub fn hand_overs(&self, log_count: u64, roster: &Roster) -> u32 {

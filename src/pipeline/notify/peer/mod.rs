@@ -106,6 +106,8 @@ pub struct Outlook {
     pub limit: Option<Duration>,
     /// A lower bound of how often peers have failed to deliver this notification.
     pub failures: u32,
+    /// Until when the word of a live peer holds that it got the post and will try again.
+    pub retried_until: Option<Instant>,
     /// Live Alertmanagers have been notifying this open group, and so go first (docs/developing/mixed-cluster.md).
     pub follows_alertmanagers: bool,
     /// What the Alertmanagers before this node add to its wait, by the members of this moment.
@@ -227,6 +229,8 @@ pub struct Failing {
     pub hand_over: bool,
     /// This node does not try again before the next flush.
     pub permanent: bool,
+    /// This node did not get the post.
+    pub is_takeover: bool,
     /// The request was cancelled in flight, so the receiver may still accept it.
     pub given_up: bool,
     /// How long the next attempt may take.

@@ -89,6 +89,7 @@ fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
         retry_at,
         hand_over: true,
         permanent: false,
+        is_takeover: false,
         given_up: false,
         limit: MINUTE,
         log_count: 0,
@@ -201,6 +202,7 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
         retry_at: now + secs(5.0),
         hand_over: false,
         permanent: false,
+        is_takeover: false,
         given_up: false,
         limit: MINUTE,
         log_count: 0,
@@ -234,6 +236,7 @@ fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along
         retry_at: now + secs(9.0),
         hand_over: true,
         permanent: false,
+        is_takeover: false,
         given_up: false,
         limit: 2 * MINUTE,
         log_count: 0,
@@ -339,8 +342,15 @@ fn withdrawing_a_question_leaves_the_orphan_of_a_request_just_before() {
     let (asked, at, a) = (now + secs(0.5), now + secs(10.0), Name::from("a"));
     three.ask(0, now);
     assert!(three.begin(0, now));
-    let failing =
-        Failing { retry_at: asked, hand_over: true, permanent: false, given_up: true, limit: MINUTE, log_count: 0 };
+    let failing = Failing {
+        retry_at: asked,
+        hand_over: true,
+        permanent: false,
+        is_takeover: false,
+        given_up: true,
+        limit: MINUTE,
+        log_count: 0,
+    };
     let cancelled = three.0[0].1.fail(id(), failing, &roster("a"), asked);
     three.0[1].1.receive(&a, &cancelled, Duration::ZERO, asked);
     let question = three.ask(0, asked);
@@ -427,8 +437,15 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         three.ask(0, now);
         assert!(three.begin(0, now));
         let at = now + secs(20.0);
-        let failing =
-            Failing { retry_at: at, hand_over: true, permanent: false, given_up, limit: MINUTE, log_count: 0 };
+        let failing = Failing {
+            retry_at: at,
+            hand_over: true,
+            permanent: false,
+            is_takeover: false,
+            given_up,
+            limit: MINUTE,
+            log_count: 0,
+        };
         three.0[0].1.fail(id(), failing, &roster("a"), at);
         // Announced again a while later, in an answer.
         let later = at + secs(5.0);
@@ -485,6 +502,7 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
         retry_at: now + secs(9.0),
         hand_over: true,
         permanent: false,
+        is_takeover: false,
         given_up: false,
         limit: MINUTE,
         log_count: 0,
@@ -497,7 +515,15 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
 /// A refusal of node `place` at `now`, which it would follow up 5 s later; the others receive its claim.
 fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Claim {
     let retry_at = now + secs(5.0);
-    let failing = Failing { retry_at, hand_over: permanent, permanent, given_up: false, limit: MINUTE, log_count: 0 };
+    let failing = Failing {
+        is_takeover: false,
+        retry_at,
+        hand_over: permanent,
+        permanent,
+        given_up: false,
+        limit: MINUTE,
+        log_count: 0,
+    };
     three.ask(place, now);
     let (roster, claims) = &mut three.0[place];
     let (name, claim) = (roster.me.clone(), claims.fail(id(), failing, roster, now));
@@ -512,8 +538,15 @@ fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node
     for (took, hands_over) in [(14.0, false), (15.0, true)] {
         let (now, mut three) = (now(), Three::new());
         let (failed_at, retry_at) = (now + secs(took), now + secs(took + 1.0));
-        let failing =
-            Failing { retry_at, hand_over: false, permanent: false, given_up: false, limit: MINUTE, log_count: 0 };
+        let failing = Failing {
+            retry_at,
+            hand_over: false,
+            permanent: false,
+            is_takeover: false,
+            given_up: false,
+            limit: MINUTE,
+            log_count: 0,
+        };
         three.ask(0, now);
         assert!(three.begin(0, now));
         let (roster, claims) = &mut three.0[0];
@@ -564,8 +597,15 @@ fn what_is_refused_permanently_is_tried_by_each_node_once_a_flush() {
 #[test]
 fn the_answer_of_a_failed_node_includes_its_failure() {
     let (now, mut three, log_count) = (now(), Three::new(), 7);
-    let failing =
-        Failing { retry_at: now, hand_over: true, permanent: false, given_up: false, limit: MINUTE, log_count };
+    let failing = Failing {
+        retry_at: now,
+        hand_over: true,
+        permanent: false,
+        is_takeover: false,
+        given_up: false,
+        limit: MINUTE,
+        log_count,
+    };
     three.0[0].1.fail(id(), failing, &roster("a"), now);
     let question = three.0[1].1.ask(id(), log_count, MINUTE, now);
     let own = three.0[0].1.answer(&"b".into(), &question, log_count, &roster("a"), now).own.unwrap();
@@ -606,4 +646,27 @@ fn claims_beyond_the_limit_are_ignored_and_counted() {
     }
     claims.receive(&holder, &claim, Duration::ZERO, now);
     assert_eq!((claims.len(), claims.take_ignored(), claims.take_ignored()), (KEYS_MAX, 3, 0));
+}
+
+#[test]
+fn only_a_live_node_that_got_the_post_and_retries_keeps_its_message() {
+    for (permanent, is_takeover, keeps) in [(false, false, true), (true, false, false), (false, true, false)] {
+        let (now, mut three) = (now(), Three::new());
+        let failing = Failing {
+            retry_at: now,
+            hand_over: true,
+            permanent,
+            is_takeover,
+            given_up: false,
+            limit: MINUTE,
+            log_count: 0,
+        };
+        let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
+        let (roster, claims) = &mut three.0[1];
+        claims.receive(&"a".into(), &claim, Duration::ZERO, now);
+        assert_eq!(claims.outlook(id(), 0, roster, now + MINUTE).retried_until.is_some(), keeps);
+        assert_eq!(claims.outlook(id(), 0, roster, now + 2 * MINUTE).retried_until, None, "it has stopped retrying");
+        roster.live.remove(0);
+        assert_eq!(claims.outlook(id(), 0, roster, now).retried_until, None, "it is dead");
+    }
 }
