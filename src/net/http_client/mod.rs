@@ -44,7 +44,7 @@ pub use error::{ErrorKind, HttpConfigError, HttpError};
 pub(crate) use oauth2::TokenSource;
 pub use proxy::ProxyEnvironment;
 pub use secret::{SecretError, read_pem_file, read_secret, read_secret_now, read_text_file};
-pub(crate) use time_limits::{Doubling, Step};
+pub(crate) use time_limits::{CONNECT_FIRST, Connecting, Doubling, Step};
 pub use tls::client_config;
 
 use crate::base::{clock::Clock, random::Random};

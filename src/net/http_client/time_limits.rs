@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU32, Ordering},
     },
     time::Duration,
@@ -19,7 +19,7 @@ use crate::base::clock::Clock;
 
 /// The first limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
 /// at once.
-pub(super) const CONNECT_FIRST: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_FIRST: Duration = Duration::from_secs(5);
 /// How long a late connection is watched, and how many of one client are.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
 const WATCHED_MAX: usize = 4;
@@ -30,6 +30,28 @@ const DOUBLINGS_MAX: u32 = 7;
 tokio::task_local! {
     /// The `timeout` of the request that this task makes. It also covers the request for a token on the way.
     static TIMEOUT: Option<Duration>;
+    static CONNECTING: Connecting;
+}
+
+/// Says whether a request waits for a connection, over which it has sent nothing yet.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Connecting(Arc<Mutex<Weak<()>>>);
+
+impl Connecting {
+    pub fn watch<F: Future>(&self, request: F) -> impl Future<Output = F::Output> {
+        CONNECTING.scope(self.clone(), request)
+    }
+
+    pub fn is_waiting(&self) -> bool {
+        self.0.lock().strong_count() > 0
+    }
+
+    /// The request waits until the result is dropped.
+    fn begin(&self) -> Arc<()> {
+        let wait = Arc::new(());
+        *self.0.lock() = Arc::downgrade(&wait);
+        wait
+    }
 }
 
 /// Runs a request, whose steps may then each take as long as `timeout`.
@@ -90,6 +112,7 @@ impl ConnectLimits {
         let connecting = connect(progress.clone());
         let mut connecting =
             Box::pin(async move { connecting.await.inspect(|_| limits.learn(key, limits.clock.monotonic() - began)) });
+        let _wait = CONNECTING.try_with(Connecting::begin);
         let mut limit = Duration::ZERO;
         // An earlier connection may raise the limit while this one waits.
         while limit < self.limit(to) {
@@ -169,6 +192,14 @@ mod tests {
             connect(&limits, "slow", 0).await.unwrap();
             connect(&limits, "slow", seconds).await.unwrap_err();
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_waits_only_until_it_has_its_connection() {
+        let (limits, connecting) = (ConnectLimits::new(Clock::system()), Connecting::default());
+        let mut request = Box::pin(connecting.watch(connect(&limits, "slow", 3)));
+        assert!(timeout(Duration::from_secs(2), &mut request).await.is_err() && connecting.is_waiting());
+        assert!(request.as_mut().await.is_ok() && !connecting.is_waiting());
     }
 
     #[tokio::test(start_paused = true)]

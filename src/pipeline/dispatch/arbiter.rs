@@ -16,10 +16,11 @@ use super::{
 use crate::{
     alert::{Absence, Answered},
     base::clock::{Clock, Time, delta},
+    net::http_client::CONNECT_FIRST,
     pipeline::notify::{
         Peer, Reason,
         decide::{Decision, Situation, decide},
-        peer::{End, Outlook, Question, Step, claims::OVERDUE},
+        peer::{End, Failing, Outlook, Question, Step, claims::OVERDUE},
         retry::ATTEMPT_LIMIT,
     },
     state::{
@@ -55,6 +56,8 @@ pub(super) enum Verdict {
 pub(super) struct Permit {
     peer: Peer,
     limit: Duration,
+    /// The peers were told that they may send, because the request has no connection yet.
+    is_lent: bool,
 }
 
 impl Arbiter {
@@ -269,7 +272,7 @@ impl Arbiter {
         let plausible = integration.pace.lock().plausible();
         let limit =
             plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
-        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + PAUSE) }
+        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + PAUSE), is_lent: false }
     }
 
     /// The limit of the claim, which peers believe for [`OVERDUE`] longer. They take a new firing over when the receiver has
@@ -299,6 +302,32 @@ impl Permit {
     /// How long the request may take in all.
     pub fn limit(&self) -> Duration {
         self.limit
+    }
+
+    /// The request has sent nothing since `began`. It goes on trying, but after a few seconds the peers may try too.
+    pub fn still_connecting(&mut self, target: &Target, content: &Content, began: Instant, now: Instant) {
+        if now - began >= CONNECT_FIRST.min(self.peer.position().peer_timeout)
+            && !std::mem::replace(&mut self.is_lent, true)
+        {
+            let (is_takeover, limit, log_count) = (content.is_takeover, self.limit, content.log_count());
+            let failing = Failing {
+                retry_at: now,
+                hand_over: true,
+                permanent: false,
+                is_takeover,
+                given_up: false,
+                limit,
+                log_count,
+            };
+            self.peer.end(&target.key, End::Failed(failing));
+        }
+    }
+
+    /// The request is in flight, so the peers have to wait for it.
+    pub fn connected(&mut self, target: &Target, content: &Content) {
+        if std::mem::take(&mut self.is_lent) {
+            self.peer.step(&target.key, Step::Force { log_count: content.log_count(), limit: self.limit });
+        }
     }
 
     /// The receiver has the whole message: raises the limit, so that the peers wait longer too.

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     base::clock::{Clock, Time},
+    net::http_client::Connecting,
     pipeline::notify::{FailureReason, NotifyError, Progress, Receipt, retry},
     state::{alert_store::Alerts, nflog::Nflog},
 };
@@ -134,11 +135,11 @@ impl Sender {
         cancel: &Notify,
         began: Instant,
     ) -> Response {
-        let notification = &content.notification;
+        let (notification, connecting) = (&content.notification, Connecting::default());
         let mut answer = pin!(async {
             tokio::select! {
                 biased;
-                answer = target.integration.notifier.notify(notification) => Some(answer),
+                answer = connecting.watch(target.integration.notifier.notify(notification)) => Some(answer),
                 () = cancel.notified() => None,
                 () = self.abandoned() => None,
             }
@@ -146,10 +147,17 @@ impl Sender {
         let mut in_time = timeout_at(began + SLOW_REQUEST.min(permit.limit()), &mut answer).await;
         // The peers may believe the request for less than its limit, so it is looked at every second.
         while in_time.is_err() {
+            let now = self.clock.monotonic();
+            if !connecting.is_waiting() {
+                permit.connected(target, content);
+            } else if self.nflog.peek(&target.key).is_some_and(|entry| entry.log_count > content.log_count()) {
+                return Response::Failed(Failure { error: retry::overtaken(now - began), cut_off: None });
+            } else {
+                permit.still_connecting(target, content, began, now);
+            }
             if notification.handed_over.is_set() {
                 permit.extend(target, retry::ATTEMPT_LIMIT_MAX);
             }
-            let now = self.clock.monotonic();
             if now >= began + permit.limit() {
                 break;
             }

@@ -167,6 +167,13 @@ pub fn cut_off(limit: Duration) -> NotifyError {
     }
 }
 
+/// The error of an attempt that had no connection yet when a peer delivered.
+#[must_use]
+pub fn overtaken(waited: Duration) -> NotifyError {
+    let message = format!("not connected within {} s, and another node has delivered meanwhile", waited.as_secs());
+    NotifyError { message, progress: Progress::NotSent, ..cut_off(waited) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
