@@ -243,10 +243,17 @@ impl Entry {
         phase::grace_lasts(self.grace_until(), now)
     }
 
-    /// [`Entry::grace_until`], if only a disk knows the alert.
+    /// Until when it causes no message because only a disk knows it.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
-        self.grace_until().filter(|_| self.source() == Source::Disk)
+        let alert = (self.source() == Source::Disk).then(|| self.lock()).filter(|alert| !alert.is_event())?;
+        if alert.is_long_lived() { self.grace_until() } else { alert.ends_at }
+    }
+
+    /// Whether only a disk knows it, and it causes no message unless it is posted again.
+    #[must_use]
+    pub fn needs_post(&self) -> bool {
+        self.unconfirmed_until().is_some() && !self.lock().is_long_lived()
     }
 
     /// Whether only a disk knows it, and it is no event that lasts.

@@ -73,17 +73,20 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
     let (restored, deadlines): (Vec<_>, Vec<_>) = members
         .filter(|alert| group.state(alert) == AlertState::Active)
         .filter_map(|alert| {
-            alert
-                .unconfirmed_until
-                .map(|until| ((AlertHash::of(alert.labels()), alert.entry.lock().accepted_at), until))
+            let until = alert.unconfirmed_until?;
+            let deadline = (!alert.entry.needs_post()).then_some(until);
+            Some(((AlertHash::of(alert.labels()), alert.entry.lock().accepted_at), deadline))
         })
         .unzip();
-    let Some(deadline) = deadlines.into_iter().min().filter(|_| group.info.has_flushed) else { return Vec::new() };
+    if restored.is_empty() || !group.info.has_flushed {
+        return Vec::new();
+    }
+    let deadline = deadlines.into_iter().flatten().min();
     let status = |since| DeliveryStatus {
         since,
         failures: 0,
         error: Some("after its restart, this node waits for the alert to be posted again".to_owned()),
-        next_try: Some(deadline.max(group.info.next_flush)),
+        next_try: deadline.map(|at| at.max(group.info.next_flush)),
         is_running: false,
     };
     let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {

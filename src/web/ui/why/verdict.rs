@@ -111,7 +111,7 @@ impl Explanation<'_> {
             names(waiting.iter().map(|(group, _)| *group)).map(|to| format!("Not notified yet: {to}.")),
         ];
         let mut texts = self.failures();
-        if let Some(until) = shown.unconfirmed_until.filter(|_| !waiting.is_empty()) {
+        if let Some(until) = shown.unconfirmed_until.filter(|_| !waiting.is_empty() || shown.entry.needs_post()) {
             texts.push(Html(format!(
                 "It may have resolved while this node was down. The node waits until {} for it to be posted again.",
                 time.clock(until)

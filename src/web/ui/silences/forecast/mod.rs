@@ -96,7 +96,7 @@ impl<'a> Forecast<'a> {
             return too_many();
         }
         let mut by_group: BTreeMap<(usize, usize), (&Group, Vec<&ShownAlert>)> = BTreeMap::new();
-        for alert in alerts.iter().filter(|alert| alert.inhibited_by.is_none()) {
+        for alert in alerts.iter().filter(|alert| alert.inhibited_by.is_none() && !alert.entry.needs_post()) {
             for (index, group) in alert.group_indices().filter_map(|at| Some((at, snapshot.groups.get(at)?))) {
                 by_group.entry((group.info.route_index, index)).or_insert((group, Vec::new())).1.push(alert);
             }
@@ -137,7 +137,11 @@ impl<'a> Forecast<'a> {
         let (snapshot, route) = (self.cx.snapshot, &group.info.route);
         let wanted: HashSet<_> = alerts.iter().map(|alert| alert.entry.fingerprint()).collect();
         let others = (group.members.iter().filter_map(|at| snapshot.alerts.get(*at)))
-            .filter(|alert| alert.inhibited_by.is_none() && !wanted.contains(&alert.entry.fingerprint()))
+            .filter(|alert| {
+                alert.inhibited_by.is_none()
+                    && !alert.entry.needs_post()
+                    && !wanted.contains(&alert.entry.fingerprint())
+            })
             .take(OTHERS_MAX);
         let all = alerts.iter().map(|alert| (*alert, true)).chain(others.map(|alert| (alert, false)));
         // A cached snapshot may have a flush that is just past.
