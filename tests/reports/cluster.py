@@ -1,6 +1,9 @@
 """Several nodes on loopback that form one cluster."""
 
-from lib import Server, free_port, wait_for
+import pathlib
+import tempfile
+
+from lib import ROOT, Server, free_port, wait_for
 
 
 def free_addresses(count: int) -> list[str]:
@@ -50,5 +53,17 @@ def wait_joined(nodes):
 def joined(configs, *flags, wraps=None):
     """As `members`, when all see each other and notify."""
     nodes = members(configs, *flags, wraps=wraps)
+    wait_joined(nodes)
+    return nodes
+
+
+def joined_with_urls(config: str, urls: list[str]) -> list[Server]:
+    """One node for each URL, which is what `url_file: url` gives on that node."""
+    addresses, nodes = free_addresses(len(urls)), []
+    for number, url in enumerate(urls):
+        home = tempfile.mkdtemp(dir=ROOT)
+        pathlib.Path(home, "url").write_text(url)
+        place = {"conf_path": f"{home}/config.yml", "wrap": ("env", "-C", home)}
+        nodes.append(member(config, number, addresses, **place))
     wait_joined(nodes)
     return nodes

@@ -1,21 +1,9 @@
 """The chat for warnings answers 404. Short warnings come and go, 50 at a time. When none fires any more, a critical alert of the same
 name has to reach the pager. The budget is a 64th of that of a pod with 256 MiB."""
 
-import subprocess
-
-from lib import BIN, Hook, Server, check, done
+from lib import Hook, Server, check, done
+from rules import budget
 from story import Story, config
-
-
-def budget(size):
-    """The flag, for a program that has it."""
-    usage = subprocess.run([BIN, "--help"], capture_output=True, text=True, check=False)
-    return (
-        [f"--alerts.max-memory={size}"]
-        if "alerts.max-memory" in usage.stdout + usage.stderr
-        else []
-    )
-
 
 hook = Hook(lambda r: (404, "archived") if r["path"] == "/chat" else (200, "ok"))
 chat = f"- {{name: chat, webhook_configs: [{{url: '{hook.url}/chat'}}]}}"
