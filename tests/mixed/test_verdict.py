@@ -43,6 +43,11 @@ class Verdict(unittest.TestCase):
     def test_what_is_known_is_printed_even_if_it_did_not_occur(self) -> None:
         self.assertIn(f"back: 0 (bound 2) {DUPLICATE}", verdict([run()] * RUNS, BOUNDS)[0])
 
+    def test_the_control_prints_its_counts_and_fails_only_for_faults(self) -> None:
+        runs = [run("control", known={EXPLAINED: 9})] * 2
+        self.assertEqual(verdict(runs, BOUNDS), ([f"control: 18 (no bound) {EXPLAINED}"], []))
+        self.assertTrue(failures(run("control", faults={"never notified": 1})))
+
     def test_the_exit_status(self) -> None:
         for faults, status in ({DUPLICATE: 1}, 0), ({"resolution missing": 1}, 1):
             with tempfile.NamedTemporaryFile("w") as file:

@@ -30,6 +30,9 @@ def verdict(runs: list[Run], bounds: Bounds) -> tuple[list[str], list[str]]:
         # The control has no Carillon that could have become worse.
         parts = ["faults"] if direction == "control" else ["faults", "known"]
         found = sum((collections.Counter(counts[part]) for counts in results for part in parts), collections.Counter())
+        if direction == "control":
+            explained = sum((collections.Counter(counts["known"]) for counts in results), collections.Counter())
+            known += [f"control: {count} (no bound) {kind}" for kind, count in sorted(explained.items())]
         limits = bounds.get(direction, {})
         for kind in sorted({*found, *limits}):
             bound = math.ceil(limits.get(kind, 0) * len(results) / RUNS)
