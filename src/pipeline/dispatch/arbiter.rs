@@ -290,7 +290,7 @@ impl Arbiter {
         let (target, absence) = (&attempt.target, Absence { answered, ..self.alerts.absence() });
         let ends_wait_until = self.outlook(&target.key).ends_wait_until;
         let state = &mut *target.group.lock();
-        attempt.flushed_at = state.schedule.flushed_at();
+        attempt.flush = Some(state.flushes);
         // A group that has started over sends nothing before its first flush.
         state.schedule.flushed_at().filter(|_| !state.removed)?;
         let found = stages::evaluate(state, &self.composer.silences, &absence, self.clock.now());

@@ -49,8 +49,8 @@ pub(super) struct Attempt {
     pub trace: Option<trace::Context>,
     /// Keeps the span of that flush open, if the flush started this attempt itself.
     pub flush_span: Span,
-    /// The last flush before its content was built.
-    pub flushed_at: Option<Time>,
+    /// The last flush before its content was built, by its number in the group.
+    pub flush: Option<u64>,
     /// The content that this flush built. An attempt that had to wait builds its own.
     pub prepared: Option<Content>,
     /// Set when sending begins.

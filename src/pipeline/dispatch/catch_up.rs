@@ -95,7 +95,7 @@ impl CatchUp {
         state.schedule.adopt(theirs.times, interval, interval.max(route.route.group_wait), now);
         // This node has to find that message due too, or it could not take it over.
         if theirs.is_sending && theirs.times.flushed_at.is_some() {
-            state.schedule.move_to(now);
+            state.schedule.add_flush(now);
         }
         self.groups.set_timer(&group, state);
     }

@@ -99,8 +99,8 @@ impl Flusher {
         let is_on_time = self.follow_log(state, &candidates, &found, is_first);
         let attempts = if is_on_time { self.dispatch(group, state, &found, &candidates, &absence) } else { Vec::new() };
         if !state.removed {
-            if let Some(until) = found.grace_until.filter(|until| *until < state.schedule.next()) {
-                state.schedule.move_to(until);
+            if let Some(until) = found.grace_until {
+                state.schedule.add_flush(until);
             }
             self.groups.set_timer(group, state);
         }
@@ -210,12 +210,15 @@ impl Flusher {
         let until = self.clock.monotonic()
             + interval.max(EPISODE_MIN).saturating_sub(spent)
             + position.peer_timeout * position.others;
+        let has_live =
+            state.members.iter().zip(&found.facts).any(|(member, fact)| !member.is_stored && !fact.phase.is_over());
+        let is_for_stored = !has_live && state.members.iter().any(|member| member.is_stored);
         let pending = state.pending_mut(key);
         let has_news = pending.owed.add(new, entry.as_deref(), until);
         let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
         let given_up = pending.owed.take_given_up(entry.as_deref());
-        pending.outlives_group = pending.owed.got_error()
-            && found.facts.iter().all(|fact| fact.phase.is_over())
+        pending.outlives_group = (pending.owed.got_error() || is_for_stored)
+            && !has_live
             && !(integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open));
         self.reporter.never_delivered(group, state, integration, &given_up);
         let target = Target {
@@ -226,7 +229,7 @@ impl Flusher {
         };
         let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
         let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
-        attempt.flushed_at = state.schedule.flushed_at();
+        attempt.flush = Some(state.flushes);
         if found.facts.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
             attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
         }
@@ -253,10 +256,8 @@ impl Flusher {
     /// `finish` learns whether a flush has found a firing or an end that the attempt did not have.
     pub fn conclude<T>(&self, attempt: &Attempt, outcome: &Outcome, finish: impl FnOnce(bool) -> T) -> T {
         let (Target { group, integration, key, .. }, state) = (&attempt.target, &mut *attempt.target.group.lock());
-        let (entry, has_flushed_since) = (
-            self.nflog.peek(key),
-            attempt.flushed_at.is_some() && !state.removed && state.schedule.flushed_at() != attempt.flushed_at,
-        );
+        let (entry, has_flushed_since) =
+            (self.nflog.peek(key), !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes));
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {

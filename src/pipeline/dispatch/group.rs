@@ -62,7 +62,7 @@ pub(super) struct Pending {
     pub is_shortened: bool,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
     pub followed_up: u64,
-    /// At the last flush, only the retries of firings that are over were left. One Alertmanager has closed the group by then.
+    /// At the last flush, only the retries of firings that are over or stored were left. One Alertmanager has closed the group by then.
     pub outlives_group: bool,
 }
 
@@ -113,7 +113,8 @@ impl GroupState {
     /// Whether one Alertmanager would have no such group, so that the next alert gets `group_wait`.
     pub fn is_dormant(&mut self) -> bool {
         let only_retries = !self.pending.is_empty() && self.pending.iter().all(|pending| pending.outlives_group);
-        !self.members.has_active() || (only_retries && self.members.iter().all(Member::may_leave))
+        !self.members.has_active()
+            || (only_retries && self.members.iter().all(|member| member.is_stored || member.may_leave()))
     }
 
     pub fn pending(&self, key: &LogKey) -> Option<&Pending> {

@@ -15,7 +15,7 @@ use super::{
     members::{Member, Role},
     plan::{Epoch, IntegrationInfo, RouteInfo},
     report::Reporter,
-    schedule::{self, Arrival, Schedule},
+    schedule::{self, Arrival, SAME_FLUSH, Schedule},
     tree::{self, RouteIndex},
 };
 use crate::{
@@ -141,8 +141,11 @@ impl Placer {
         let (entry, is_stored, now) = (new.entry.clone(), new.is_stored, self.clock.now());
         let (alert, route, is_empty) = (entry.alert(), state.route.clone(), state.members.is_empty());
         let fires = !alert.explicit && !alert.resolved_at(now);
-        let is_confirmed =
-            !is_stored && state.members.get_mut(entry.fingerprint()).is_some_and(|member| member.is_stored);
+        let known = state.members.get_mut(entry.fingerprint()).map(|member| (member.is_stored, member.muted));
+        // A stored alert that has expired before any receiver had it is in no group.
+        let (was_stored, was_muted) =
+            known.unwrap_or((fires && trigger == Trigger::Event && entry.was_restored(), false));
+        let is_confirmed = was_stored && !is_stored;
         let is_live = is_confirmed || (fires && !is_stored);
         let is_dormant = is_live && state.is_dormant();
         let mut fact = Fact::of(&alert, new.hash, now);
@@ -161,27 +164,35 @@ impl Placer {
                 self.reporter.alert_grouped(group, &route, &entry);
             }
         }
+        let first = Arrival { starts_at: alert.starts_at, accepted_at: alert.accepted_at };
         // An Alertmanager that has restarted knows only the post that has come now.
         let arrival = if is_confirmed {
             Arrival { starts_at: alert.newest_start(), accepted_at: alert.updated_at }
         } else {
-            Arrival { starts_at: alert.starts_at, accepted_at: alert.accepted_at }
+            first
         };
-        let tick = arrival.first_tick(route.route.group_wait, now);
+        let (tick, next) = (arrival.first_tick(route.route.group_wait, now), state.schedule.next());
         let is_among_first =
             matches!(trigger, Trigger::Reload { .. }) || (!is_confirmed && state.schedule.began_with(arrival));
+        let is_news = || !self.is_told(group, &route, &fact, now);
         if is_empty {
             state.schedule = self.first_schedule(group, &route, trigger, tick, now);
-        } else if is_dormant && (is_confirmed || !self.is_told(group, &route, &fact, now)) {
+        } else if is_dormant && (is_confirmed || is_news()) {
             state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
-            state.schedule = Schedule::anew(tick, now);
+            let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
+            state.schedule.start_over(tick, keeps_wait, now);
         } else if fires && is_among_first && state.schedule.waits_beyond(tick) && (is_live || state.is_dormant()) {
             // Alerts reach the nodes in any order, so the earliest flush that one of the first asks for counts.
             state.schedule.move_to(tick);
-        } else {
-            return;
         }
-        self.groups.set_timer(group, state);
+        // A stored alert does not wait a second time, for its `group_wait` or for a flush that fell into the restart. The rest
+        // of its post gets a moment to follow.
+        if is_confirmed && fires && !was_muted && is_news() {
+            state.schedule.add_flush(first.first_tick(route.route.group_wait, now).max(now + SAME_FLUSH));
+        }
+        if is_empty || state.schedule.next() != next {
+            self.groups.set_timer(group, state);
+        }
     }
 
     /// The schedule of a new group, whose alert asks for a flush at `tick`.

@@ -91,6 +91,18 @@ impl Schedule {
         self.flushed_at.is_none() && tick < self.next
     }
 
+    /// Adds a flush before the next one. It moves no other.
+    pub fn add_flush(&mut self, at: Time) {
+        self.next = self.next.min(at);
+    }
+
+    /// The group starts over. With `keeps_wait`, a first flush that it has been waiting for still takes place.
+    pub fn start_over(&mut self, first_tick: Time, keeps_wait: bool, now: Time) {
+        let awaited = if keeps_wait && self.flushed_at.is_none() { self.next } else { first_tick };
+        *self = Schedule::anew(first_tick, now);
+        self.add_flush(awaited);
+    }
+
     /// Moves the next flush. If that is the first one, all later ones move with it.
     pub fn move_to(&mut self, tick: Time) {
         self.next = tick;

@@ -100,7 +100,7 @@ impl Job {
             is_forced: false,
             trace: self.trace.clone(),
             flush_span: Span::default(),
-            flushed_at: None,
+            flush: None,
             prepared: None,
             request: None,
         }

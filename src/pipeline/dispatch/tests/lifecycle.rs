@@ -535,3 +535,44 @@ async fn a_logged_end_that_a_script_repeats_after_its_collection_joins_no_group(
     w.put(&end);
     assert_eq!((w.hook(0).accepted().len(), w.groups()), (2, 0));
 }
+
+/// A post of a rule, which ends four minutes after `now`.
+fn post_rule(w: &World, name: &str, starts: f64, now: f64) {
+    let mut posted = w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(now + 240.0)));
+    posted.generator_url = "http://prometheus/".into();
+    w.put(&[posted]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_group_wait_goes_on_through_a_restart_if_the_alert_is_posted_again() {
+    for (start, expected) in [
+        (Some(0.0), &["200.0 first notification: a"][..]),
+        (Some(110.0), &["200.0 first notification: a"]),
+        (None, &[]),
+    ] {
+        let w = World::new(Setup::new(200.0, 300.0, 3600.0));
+        post_rule(&w, "a", 0.0, 0.0);
+        w.at(100.0).await;
+        let w = w.restarted().await;
+        w.at(110.0).await;
+        start.into_iter().for_each(|start| post_rule(&w, "a", start, 110.0));
+        w.at(340.0).await;
+        assert_eq!(w.hook(0).accepted(), expected, "{start:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_waited_for_a_lost_flush_pages_although_another_is_posted_first() {
+    let w = World::new(Setup::new(1.0, 60.0, 3600.0));
+    post_rule(&w, "a", 0.0, 0.0);
+    w.at(10.0).await;
+    post_rule(&w, "b", 10.0, 10.0);
+    w.dispatcher.shutdown(Duration::ZERO).await;
+    w.at(70.0).await;
+    let w = w.restarted().await;
+    post_rule(&w, "a", 0.0, 70.0);
+    w.at(80.0).await;
+    post_rule(&w, "b", 10.0, 80.0);
+    w.at(200.0).await;
+    assert_eq!(w.hook(0).accepted()[1..], ["81.0 new alerts added: a b"]);
+}
