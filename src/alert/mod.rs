@@ -246,14 +246,14 @@ impl Entry {
     /// Until when it causes no message because only a disk knows it.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
-        let alert = (self.source() == Source::Disk).then(|| self.lock()).filter(|alert| !alert.is_event())?;
-        if alert.is_long_lived() { self.grace_until() } else { alert.ends_at }
+        let alert = (self.source() == Source::Disk).then(|| self.lock())?;
+        if alert.outlasts_restart() { self.grace_until() } else { alert.ends_at }
     }
 
     /// Whether only a disk knows it, and it causes no message unless it is posted again.
     #[must_use]
     pub fn needs_post(&self) -> bool {
-        self.unconfirmed_until().is_some() && !self.lock().is_long_lived()
+        self.unconfirmed_until().is_some() && !self.lock().outlasts_restart()
     }
 
     /// Whether only a disk knows it, and it is no event that lasts.

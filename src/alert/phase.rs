@@ -72,9 +72,7 @@ impl Phase {
     #[inline]
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
         let is_in_grace = || grace_lasts(grace_until, now);
-        // A sender that repeats its posts would reach this node. If no sender does, the node may be a restored copy.
-        let is_far_end = || alert.is_long_lived() && (alert.is_one_post() || absence.last_post.is_some());
-        let is_believed = || alert.is_event() || (is_far_end() && !is_in_grace());
+        let is_believed = || alert.outlasts_restart() && !is_in_grace();
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, clock::TOLERANCE));
         match alert.ends_at.filter(has_passed) {
             None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Remembered,
@@ -124,10 +122,10 @@ impl Absence {
 }
 
 impl Alert {
-    /// Whether its sender gave an end an hour or more ahead. Such a sender may not post again before it.
+    /// Whether it is an event, or ends an hour or more after its last post. Its sender may not post again before that end.
     #[must_use]
-    pub fn is_long_lived(&self) -> bool {
-        !self.timeout && self.ends_at.is_none_or(|end| end - self.updated_at > TimeDelta::minutes(59))
+    pub fn outlasts_restart(&self) -> bool {
+        self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > TimeDelta::minutes(59))
     }
 
     /// Whether a script has posted it once. A rule gives both a link and an end.

@@ -82,7 +82,7 @@ impl Member {
     /// When its phase changes without a post, so that its group needs an extra flush.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
-        let changes = phase == Phase::Awaited || (phase == Phase::Remembered && self.entry.lock().is_long_lived());
+        let changes = phase == Phase::Awaited || (phase == Phase::Remembered && self.entry.lock().outlasts_restart());
         if changes { self.entry.grace_until() } else { None }
     }
 

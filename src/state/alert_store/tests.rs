@@ -334,15 +334,12 @@ fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
 }
 
 #[test]
-fn a_memory_with_a_distant_end_counts_unless_its_posts_have_stopped_with_all_others() {
-    for (posts, last_post, expected) in
-        [(1, None, Phase::Firing), (2, Some(at(900)), Phase::Firing), (2, None, Phase::Remembered)]
-    {
-        let (alerts, posted) = (store(0), post("a", 0, 0, 86_400));
+fn only_an_event_or_a_distant_end_counts_from_disk() {
+    for (posts, end, expected) in [(1, 300, Phase::Firing), (2, 86_400, Phase::Firing), (2, 300, Phase::Remembered)] {
+        let (alerts, posted) = (store(0), Posted { generator_url: "".into(), ..post("a", 0, 0, end) });
         (0..posts).for_each(|number| _ = change(&alerts, &posted, number * 60));
-        let (alert, absence) =
-            (alerts.get(posted.fingerprint).unwrap().alert(), Absence { last_post, ..Absence::default() });
-        assert_eq!(Phase::of(&alert, Source::Disk, None, &absence, at(1000)), expected);
+        let alert = alerts.get(posted.fingerprint).unwrap().alert();
+        assert_eq!(Phase::of(&alert, Source::Disk, None, &Absence::default(), at(200)), expected);
     }
 }
 
