@@ -204,7 +204,7 @@ mod tests {
             fingerprint: Labels::from_sorted(&labels).fingerprint(),
             labels,
             annotations: vec![],
-            generator_url: Cow::Borrowed(""),
+            generator_url: Cow::Borrowed("http://prometheus/"),
             starts_at: at(starts),
             ends_at: at(ends),
             timeout,

@@ -143,7 +143,7 @@ fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool
         && clock::is_after(alert.accepted_at, posted.ends_at, clock::TOLERANCE);
     // Some senders give the time of each post as the start, and date their end back. Their newest start is their last post.
     let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
-        && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at)));
+        && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at) && !posted.is_from_script()));
     (is_repeated || is_overtaken)
         && posted.start_given
         && start < posted.ends_at
