@@ -2,7 +2,8 @@
 three quarters of a post's life (3 minutes with Prometheus) and longer than the grace period."""
 
 from lib import Hook, Server, check, done
-from story import Story, config
+from rules import RuleStory
+from story import config
 
 hook = Hook()
 rules = "inhibit_rules: [{source_matchers: [alertname=Maintenance], target_matchers: [alertname=Down], equal: [instance]}]"
@@ -13,7 +14,7 @@ server = Server(
         more=rules,
     )
 )
-story = Story(hook, server)
+story = RuleStory(hook, server)
 story.send("a", name="Maintenance", life=40)
 story.at(2)
 server.stop()

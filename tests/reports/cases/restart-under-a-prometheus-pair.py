@@ -1,6 +1,4 @@
-"""After a restart, flush times follow the last notification, also if two Prometheus servers post.
-
-Alertmanager makes no such promise, and fails both checks."""
+"""After a restart, flush times follow the first post, as in Alertmanager, also if two Prometheus servers post. Nothing is repeated."""
 
 import time
 
@@ -48,7 +46,8 @@ last = {
 }
 for team, seconds in sorted(last.items()):
     check(
-        25 < seconds < 38,
-        f"posted by {team}: the second alert is notified {seconds:.0f} s after the first (30 s is due)",
+        45 < seconds < 58,
+        f"posted by {team}: the second alert is notified {seconds:.0f} s after the first (50 s is due)",
     )
+check(len(hook.requests) == 4, f"{len(hook.requests)} messages")
 done()

@@ -68,7 +68,8 @@ fn it_ends_after_24_hours(nodes: usize) {
     site.hop_to(DAY - 8 * MINUTE);
     site.until(DAY + 4 * MINUTE);
     assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), DAY + MINUTE);
-    site.assert_sent(&[(30, "Disk/a"), (DAY + 90, "Disk/a")]);
+    // The flush times have moved with the last suspension, which ended a second before a full minute.
+    site.assert_sent(&[(30, "Disk/a"), (DAY + 119, "Disk/a")]);
 }
 
 fn an_end_beyond_24_hours_is_not_moved(nodes: usize) {

@@ -81,7 +81,8 @@ fn a_kill_at_the_end_leaves_one_notification(nodes: usize) {
         site.until(179);
         site.lose(victim);
         site.until(340);
-        site.assert_sent(&[(30, "Disk/a"), (210, "Disk/a")]);
+        // A single node starts the group over with the first post.
+        site.assert_sent(&[(30, "Disk/a"), (if nodes == 1 { 180 } else { 210 }, "Disk/a")]);
     }
 }
 
@@ -92,5 +93,5 @@ fn a_restart_before_the_end_leaves_one_notification(nodes: usize) {
     site.kill(0);
     site.start();
     site.until(880);
-    site.assert_sent(&[(30, "Disk/a"), (750, "Disk/a")]);
+    site.assert_sent(&[(30, "Disk/a"), (if nodes == 1 { 720 } else { 750 }, "Disk/a")]);
 }

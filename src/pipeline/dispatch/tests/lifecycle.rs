@@ -9,7 +9,7 @@ use super::{
 use crate::state::nflog::Delivered;
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_does_not_notify_again_and_resumes_the_schedule() {
+async fn a_restart_does_not_notify_again_and_the_next_alert_starts_the_group_over() {
     let w = World::new(Setup::new(1.0, 10.0, 3600.0));
     w.fire(&["a"]);
     w.at(24.0).await;
@@ -17,7 +17,7 @@ async fn a_restart_does_not_notify_again_and_resumes_the_schedule() {
     w.at(25.0).await;
     w.fire(&["b"]);
     w.at(40.0).await;
-    assert_eq!(w.hook(0).accepted(), ["1.0 first notification: a", "31.0 new alerts added: a b"]);
+    assert_eq!(w.hook(0).accepted(), ["1.0 first notification: a", "26.0 new alerts added: b a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -77,11 +77,11 @@ async fn an_end_that_comes_after_a_restart_is_notified() {
     let w = w.restarted().await;
     w.resolve(&["a"]);
     w.at(4.0).await;
-    assert_eq!(w.hook(0).accepted()[1], "2.0 all alerts resolved:  / a");
+    assert_eq!(w.hook(0).accepted()[1], "1.5 all alerts resolved:  / a");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_forgot_its_alerts_takes_the_schedule_from_the_log() {
+async fn a_node_that_forgot_its_alerts_takes_no_schedule_from_the_log() {
     let w = World::new(Setup::new(1.0, 10.0, 3600.0));
     w.fire(&["a"]);
     w.at(24.0).await;
@@ -89,10 +89,10 @@ async fn a_node_that_forgot_its_alerts_takes_the_schedule_from_the_log() {
     w.at(25.0).await;
     w.fire(&["a", "b"]);
     w.at(40.0).await;
-    assert_eq!(w.hook(0).accepted(), ["1.0 first notification: a", "31.0 new alerts added: a b"]);
+    assert_eq!(w.hook(0).accepted(), ["1.0 first notification: a", "26.0 new alerts added: a b"]);
     w.resolve(&["a", "b"]);
     w.at(50.0).await;
-    assert_eq!(w.hook(0).accepted()[2], "41.0 all alerts resolved:  / a b");
+    assert_eq!(w.hook(0).accepted()[2], "46.0 all alerts resolved:  / a b");
 }
 
 #[tokio::test(start_paused = true)]
@@ -300,13 +300,13 @@ async fn the_same_holds_if_it_seems_to_have_expired_and_the_group_was_notified_b
     w.at(10.0).await;
     post(&w, "old", 1.0, 9.0);
     w.at(130.9).await;
-    post(&w, "b", 130.8, 132.9);
+    post_rule(&w, "b", 130.8, 132.9);
     w.at(131.0).await;
     let w = w.restarted().await;
     w.at(133.5).await;
-    post(&w, "b", 132.0, 135.5);
+    post_rule(&w, "b", 132.0, 135.5);
     w.at(135.0).await;
-    assert_eq!(w.hook(0).accepted().last().map(String::as_str), Some("133.5 new alerts added: b / old"));
+    assert_eq!(w.hook(0).accepted().last().map(String::as_str), Some("133.5 first notification: b"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -318,12 +318,12 @@ async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() 
             w.put(&[w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(ends)))]);
         };
         fixtures::silence(&w.silences, "alertname=~.+", w.time(49.0)).await;
-        post(&w, "b", 1.0, until);
+        post_rule(&w, "b", 1.0, until);
         w.at(50.0).await;
         let w = w.restarted().await;
         w.at(52.0).await;
         post(&w, "old", 1.0, 9.0);
-        post(&w, "b", since, 70.0);
+        post_rule(&w, "b", since, 70.0);
         w.at(54.0).await;
         assert_eq!(w.hook(0).accepted(), [format!("{sent} first notification: b / old")], "since {since}");
     }
@@ -430,7 +430,7 @@ async fn what_expired_during_a_pause_is_held_until_its_sender_can_have_repeated_
     w.fire(&["a", "b"]);
     tokio::time::advance(Duration::from_secs(45)).await;
     w.at(52.0).await;
-    w.fire(&["a"]);
+    w.put(&[w.posted(&[("alertname", "a")], Some(w.time(0.0)), None)]);
     w.at(59.9).await;
     assert_eq!(w.hook(0).accepted(), ["1.0 first notification: a b"]);
     w.at(64.0).await;
@@ -440,9 +440,9 @@ async fn what_expired_during_a_pause_is_held_until_its_sender_can_have_repeated_
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_next_event_is_notified_just_after_a_restart_if_a_flush_would_have_seen_the_gap() {
+async fn the_next_event_is_notified_just_after_a_restart_unless_it_has_the_old_start() {
     for (start, interval, notified) in
-        [(Some(31.0), 27.0, 2), (Some(31.0), 60.0, 1), (Some(0.0), 27.0, 1), (None, 60.0, 1)]
+        [(Some(31.0), 27.0, 2), (Some(31.0), 60.0, 2), (Some(0.0), 27.0, 1), (None, 60.0, 2)]
     {
         let w = World::new(Setup::new(1.0, interval, 3600.0));
         w.put(&[w.posted(&[("alertname", "a")], Some(w.time(0.0)), Some(w.time(25.0)))]);
@@ -462,7 +462,7 @@ async fn the_next_event_is_notified_just_after_a_restart_if_a_flush_would_have_s
 async fn a_rules_end_from_disk_waits_for_the_post_that_may_say_that_it_fires_again() {
     for (next_post, expected) in [
         (Some((35.0, 120.0)), "new alerts added: a"),
-        (Some((0.0, 10.0)), "50.0 all alerts resolved:  / a"),
+        (Some((0.0, 10.0)), "49.8 all alerts resolved:  / a"),
         (None, "70.0 all alerts resolved:  / a"),
     ] {
         let post = |w: &World, start, end| {
@@ -498,13 +498,13 @@ async fn a_scripts_end_of_an_unknown_alert_is_listed_although_it_is_dated_before
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_undelivered_alert_from_disk_is_sent_once_and_not_repeated() {
+async fn an_event_from_disk_is_sent_and_repeated() {
     let w = World::new(Setup { resolve_timeout: 600.0, ..Setup::new(5.0, 10.0, 30.0) });
     w.fire(&["a"]);
     w.at(1.0).await;
     let w = w.restarted().await;
-    w.at(500.0).await;
-    assert_eq!(w.hook(0).accepted(), ["121.0 first notification: a"]);
+    w.at(60.0).await;
+    assert_eq!(w.hook(0).accepted(), ["11.0 first notification: a", "45.0 repeat interval elapsed: a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -520,7 +520,7 @@ async fn a_copy_of_a_clusters_data_notifies_nothing_before_its_first_post() {
     assert_eq!(w.hook(0).accepted(), ["1.0 first notification: ended lasting"]);
     w.fire(&["posted"]);
     w.at(320.0).await;
-    assert_eq!(w.hook(0).accepted()[1..], ["311.0 new alerts added: lasting posted undelivered / ended"]);
+    assert_eq!(w.hook(0).accepted()[1..], ["306.0 new alerts added: posted undelivered lasting / ended"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -536,9 +536,9 @@ async fn a_logged_end_that_a_script_repeats_after_its_collection_joins_no_group(
     assert_eq!((w.hook(0).accepted().len(), w.groups()), (2, 0));
 }
 
-/// A post of a rule, which ends four minutes after `now`.
-fn post_rule(w: &World, name: &str, starts: f64, now: f64) {
-    let mut posted = w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(now + 240.0)));
+/// A rule gives a link, so its alert is no event.
+fn post_rule(w: &World, name: &str, starts: f64, ends: f64) {
+    let mut posted = w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(ends)));
     posted.generator_url = "http://prometheus/".into();
     w.put(&[posted]);
 }
@@ -551,11 +551,11 @@ async fn a_long_group_wait_goes_on_through_a_restart_if_the_alert_is_posted_agai
         (None, &[]),
     ] {
         let w = World::new(Setup::new(200.0, 300.0, 3600.0));
-        post_rule(&w, "a", 0.0, 0.0);
+        post_rule(&w, "a", 0.0, 240.0);
         w.at(100.0).await;
         let w = w.restarted().await;
         w.at(110.0).await;
-        start.into_iter().for_each(|start| post_rule(&w, "a", start, 110.0));
+        start.into_iter().for_each(|start| post_rule(&w, "a", start, 350.0));
         w.at(340.0).await;
         assert_eq!(w.hook(0).accepted(), expected, "{start:?}");
     }
@@ -564,15 +564,15 @@ async fn a_long_group_wait_goes_on_through_a_restart_if_the_alert_is_posted_agai
 #[tokio::test(start_paused = true)]
 async fn an_alert_that_waited_for_a_lost_flush_pages_although_another_is_posted_first() {
     let w = World::new(Setup::new(1.0, 60.0, 3600.0));
-    post_rule(&w, "a", 0.0, 0.0);
+    post_rule(&w, "a", 0.0, 240.0);
     w.at(10.0).await;
-    post_rule(&w, "b", 10.0, 10.0);
+    post_rule(&w, "b", 10.0, 250.0);
     w.dispatcher.shutdown(Duration::ZERO).await;
     w.at(70.0).await;
     let w = w.restarted().await;
-    post_rule(&w, "a", 0.0, 70.0);
+    post_rule(&w, "a", 0.0, 310.0);
     w.at(80.0).await;
-    post_rule(&w, "b", 10.0, 80.0);
+    post_rule(&w, "b", 10.0, 320.0);
     w.at(200.0).await;
     assert_eq!(w.hook(0).accepted()[1..], ["81.0 new alerts added: a b"]);
 }

@@ -454,7 +454,7 @@ async fn a_restart_does_not_forget_that_a_silence_is_about_to_end() {
     let w = w.restarted().await;
     w.fire(&["a"]);
     w.at(200.0).await;
-    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "50.0 repeat interval elapsed: a"]);
+    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "52.0 repeat interval elapsed: a"]);
 }
 
 #[tokio::test(start_paused = true)]
