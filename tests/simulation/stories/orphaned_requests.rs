@@ -1,4 +1,4 @@
-//! Resolutions wait for a node that stopped between asking and sending, until it is known to have sent nothing.
+//! Resolutions do not wait for a node that stopped between asking and sending.
 
 use super::site::{PLAIN, Site};
 
@@ -14,10 +14,10 @@ fn paused_while_asking() -> Site {
 }
 
 #[test]
-fn a_resolution_waits_a_minute_for_a_node_that_stays_away() {
+fn a_resolution_is_on_time_if_the_node_stays_away() {
     let mut site = paused_while_asking();
     site.until(120);
-    site.assert_sent(&[(34, "Disk/a"), (90, "Disk/a resolved")]);
+    site.assert_sent(&[(34, "Disk/a"), (50, "Disk/a resolved")]);
 }
 
 #[test]
@@ -26,13 +26,4 @@ fn a_resolution_is_on_time_if_the_node_returns_before_the_flush() {
     site.resume(0);
     site.until(120);
     site.assert_sent(&[(34, "Disk/a"), (50, "Disk/a resolved")]);
-}
-
-#[test]
-fn a_waiting_resolution_is_sent_when_the_node_returns() {
-    let mut site = paused_while_asking();
-    site.until(58);
-    site.resume(0);
-    site.until(120);
-    site.assert_sent(&[(34, "Disk/a"), (58, "Disk/a resolved")]);
 }

@@ -100,10 +100,6 @@ impl Claims {
             Step::End(End::SteppedBack) => self.step_back(key, now),
             Step::End(End::Failed(failing)) => Some(self.fail(key, failing, roster, now)),
         };
-        if let Some(claim) = &claim {
-            // Peers relay the orphan to this node too. The attempt that ends here needs no waking.
-            self.note_withdrawal(&roster.me, claim, Duration::ZERO, now);
-        }
         (true, claim)
     }
 
@@ -186,7 +182,7 @@ impl Claims {
             state.waiting = None;
         }
         let own = self.take_own(key)?;
-        // Only the end of a question names its start, which says that no request followed it.
+        // Only the end of a question names its start, which tells earlier releases that no request followed it.
         let started = if own.phase == Phase::Asking { own.started } else { now };
         let released = OwnClaim { phase: Phase::None, failing: None, started, ..own };
         (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &released, now))
@@ -291,7 +287,6 @@ impl Claims {
         for remote in &mut state.others {
             if remote.holder == *asker {
                 remote.agreed = yes;
-                remote.outdated = log_count > remote.log_count;
                 continue;
             }
             let age = now.saturating_duration_since(remote.at);
@@ -348,29 +343,6 @@ impl Claims {
 
     /// Stores a claim that `holder` made `age` ago. Returns the key of a waiting delivery that it unblocks.
     pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
-        // A withdrawal counts even if the holder's next question has overtaken it.
-        let released = self.note_withdrawal(holder, claim, age, now);
-        self.store(holder, claim, age, now).or(released)
-    }
-
-    /// Drops the orphan of a question that `holder`, which may be this node, ends with `claim` after a pause. Returns the
-    /// key of a waiting delivery that this unblocks.
-    pub(super) fn note_withdrawal(
-        &mut self,
-        holder: &Name,
-        claim: &Claim,
-        age: Duration,
-        now: Instant,
-    ) -> Option<LogKey> {
-        if !Orphans::is_withdrawal(claim) || self.is_full_for(claim.key) {
-            return None;
-        }
-        let started = now.checked_sub(span(claim.age) + age)?;
-        let state = self.keys.entry(claim.key).or_default();
-        state.orphans.withdraw(holder, started, now).then(|| state.waiting.take()).flatten()
-    }
-
-    fn store(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
         }
@@ -389,12 +361,11 @@ impl Claims {
             hand_overs: claim.hand_overs,
             incumbent: claim.incumbent,
             agreed: false,
-            outdated: false,
             is_logged: false,
             concurrent_count: 0,
         };
         if remote.phase == Phase::Failing && remote.started < remote.at {
-            state.orphans.adopt(holder, remote.phase, remote.started, remote.limit, now);
+            state.orphans.adopt(holder, remote.started, remote.limit, now);
         }
         match state.others.iter_mut().find(|other| other.holder == *holder) {
             Some(before) if before.seq > remote.seq => return None,
@@ -439,8 +410,8 @@ impl Claims {
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
             let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
-            if let Some(remote) = open.filter(|remote| !remote.is_stale_question(now)) {
-                state.orphans.adopt(holder, remote.phase, remote.started, remote.limit, now);
+            if let Some(remote) = open.filter(|remote| remote.phase == Phase::Sending) {
+                state.orphans.adopt(holder, remote.started, remote.limit, now);
             }
         }
     }
@@ -448,11 +419,12 @@ impl Claims {
     /// Stores a claim that a third node relayed. `holder` may be an earlier process of this node.
     pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::is_orphan(claim) {
-            if self.is_full_for(claim.key) {
+            // Earlier releases also relay questions, which no request need have followed.
+            if claim.phase != Phase::Sending || self.is_full_for(claim.key) {
                 return;
             }
             let started = now.checked_sub(span(claim.age)).unwrap_or(now);
-            self.keys.entry(claim.key).or_default().orphans.adopt(holder, claim.phase, started, span(claim.limit), now);
+            self.keys.entry(claim.key).or_default().orphans.adopt(holder, started, span(claim.limit), now);
         } else if holder != me {
             self.receive(holder, claim, age, now);
         }
@@ -464,7 +436,6 @@ impl Claims {
         let Some(state) = self.keys.get_mut(&key) else { return };
         for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
             remote.is_logged |= wrote(&remote.holder, remote.started);
-            remote.outdated = log_count > remote.log_count;
             if remote.phase == Phase::Sending && !remote.is_logged {
                 remote.concurrent_count = log_count;
             }

@@ -65,8 +65,6 @@ pub struct PeerClaim {
     pub incumbent: bool,
     /// This node said yes to its question, and does not know the result yet.
     pub agreed: bool,
-    /// The log has a notification that the holder did not know when it made this claim.
-    pub outdated: bool,
     /// The log has this attempt's notification.
     pub is_logged: bool,
     /// The log entry's count when it last advanced without this attempt's notification.
@@ -105,12 +103,6 @@ impl PeerClaim {
     /// It may have sent something that is not in the log.
     pub fn is_open(&self) -> bool {
         !self.is_logged && (self.phase == Phase::Sending || (self.phase == Phase::Asking && self.agreed))
-    }
-
-    /// Whether this is an old question that a stream delivered after a partition. It is behind the log, and no sending
-    /// claim has followed it for much longer than it takes to detect a dead node.
-    pub fn is_stale_question(&self, now: Instant) -> bool {
-        self.phase == Phase::Asking && self.outdated && now >= self.at + 2 * CLAIM_AGE_MAX
     }
 
     pub fn overdue_at(&self) -> Instant {

@@ -261,23 +261,10 @@ fn an_unreachable_holder_is_asked_for_a_minute() {
 }
 
 #[test]
-fn an_old_question_that_arrives_after_a_partition_leaves_no_orphan() {
-    for (logged, lost_after, is_orphan) in [(1, 19.0, false), (1, 3.0, true), (0, 19.0, true)] {
-        let (now, mut three) = (now(), Three::new());
-        let question = three.ask(0, now);
-        let (roster, claims) = &mut three.0[1];
-        claims.answer(&"a".into(), &question, logged, roster, now);
-        let at = now + secs(lost_after);
-        claims.peer_lost(&"a".into(), at);
-        assert_eq!(claims.orphaned_until(id(), at).is_some(), is_orphan, "{logged} logged, lost after {lost_after} s");
-    }
-}
-
-#[test]
 fn what_a_dead_node_sent_may_arrive_for_a_minute() {
     let (now, mut three) = (now(), Three::new());
     let a = three.ask(0, now);
-    three.answer(1, "a", &a, now);
+    three.0[1].1.receive(&"a".into(), &Claim { phase: Phase::Sending, ..a }, Duration::ZERO, now);
     let at = now + secs(3.0);
     let until = |claims: &Claims| claims.orphaned_until(id(), at);
     let (roster, claims) = &mut three.0[1];
@@ -296,69 +283,6 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
     // It was delivered after all; the log entry only arrived after the node was found dead.
     claims.note_logged(id(), 1, |holder, began| holder == "a" && began == now);
     assert_eq!(until(claims), None);
-}
-
-/// a asked at the returned instant, b agreed, and lost a three seconds later.
-fn orphaned_question() -> (Instant, Three) {
-    let (now, mut three) = (now(), Three::new());
-    let question = three.ask(0, now);
-    three.answer(1, "a", &question, now);
-    three.0[1].1.peer_lost(&"a".into(), now + secs(3.0));
-    (now, three)
-}
-
-#[test]
-fn a_withdrawn_question_stays_no_orphan_when_it_is_overtaken_or_relayed() {
-    let (now, mut three) = orphaned_question();
-    let (at, a) = (now + secs(10.0), Name::from("a"));
-    three.others(1, now, at);
-    let withdrawal = three.0[0].1.step_back(id(), at).unwrap();
-    three.0[0].1.note_withdrawal(&a, &withdrawal, Duration::ZERO, at);
-    let next_question = three.ask(0, at);
-    let (_, orphan, _) = three.answer(1, "a", &next_question, at).others.remove(0);
-    three.0[2].1.receive_relayed(&a, &"c".into(), &orphan, Duration::ZERO, at);
-    assert_eq!(three.0[2].1.orphaned_until(id(), at), Some(now + MINUTE));
-
-    assert_eq!(three.0[1].1.receive(&a, &withdrawal, Duration::ZERO, at), Some(key()), "b's delivery is woken");
-    three.0[2].1.receive(&a, &withdrawal, Duration::ZERO, at);
-    for (roster, claims) in &mut three.0 {
-        claims.receive_relayed(&a, &roster.me, &orphan, Duration::ZERO, at);
-        assert_eq!(claims.orphaned_until(id(), at), None, "{}", roster.me);
-    }
-}
-
-#[test]
-fn withdrawing_a_later_question_leaves_the_orphan() {
-    let (now, mut three) = orphaned_question();
-    let (at, mut restarted) = (now + secs(10.0), Claims::new(100));
-    restarted.ask(id(), 0, MINUTE, now + secs(5.0));
-    three.0[1].1.receive(&"a".into(), &restarted.step_back(id(), at).unwrap(), Duration::ZERO, at);
-    assert_eq!(three.0[1].1.orphaned_until(id(), at), Some(now + MINUTE));
-}
-
-#[test]
-fn withdrawing_a_question_leaves_the_orphan_of_a_request_just_before() {
-    let (now, mut three) = (now(), Three::new());
-    let (asked, at, a) = (now + secs(0.5), now + secs(10.0), Name::from("a"));
-    three.ask(0, now);
-    assert!(three.begin(0, now));
-    let failing = Failing {
-        retry_at: asked,
-        hand_over: true,
-        permanent: false,
-        is_takeover: false,
-        given_up: true,
-        limit: MINUTE,
-        log_count: 0,
-    };
-    let cancelled = three.0[0].1.fail(id(), failing, &roster("a"), asked);
-    three.0[1].1.receive(&a, &cancelled, Duration::ZERO, asked);
-    let question = three.ask(0, asked);
-    three.answer(1, "a", &question, asked);
-    three.0[1].1.peer_lost(&a, now + secs(3.0));
-    let withdrawal = three.0[0].1.release(id(), true, at).unwrap();
-    three.0[1].1.receive(&a, &withdrawal, Duration::ZERO, at);
-    assert_eq!(three.0[1].1.orphaned_until(id(), at), Some(now + MINUTE));
 }
 
 #[test]
