@@ -24,7 +24,7 @@ use crate::{
     pipeline::notify::{
         Peer,
         due::{Dedup, Fact, Muting, Standing, Told},
-        owed::{Answer, refusal_cuts},
+        owed::Answer,
         retry::EPISODE_MIN,
     },
     state::{
@@ -261,11 +261,10 @@ impl Flusher {
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
-            let (position, interval) = (self.peer.position(), attempt.target.route.route.group_interval);
             let answer = match (failure.cut_off, failure.error.retry) {
                 (Some(_), _) => Answer::None,
                 (None, true) => Answer::Error,
-                (None, false) => Answer::Refusal(refusal_cuts(interval, position.peer_timeout * position.others)),
+                (None, false) => Answer::Refusal,
             };
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
             pending.is_shortened &= failure.error.retry;

@@ -4,11 +4,10 @@
 //! 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and this list
 //! keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit loses nothing.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::retry::EPISODE_MIN;
 use crate::state::nflog::{AlertHash, LogEntry};
 
 #[derive(Debug, Default)]
@@ -26,8 +25,8 @@ pub enum Answer {
     None,
     /// The request may be repeated.
     Error,
-    /// The request was refused for good, perhaps for an alert in it. The duration is the result of [`refusal_cuts`].
-    Refusal(Duration),
+    /// The request was refused for good, perhaps for an alert in it.
+    Refusal,
 }
 
 /// It is kept small, because a storm needs one for each alert and integration.
@@ -38,14 +37,6 @@ struct Firing {
     logged: i64,
     /// When the retries of its flush end; `None` once they have failed.
     until: Option<Arc<Instant>>,
-}
-
-/// By how much a refusal shortens the retries of a firing. A refusal is not retried, but the last Alertmanager of a cluster
-/// makes its one request `last_turn` after the flush. Example: a page is refused at 0, its alert ends at 5, and the receiver is
-/// mended at 20. That Alertmanager gets through at 30, and so does a flush of this node, unless flushes are much rarer.
-#[must_use]
-pub fn refusal_cuts(group_interval: Duration, last_turn: Duration) -> Duration {
-    if group_interval <= last_turn * 2 { group_interval.max(EPISODE_MIN) } else { Duration::MAX }
 }
 
 fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
@@ -68,10 +59,6 @@ impl Owed {
             logged: logged(entry, alert),
             until: Some(until.clone()),
         }));
-        if matches!(self.last_answer, Answer::Refusal(_)) && self.firings.len() > before {
-            // A firing that is over must not get the message of a live one refused.
-            self.firings.iter_mut().take(before).for_each(|firing| firing.until = None);
-        }
         self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until.as_deref().copied())));
         self.firings.dedup_by_key(|firing| firing.alert);
         self.firings.shrink_to_fit();
@@ -107,11 +94,8 @@ impl Owed {
         let mut has_ended = false;
         for firing in &mut self.firings {
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
-            let cut = match answer {
-                Answer::Refusal(cut) if sent.binary_search(&firing.alert).is_ok() => cut,
-                _ => Duration::ZERO,
-            };
-            has_ended |= firing.until.take_if(|until| until.saturating_duration_since(began) <= cut).is_some();
+            let is_refused = answer == Answer::Refusal && sent.binary_search(&firing.alert).is_ok();
+            has_ended |= firing.until.take_if(|until| is_refused || **until <= began).is_some();
         }
         has_ended
     }

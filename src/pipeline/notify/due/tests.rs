@@ -1,7 +1,4 @@
-use super::{
-    super::owed::{Answer, refusal_cuts},
-    *,
-};
+use super::{super::owed::Answer, *};
 use crate::state::nflog::{Delivered, Fired, Known, ListedBatch, Writer};
 
 const WAIT: Duration = Duration::from_secs(30);
@@ -422,18 +419,10 @@ fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
 }
 
 #[test]
-fn a_refused_firing_lasts_until_the_turn_of_the_last_alertmanager_and_gives_way_to_a_live_one() {
-    let (alert, flushed) = (AlertHash(1), crate::base::clock::Clock::system().monotonic());
-    let refused = |seconds: [u64; 3]| {
-        let ([interval, last_turn, after], mut owed) = (seconds.map(Duration::from_secs), Owed::default());
-        owed.add([alert].into_iter(), None, flushed + interval + last_turn);
-        owed.failed(&[alert], flushed + after, Answer::Refusal(refusal_cuts(interval, last_turn)));
-        owed
-    };
-    for (seconds, lasts) in [([20, 30, 20], true), ([20, 30, 40], false), ([20, 0, 0], false), ([300, 30, 0], false)] {
-        assert_eq!(refused(seconds).has(alert, None), lasts, "{seconds:?}");
-    }
-    let mut owed = refused([20, 30, 0]);
-    owed.add([AlertHash(2)].into_iter(), None, flushed + WAIT * 3);
-    assert_eq!(owed.take_given_up(None), [alert]);
+fn a_refusal_ends_the_retries_of_the_firings_in_its_request() {
+    let (alerts, flushed, mut owed) =
+        ([1, 2].map(AlertHash), crate::base::clock::Clock::system().monotonic(), Owed::default());
+    owed.add(alerts.into_iter(), None, flushed + WAIT);
+    owed.failed(&alerts[..1], flushed, Answer::Refusal);
+    assert_eq!(owed.take_given_up(None), alerts[..1]);
 }
