@@ -123,10 +123,6 @@ impl<'a> Dedup<'a> {
                 Standing::LeftOut
             }
 
-            // The clock was set back since its last post, so its end is hours too late. Alertmanager does not repeat it either.
-            (_, Firing, Told::Firing) if clock::is_after(fact.updated_at, self.now, clock::WRONG) => {
-                Standing::QuietFiring
-            }
             (Muting::None, Firing, Told::Firing) => Standing::Firing,
             (Muting::None, Firing, _) => Standing::NewFiring,
             (_, Expired | Ended, Told::Firing | Told::Open) => Standing::End,

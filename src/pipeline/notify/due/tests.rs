@@ -399,15 +399,6 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
 }
 
 #[test]
-fn an_alert_that_was_last_posted_before_the_clock_was_set_back_is_notified_but_not_repeated() {
-    let stale = [Fact { updated_at: at(120_000), ..fact(1, None) }];
-    let entry = history(&[(30, &stale)]);
-    assert_eq!(reason(None, &stale, true, 100_000), Some(Reason::FirstNotification));
-    assert_eq!(reason(Some(&entry), &stale, true, 100_000), None);
-    assert_eq!(reason(Some(&entry), &[fact(1, None)], true, 100_000), Some(Reason::RepeatIntervalElapsed));
-}
-
-#[test]
 fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
     let (muted, mut owed) = (Fact { muting: Muting::Interval, ..fact(1, None) }, Owed::default());
     let began = crate::base::clock::Clock::system().monotonic();
