@@ -9,7 +9,7 @@ use crate::{
     config::server_flags::Options,
     history::decision_log::{Decisions, DecisionsConfig, Reader},
     pipeline::{
-        coordination::{Coordinator, CoordinatorParts, recall_correction},
+        coordination::{Coordinator, CoordinatorParts},
         intake::Intake,
     },
     state::outbox::Outbox,
@@ -52,7 +52,6 @@ impl Member {
             WriterMode::Task => None,
         };
         let files = writer.clone().map_or(disk, |writer| writer as _);
-        recall_correction(&env.correction, Arc::clone(&files));
         let identity = cluster_setup::Identity::of(cluster, &*files, &env.machine)?;
         Ok(Some(Member { files, writer, identity }))
     }

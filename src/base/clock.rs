@@ -48,7 +48,6 @@ struct Shared {
     nanos: AtomicI64,
     /// When a large correction was last applied, and with what result.
     applied: Mutex<Option<(Instant, Time)>>,
-    keeper: OnceLock<Box<dyn Fn(TimeDelta) + Send + Sync>>,
 }
 
 impl Correction {
@@ -57,9 +56,6 @@ impl Correction {
         if let Some(nanos) = correction.num_nanoseconds() {
             self.0.nanos.store(nanos, Ordering::Relaxed);
             *self.0.applied.lock() = None;
-            if let Some(keep) = self.0.keeper.get() {
-                keep(correction);
-            }
         }
     }
 
@@ -82,12 +78,6 @@ impl Correction {
         }
         *applied = own.checked_add_signed(correction).map(|time| (now, time));
         correction
-    }
-
-    /// Calls `keep` with each later correction, so that it can be stored for the next start. Only the first call of
-    /// this function has an effect.
-    pub fn keep_with(&self, keep: impl Fn(TimeDelta) + Send + Sync + 'static) {
-        let _ = self.0.keeper.set(Box::new(keep));
     }
 }
 

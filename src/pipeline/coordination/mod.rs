@@ -60,7 +60,7 @@ use self::{
 pub use self::{
     membership::STEP_MAX,
     reachability::{Reachability, SeenMember},
-    restart_state::{recall_addresses, recall_correction},
+    restart_state::recall_addresses,
 };
 use crate::{
     base::{

@@ -88,14 +88,12 @@ impl Monitor {
 
     /// Applies [`View::clock_correction`].
     fn correct_clock(&self, view: &View) {
-        // The correction from before the restart holds while the peers that it came from are looked for.
+        // The correction holds while the peers' clocks are measured again.
         let is_measured = view.members.iter().any(|member| member.clock_offset.is_some());
-        if !is_measured
-            && (!view.settled || view.members.len() > 1 || self.membership.is_isolated(self.clock.monotonic()))
-        {
+        if !is_measured && view.members.len() > 1 {
             return;
         }
-        // The view does not know that correction. A pair drops it, since no majority can have made it.
+        // A pair drops the correction, since no majority can have made it.
         let is_pair = view.settled && view.members.len() + view.absent.len() < 3;
         let current = self.correction.get();
         let wanted = if is_pair { view.clock_correction() } else { view.clock_correction_after(current) };

@@ -1,8 +1,5 @@
 //! State that survives a restart, for the time until a peer is reached.
 //!
-//! *The clock correction.* A node whose clock is ahead would treat firing alerts as expired. Only a backward correction
-//! of minutes is restored: if the clock was fixed meanwhile, deadlines are late, but no firing alert is reported as resolved.
-//!
 //! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
 //! refreshes (docs/developing/notifying.md).
 //!
@@ -10,19 +7,13 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use crate::{
-    base::{
-        clock::{self, Correction},
-        storage::SmallFiles,
-    },
+    base::storage::SmallFiles,
     cluster::{Found, View},
 };
 
-/// Where the data directory keeps the correction, in milliseconds.
-const FILE: &str = "carillon.clock";
 /// Where it keeps the names, a line each.
 const PEERS_FILE: &str = "carillon.peers";
 /// Where it keeps the addresses: lines of host name, address and node name.
@@ -31,27 +22,6 @@ const ADDRESSES_FILE: &str = "carillon.addresses";
 const PEERS_MAX: usize = 1000;
 /// Saved peers are given up after this time (the default of `--cluster.reconnect-timeout`).
 const GONE_AFTER: Duration = Duration::from_secs(6 * 3600);
-
-/// Restores the saved clock correction and saves future changes. An unreadable file means no correction.
-pub fn recall_correction(correction: &Correction, disk: Arc<dyn SmallFiles>) {
-    let saved = disk.read(FILE).ok().flatten().and_then(|bytes| parse(&bytes)).unwrap_or_default();
-    if !saved.is_zero() {
-        let correction_ms = saved.num_milliseconds();
-        tracing::info!(component = "cluster", correction_ms, "restored the clock correction");
-        correction.set(saved);
-    }
-    correction.keep_with(move |wanted| save(&*disk, wanted.min(TimeDelta::zero())));
-}
-
-fn parse(bytes: &[u8]) -> Option<TimeDelta> {
-    let millis: i64 = std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()?;
-    let saved = TimeDelta::try_milliseconds(millis)?;
-    (saved <= TimeDelta::zero() && saved >= -clock::WRONG).then_some(saved)
-}
-
-fn save(disk: &dyn SmallFiles, correction: TimeDelta) {
-    write(disk, FILE, &format!("{}\n", correction.num_milliseconds()));
-}
 
 fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
     if let Err(error) = disk.replace(file, &mut |out| out.write_all(text.as_bytes())) {
@@ -199,40 +169,5 @@ mod tests {
         assert_eq!(recall_addresses(&*disk), found);
         write(&*disk, ADDRESSES_FILE, "am.svc 10.0.0\nam.svc nowhere a\n\nam.svc [fd00::1]:9094 a b\r\n");
         assert_eq!(recall_addresses(&*disk), found);
-    }
-
-    #[test]
-    fn a_clock_that_is_ahead_is_corrected_after_a_restart_too() {
-        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
-        let before = Correction::default();
-        recall_correction(&before, Arc::clone(&disk));
-        assert!(before.get().is_zero(), "nothing is known");
-        before.set(TimeDelta::seconds(-84));
-        let after = Correction::default();
-        recall_correction(&after, Arc::clone(&disk));
-        assert_eq!(after.get(), TimeDelta::seconds(-84));
-        after.set(TimeDelta::zero());
-        let healthy = Correction::default();
-        recall_correction(&healthy, Arc::clone(&disk));
-        assert!(healthy.get().is_zero());
-    }
-
-    #[test]
-    fn a_clock_that_is_behind_is_not_put_forward_before_a_peer_is_seen() {
-        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
-        let before = Correction::default();
-        recall_correction(&before, Arc::clone(&disk));
-        before.set(TimeDelta::seconds(84));
-        let after = Correction::default();
-        recall_correction(&after, Arc::clone(&disk));
-        assert!(after.get().is_zero());
-    }
-
-    #[test]
-    fn a_corrupt_correction_is_ignored() {
-        for damaged in ["", "x", "84000", "-99999999999999999999", "-9223372036854775808", "-31622400001"] {
-            assert_eq!(parse(damaged.as_bytes()), None, "{damaged}");
-        }
-        assert_eq!(parse(b"-84000\n"), Some(TimeDelta::seconds(-84)));
     }
 }
