@@ -157,13 +157,11 @@ impl Alerts {
 
     /// Loads an alert from disk at the start, and returns whether there was room. While this node was down, an alert that
     /// fires may have ended, and one that is over may have been posted: both get a grace period. A script's end gets none,
-    /// because only a rule repeats its end. `over_from` says when the period of an alert that is over begins, if it gets one.
-    pub fn restore(&self, alert: &Alert, start: Time, over_from: impl FnOnce() -> Option<Time>) -> bool {
+    /// because only a rule repeats its end. `is_in_doubt` says whether an alert that is over gets one.
+    pub fn restore(&self, alert: &Alert, start: Time, is_in_doubt: impl FnOnce() -> bool) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
-        if !(alert.explicit && alert.is_from_script())
-            && let Some(from) = if alert.resolved_at(start) { over_from() } else { Some(start) }
-        {
-            entry.set_grace(Some(grace_until(alert, from)));
+        if !(alert.explicit && alert.is_from_script()) && (!alert.resolved_at(start) || is_in_doubt()) {
+            entry.set_grace(Some(grace_until(alert, start)));
         }
         true
     }

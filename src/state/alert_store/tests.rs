@@ -212,7 +212,7 @@ fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     old.put(&posts, at(10));
     let kept: Vec<Alert> = old.snapshot().iter().map(|entry| entry.alert()).collect();
     let alerts = store(0);
-    assert!(kept.iter().all(|alert| alerts.restore(alert, at(1_000), || Some(at(1_000)))));
+    assert!(kept.iter().all(|alert| alerts.restore(alert, at(1_000), || true)));
     let entries: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap()).collect();
     assert_eq!(entries.iter().map(|entry| entry.alert().ends_at).collect::<Vec<_>>(), ends.map(|end| Some(at(end))));
     let found: Vec<_> = entries.iter().map(|entry| entry.grace_until()).collect();
@@ -425,7 +425,7 @@ mod budget {
         alerts.put(std::slice::from_ref(&other), at(0));
         assert!(alerts.put(&storm(0, 100), at(5)).refused > 0);
         assert!(alerts.get(other.fingerprint).is_some());
-        alerts.snapshot().iter().for_each(|entry| _ = restarted.restore(&entry.alert(), at(5), || None));
+        alerts.snapshot().iter().for_each(|entry| _ = restarted.restore(&entry.alert(), at(5), || false));
         alerts.put(&storm(0, 5), at(5));
         for store in [alerts, restarted] {
             assert_eq!(store.put(&storm(5000, 100)[..20], at(5)).refused, 0);
@@ -525,7 +525,7 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
 fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
     let (alerts, restarted) = (store(2), store(2));
     alerts.put(&[post("A", 1, 0, 100), post("A", 2, 0, 200)], at(0));
-    alerts.snapshot().iter().for_each(|entry| assert!(restarted.restore(&entry.alert(), at(5), || None)));
+    alerts.snapshot().iter().for_each(|entry| assert!(restarted.restore(&entry.alert(), at(5), || false)));
     alerts.put(&[post("A", 2, 0, 5)], at(5));
     let new = [3, 4, 5].map(|instance| post("A", instance, 6, 300));
     assert_eq!([alerts, restarted].map(|store| store.put(&new, at(6)).limited.len()), [2, 1]);

@@ -19,10 +19,10 @@ use crate::{
     base::{
         clock::{Time, delta},
         shrink::shrink,
-        storage::{OpenError, Record, SmallFiles, Store, Table, Value},
+        storage::{OpenError, Record, Store, Table, Value},
     },
     state::{
-        alert_store::{Alerts, END_DUE_MAX, GRACE_MAX, copies_fire_until},
+        alert_store::{Alerts, END_DUE_MAX, copies_fire_until},
         nflog::{AlertHash, Logged, Nflog},
         outbox::Outbox,
     },
@@ -32,8 +32,6 @@ use crate::{
 pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
 /// An alert that has expired for so long gets no grace period.
 const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
-/// When expired alerts last got a grace period, in seconds since 1970.
-const GRACE_FILE: &str = "carillon.grace";
 
 /// The keys of alerts in the store.
 #[derive(Default)]
@@ -152,7 +150,7 @@ impl AlertKeeper {
     }
 
     fn restore(&self, alerts: &Alerts, nflog: &Nflog, now: Time) -> Result<(), OpenError> {
-        let (log, mut from, mut keys) = (nflog.by_alert(), None, Keys::default());
+        let (log, mut keys) = (nflog.by_alert(), Keys::default());
         let (mut dropped, mut left_out) = (Vec::new(), 0);
         // Alertmanager has run since, and may have got the end of any of them.
         let is_outdated = nflog.replaced_snapshots().is_some();
@@ -168,13 +166,10 @@ impl AlertKeeper {
             };
             let logged = alert.resolved_at(now).then(|| log.get(&AlertHash::of(&alert.labels))).flatten();
             let is_notified = || logged.and_then(|logged| logged.end.as_ref()).is_some_and(|end| end.is_end_of(&alert));
-            let grace = || {
-                (!is_notified() && !has_ended_before(&alert, now - delta(LONG_AGO)))
-                    .then(|| *from.get_or_insert_with(|| grace_begins(&**self.store.disk(), now)))
-            };
+            let is_in_doubt = || !is_notified() && !has_ended_before(&alert, now - delta(LONG_AGO));
             if is_outdated || is_long_over(&alert, logged, now) {
                 dropped.push(number);
-            } else if alerts.restore(&alert, now, grace) {
+            } else if alerts.restore(&alert, now, is_in_doubt) {
                 keys.by_alert.extend(is_own.then(|| (alert.fingerprint(), number)));
             } else {
                 dropped.push(number);
@@ -213,18 +208,6 @@ fn is_long_over(alert: &Alert, logged: Option<&Logged>, now: Time) -> bool {
 
 fn has_ended_before(alert: &Alert, at: Time) -> bool {
     alert.ends_at.is_some_and(|end| end.max(alert.updated_at) < at)
-}
-
-/// From when the grace period of expired alerts counts. In a restart loop that stays the first start, or dead sources would
-/// inhibit for ever.
-fn grace_begins(files: &dyn SmallFiles, now: Time) -> Time {
-    let text = files.read(GRACE_FILE).ok().flatten().and_then(|bytes| String::from_utf8(bytes).ok());
-    let last = text.and_then(|text| Time::from_timestamp(text.trim_end().parse().ok()?, 0));
-    last.filter(|last| *last <= now && now - *last < GRACE_MAX * 5).unwrap_or_else(|| {
-        // Without the file, each start has its grace period. The store reports a disk that fails.
-        let _ = files.replace(GRACE_FILE, &mut |out| writeln!(out, "{}", now.timestamp()));
-        now
-    })
 }
 
 #[cfg(test)]
@@ -357,17 +340,6 @@ mod tests {
         drop(node);
         let node = start(&disk, 100);
         assert_eq!(node.states(101), [("sent".to_owned(), true), ("silent".to_owned(), false)]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_restart_loop_does_not_renew_the_grace_period() {
-        let disk = MemoryDisk::new();
-        let node = start(&disk, 10);
-        node.insert(&alert("a", 50));
-        node.store.close().await.unwrap();
-        drop(node);
-        let is_over = [100, 105, 300, 600].map(|now| start(&disk, now).states(now + 1)[0].1);
-        assert_eq!(is_over, [false, false, true, true]);
     }
 
     #[tokio::test(start_paused = true)]
