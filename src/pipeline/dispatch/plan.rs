@@ -151,11 +151,11 @@ impl Epoch {
         self.routes.get(index.0 as usize)
     }
 
-    /// The route that replaces `old`: same id, receiver and grouping.
+    /// The route that replaces `old`: same matchers, receiver and grouping. Only routes that share a name go by their place.
     pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
         self.routes.iter().find(|new| {
-            let (new, old) = (&new.route, &old.route);
-            new.id == old.id
+            let (goes_by_place, new, old) = (new.shares_name || old.shares_name, &new.route, &old.route);
+            (if goes_by_place { new.id == old.id } else { new.key == old.key })
                 && new.receiver == old.receiver
                 && new.group_by_all == old.group_by_all
                 && new.group_by == old.group_by

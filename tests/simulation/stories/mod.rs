@@ -21,5 +21,6 @@ mod orphaned_requests;
 mod pages;
 mod recurring;
 mod rehearsals;
+mod reloads;
 mod silence_ends;
 mod site;
