@@ -215,13 +215,13 @@ impl Entry {
         self.source.store(source as u8, Ordering::Relaxed);
     }
 
-    /// Whether it fired before this node's start, and no sender has resolved it since.
+    /// Whether it fired before this node's start, and has not been over since.
     #[must_use]
     pub fn was_restored(&self) -> bool {
         self.was_restored.load(Ordering::Relaxed)
     }
 
-    /// A sender has resolved it.
+    /// The firing from before the start is over.
     pub fn note_end(&self) {
         self.was_restored.store(false, Ordering::Relaxed);
     }

@@ -145,6 +145,12 @@ impl Table {
         if merged == *held && !is_vouched {
             return None;
         }
+        if merged.explicit
+            || (source == Source::Peer && merged.resolved_at(now))
+            || (held.resolved_at(now) && !entry.is_in_grace(now))
+        {
+            entry.note_end();
+        }
         let has_later_post = source == Source::Peer && clock::is_after(merged.updated_at, held.updated_at, SAME_POST);
         if is_vouched || (has_later_post && held.resolved_at(now) && merged.period > held.period) {
             entry.set_source(Source::Peer);
@@ -155,9 +161,6 @@ impl Table {
             entry.set_grace(None);
         }
         let change = change_between(&held, &merged, now);
-        if merged.explicit {
-            entry.note_end();
-        }
         *held = merged;
         drop(held);
         reweigh(entry, &mut self.budget);
@@ -297,6 +300,9 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         }
         _ => {}
     }
+    if meaning == Meaning::Ends || (alert.resolved_at(now) && !entry.is_in_grace(now)) {
+        entry.note_end();
+    }
     entry.set_source(Source::Sender);
     entry.set_grace(None);
     let was_event = alert.is_event();
@@ -305,9 +311,6 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,
         change => change,
     };
-    if alert.explicit {
-        entry.note_end();
-    }
     if source == Source::Disk { confirmed(change) } else { change }
 }
 
