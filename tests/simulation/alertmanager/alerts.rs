@@ -115,12 +115,17 @@ impl Alerts {
         self.by_hash.values().cloned().collect()
     }
 
+    /// The process ends.
+    pub fn note_firing(&mut self, now: Wall) {
+        self.known
+            .extend(self.by_hash.values().filter(|alert| alert.ends_at > now).map(|alert| Arc::clone(&alert.labels)));
+    }
+
     /// Forgets all alerts, but for what the switches keep of them as sources of inhibitions.
     pub fn restart(&mut self, differences: Differences, are_from_scripts: bool, now: Wall) {
         let stored = std::mem::take(&mut self.stored).into_values().map(|stored| stored.alert);
         let all = stored.chain(std::mem::take(&mut self.by_hash).into_values());
         for alert in all.filter(|alert| alert.posted_at < alert.ends_at) {
-            self.known.insert(Arc::clone(&alert.labels));
             let is_event = differences.has(Difference::EventsLast)
                 && are_from_scripts
                 && alert.came_at == alert.posted_at
@@ -137,8 +142,8 @@ impl Alerts {
         }
     }
 
-    pub fn collect(&mut self, now: Wall) {
-        self.by_hash.retain(|_, alert| alert.ends_at > now);
+    pub fn collect(&mut self, now: Wall, keeps: impl Fn(u64) -> bool) {
+        self.by_hash.retain(|hash, alert| alert.ends_at > now || keeps(*hash));
     }
 
     pub fn inhibit(&self, target: &Labels, rules: &[Inhibition], now: Wall) -> bool {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Alert;
 use crate::process::Wall;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
 pub enum Difference {
     NewFiring,
     ReminderAfterSilence,
@@ -47,7 +47,7 @@ pub const DOWN_ROWS: [(Difference, &str); 6] = [
     (Difference::GraceInhibits, "inhibition after a restart"),
     (Difference::NoSecondPage, "notified alert is posted with a new start after a restart"),
     (Difference::HeldEnds, "alert expires, and a post may have been missed"),
-    (Difference::OwnTimes, "a receiver fails after a restart"),
+    (Difference::OwnTimes, "flush times after all nodes were down"),
 ];
 
 /// The switches that are on.
@@ -74,8 +74,10 @@ pub struct Told {
     pub open: BTreeMap<u64, Wall>,
     /// A flush has seen these alerts resolved since the receiver got them as firing, each with its time.
     pub ended: BTreeMap<u64, Wall>,
-    /// The versions of alerts that the receiver got as resolved.
-    pub ends: BTreeSet<u64>,
+    /// The flush at which each alert last left the group.
+    pub swept: BTreeMap<u64, Wall>,
+    /// The alerts that the receiver got last as resolved, each with the time at which that firing came.
+    pub ends: BTreeMap<u64, Wall>,
     /// The new firings that are not delivered yet, each with the time of the flush that found it.
     pub owed: BTreeSet<(Wall, u64)>,
 }

@@ -157,7 +157,7 @@ impl Alertmanager {
             tokio::spawn(Arc::clone(&this).run_member());
         }
         let timers = this.setup.timers;
-        this.every(timers.gc_interval, |this| this.state.lock().alerts.collect(this.now()));
+        this.every(timers.gc_interval, Self::collect_alerts);
         this.every(timers.maintenance_interval, Self::write_snapshots);
         this
     }
@@ -192,6 +192,11 @@ impl Alertmanager {
     /// The process ends. With [`Difference::DurableRecords`] it loses no silence and no log entry.
     pub fn go_down(&self) {
         let state = &mut *self.state.lock();
+        state.alerts.note_firing(self.now());
+        // An end that a flush has seen is logged only when its alert leaves the group.
+        for told in state.told.values_mut() {
+            told.ended.retain(|alert, at| told.swept.get(alert) >= Some(at));
+        }
         state.groups.clear();
         if !self.differences.has(Difference::DurableRecords) {
             (state.records, state.told) = (records::Records::load(&self.setup.disk), BTreeMap::new());

@@ -114,6 +114,14 @@ impl Alertmanager {
         groups.map(|group| group.next_flush).chain(state.flushed_at).collect()
     }
 
+    /// [`NewFiring`] has to know a firing for as long as a group has it.
+    pub(super) fn collect_alerts(&self) {
+        let State { alerts, groups, .. } = &mut *self.state.lock();
+        alerts.collect(self.now(), |alert| {
+            self.differences.has(NewFiring) && groups.values().any(|group| group.alerts.contains_key(&alert))
+        });
+    }
+
     /// Whether a group has an alert that has expired.
     pub fn has_expired_alert(&self) -> bool {
         self.state
@@ -188,6 +196,9 @@ impl Alertmanager {
             } else {
                 group.kept.remove(&alert.hash);
                 group.alerts.remove(&alert.hash);
+                for (_, told) in told.iter_mut().filter(|((id, _), _)| id == flush.id) {
+                    told.swept.insert(alert.hash, flush.at);
+                }
             }
         }
         !group.alerts.is_empty() || groups.remove(flush.id).is_none()
@@ -279,7 +290,7 @@ impl Alertmanager {
             }
         }
         if has(EndOnce) {
-            batch.retain(|(alert, fires)| *fires || !told.ends.contains(&alert.version));
+            batch.retain(|(alert, fires)| *fires || told.ends.get(&alert.hash) != Some(&alert.came_at));
         }
         let is_new_firing = |(alert, fires): &(Alert, bool)| *fires && told.is_after_end(alert);
         let is_open_end = |(alert, fires): &(Alert, bool)| !fires && told.open.contains_key(&alert.hash);
@@ -304,9 +315,10 @@ impl Alertmanager {
             if *fires {
                 told.open.insert(alert.hash, now);
                 told.ended.remove(&alert.hash);
+                told.ends.remove(&alert.hash);
             } else {
                 told.open.remove(&alert.hash);
-                told.ends.insert(alert.version);
+                told.ends.insert(alert.hash, alert.came_at);
             }
         }
         // A mute may last longer than twice `repeat_interval`.

@@ -101,13 +101,7 @@ impl Judge<'_> {
                 .map(|back| back + RETRIES)
                 .fold(at + TAKEOVER, Ms::max)
         };
-        let last_return = self
-            .timeline
-            .steps
-            .iter()
-            .rfind(|(at, step)| *at <= later && matches!(step, Step::Node(Fault::Start, None)));
-        let has_failed = last_return.is_some_and(|(start, _)| (0..2).any(|index| self.fails(index, *start..later)));
-        if !(has_failed && self.switches.has(Difference::OwnTimes)) {
+        if !(self.switches.has(Difference::OwnTimes) && self.may_have_own_times(later)) {
             return Some(with_retry(later));
         }
         // With flush times of its own, it has to say only what stays true and deliverable for a whole `group_interval`.
@@ -116,6 +110,28 @@ impl Judge<'_> {
             |model: &Course| model.views.range(span.start + BEAT..span.end).all(|view| self.agrees(theirs.said, view));
         let is_calm = !self.fails(index, span.clone()) && !self.has_step(span.clone(), Step::stops_all);
         (is_calm && self.models.iter().all(stays)).then_some(span.end)
+    }
+
+    /// Whether something since the last downtime, or since a hold, may have begun or ended a group at another moment than in the restarted model.
+    fn may_have_own_times(&self, until: Ms) -> bool {
+        let steps = || self.timeline.steps.iter().filter(|(at, _)| *at <= until);
+        let start = steps().rfind(|(_, step)| *step == Step::Node(Fault::Start, None)).map(|(at, _)| *at);
+        let since_start = || steps().filter(|(at, _)| Some(*at) > start);
+        let has_failed = start
+            .or(self.timeline.doubt.filter(|at| *at < until))
+            .is_some_and(|start| (0..2).any(|index| self.fails(index, start..until)));
+        let is_unknown_end = |(at, step): &(Ms, Step)| {
+            let (Step::Resolve(alert) | Step::Flap(alert)) = step else { return false };
+            !self.life.has(Setting::Prometheus)
+                && self.models[0].views.get(at).is_some_and(|views| views[*alert].fires != Some(true))
+        };
+        let has_backlog = |(pause, _): &(Ms, Step)| {
+            let during = steps().filter(|(at, _)| at > pause).take_while(|(_, step)| !matches!(step, Step::Node(..)));
+            during.filter(|(_, step)| matches!(step, Step::Fire(_) | Step::FireOld(_) | Step::Flap(_))).count() > 1
+        };
+        has_failed
+            || since_start().any(is_unknown_end)
+            || since_start().filter(|(_, step)| *step == Step::Node(Fault::Pause, None)).any(has_backlog)
     }
 
     fn fails(&self, index: usize, span: Range<Ms>) -> bool {

@@ -153,6 +153,14 @@ impl Life {
         match step {
             Silence(_) | EndSilence(_) | Reload | ReloadRule if count(NodeState::Up) == 0 => false,
             Reload | ReloadRule if count(NodeState::Paused) > 0 => false,
+            // A process that is paused again within seconds counts as starved, and waits for no peer.
+            Step::Node(Fault::Pause, Some(_))
+                if last(&[Step::Node(Fault::Stall, None)]).is_some_and(|at| at + 3 >= self.steps.len()) =>
+            {
+                false
+            }
+            // As in Alertmanager, an old end resolves a firing with a far end.
+            RepeatEnd(alert) if fires(alert) && self.has(Setting::FarEnds) => false,
             Step::Node(fault, None) => count(fault.states().0) == self.nodes(),
             // While a receiver is retried, a request may be in flight at any moment.
             Step::Node(fault, Some(node)) => {

@@ -17,7 +17,7 @@ use self::{
     stage::Player,
 };
 use crate::{
-    alertmanager::{Differences, ROWS},
+    alertmanager::{Difference, Differences, ROWS},
     baseline::{self, Baseline, Findings},
     child,
     twin::shrink::shrink,
@@ -111,6 +111,28 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
 fn lives_that_once_differed_equal_the_specification() {
     let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::calm);
     assert_eq!(findings(0, &lives), Findings::new());
+}
+
+/// A line of `found.jsonl`.
+#[derive(serde::Deserialize)]
+struct Found {
+    about: String,
+    /// The life differs without this switch.
+    needs: Option<Difference>,
+    life: Life,
+}
+
+#[test]
+fn shrunk_lives_meet_the_specification_and_need_their_switches() {
+    let text =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulation/mirror/found.jsonl")).unwrap();
+    for Found { about, needs, life } in text.lines().map(|line| serde_json::from_str(line).unwrap()) {
+        let story = |switches| compare(&life, Player::Carillon, switches).map(|found| found.story);
+        // That switch would excuse the lives about failing receivers.
+        let switches = if needs.is_some() { Differences::ALL } else { Differences::ALL.without(Difference::OwnTimes) };
+        assert_eq!(story(switches), None, "{about}");
+        assert!(needs.is_none_or(|switch| story(switches.without(switch)).is_some()), "{about}");
+    }
 }
 
 #[test]

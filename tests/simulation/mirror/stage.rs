@@ -28,7 +28,7 @@ pub const FIRST_BEAT: Ms = 22_500;
 #[derive(Clone, Copy, PartialEq)]
 pub enum Player {
     Carillon,
-    /// One Alertmanager that never goes down, and that gets the posts which some node accepts.
+    /// One Alertmanager that never goes down, and that gets the posts which some node accepts. It forgets all when all disks are lost.
     Steady(Differences),
     /// One Alertmanager that is down or paused whenever all nodes are.
     Restarted(Differences),
@@ -273,7 +273,7 @@ impl<'a> Stage<'a> {
             (Player::Restarted(_), None, Fault::Start) => {
                 _ = self.in_model(|model| model.come_up(!self.life.has_link()))
             }
-            (Player::Restarted(_), None, _) => self.hit(0, fault),
+            (Player::Restarted(_), None, _) | (_, None, Fault::StartEmpty) => self.hit(0, fault),
             _ => {}
         }
     }
@@ -282,7 +282,7 @@ impl<'a> Stage<'a> {
     fn send_posts(&mut self) {
         for node in self.stations_in(NodeState::Up) {
             let posts: Vec<_> = self.backlog.extract_if(.., |(to, ..)| *to == node).collect();
-            for request in posts.chunk_by(|(.., one), (.., next)| next.at <= one.at) {
+            for request in posts.chunk_by(|(.., one), (.., next)| next.at == one.at) {
                 self.stations[node]
                     .post(request.iter().map(|(_, alert, posting)| (&self.around.life.problems[*alert], *posting)));
             }
@@ -335,6 +335,7 @@ impl<'a> Stage<'a> {
             }
             up.retain(|node| *node == self.chosen);
         }
-        self.backlog.extend(up.into_iter().chain(paused).map(|node| (node, alert, posting)));
+        self.backlog
+            .extend(up.into_iter().chain(paused).map(|node| (node, alert, Posting { at: self.now, ..posting })));
     }
 }
