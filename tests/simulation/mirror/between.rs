@@ -153,11 +153,11 @@ impl Judge<'_> {
             let mut views = model.views.range(last.at..until).map(|(_, views)| views[last.said.alert.0]);
             views.any(|view| view.is_flushed && view.fires == Some(false))
         };
-        // A post with the old start says that a held alert has fired all along.
-        let is_held = self.life.has(Setting::FixedStart) && self.timeline.doubt.is_some_and(|since| since < until);
+        // A post with the old start says that an expired alert has fired all along.
+        let is_end = |step| [Step::Resolve, Step::Flap].iter().any(|kind| kind(last.said.alert.0) == step);
+        let goes_on = self.life.has(Setting::FixedStart) && !self.has_step(last.at..until, is_end);
         let is_unseen = !self.models.iter().all(saw_end);
-        (is_unseen && (self.switches.has(Difference::NoSecondPage) || !self.has_return(last.at..until)))
-            || (is_held && self.switches.has(Difference::HeldEnds))
+        (is_unseen && (self.switches.has(Difference::NoSecondPage) || !self.has_return(last.at..until))) || goes_on
     }
 
     /// An expiry is held after a return, or while a node is silent. A sender's own end waits only for another alert's grace period.
