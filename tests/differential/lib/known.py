@@ -13,6 +13,7 @@ CLASSES = {
     "new name": "after a reload, ends of before are notified once more under a group's new name, or to a new integration",
     "replicas": "an end that two senders repeat in different words is notified though the alert was never notified as firing",
     "all is well": "an end that is posted again with the present time is notified again",
+    "killed while sending": "a message that arrives while its sender is killed is not logged, and is sent again",
     "between flushes": "what fires and ends between two flushes, or while it is down, is notified as resolved *",
     "at least once": "what fired and ended while its receiver took nothing is notified as resolved *",
     "missed firing": "a firing that its receiver refused is notified after its end *",
@@ -88,6 +89,15 @@ def was_refused(record, finding):
     return refused
 
 
+def was_cut_off(record, finding):
+    """Whether the alert's last message before the finding arrived within 0.1 s after a restart began; the signal takes 0.05 s."""
+    truth = Truth(record)
+    times = [event["at"] for event in record["notified"][finding["worse"]]
+             if f"{event['receiver']}/{event['index']}" == finding["where"] and event["at"] < finding["at"] - 0.01
+             and any(truth.number(alert) == finding["alert"] for alert in event["message"]["alerts"])]
+    return bool(times) and any(0 <= max(times) - begin < 0.1 for begin, _, _ in record["downs"])
+
+
 def has_more(record, part, key):
     """Whether the judged program's API lists all that the other's does in this part of the views, and more."""
     first, second = (collections.Counter(filter(None, map(key, view[part] or []))) for view in record["views"])
@@ -126,6 +136,8 @@ def explain(record, finding, words):
     }
     if kind in always:
         return always[kind]
+    if kind == "end notified again" and was_cut_off(record, finding):
+        return "killed while sending"
     if kind in ("end notified again", "end of what was never notified"):
         return "all is well" if "by hand" in words else "new name" if "new configuration" in words else "replicas" if len(record["life"]["senders"]) > 1 else None
     if kind == "first of its group waits longer than group_wait":
