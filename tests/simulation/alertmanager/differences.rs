@@ -18,7 +18,6 @@ pub enum Difference {
     ShortBackOff,
     Retry429,
     NewAlertWhileMuted,
-    DurableRecords,
     EventsLast,
     GraceInhibits,
     NoSecondPage,
@@ -27,7 +26,7 @@ pub enum Difference {
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
-pub const ROWS: [(Difference, &str); 10] = [
+pub const ROWS: [(Difference, &str); 9] = [
     (Difference::NewFiring, "alert fires again, and the receiver was not notified of its end"),
     (Difference::ReminderAfterSilence, "alert still fires when its silence ends"),
     (Difference::ResolvedAfterMute, "notified alert resolves while muted"),
@@ -37,12 +36,11 @@ pub const ROWS: [(Difference, &str); 10] = [
     (Difference::CurrentContent, "retries"),
     (Difference::ShortBackOff, "wait between retries"),
     (Difference::Retry429, "status 429"),
-    (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
 ];
 
-/// The same for the switches that matter only where nodes go down. The last three are allowances of `mirror::between`.
-pub const DOWN_ROWS: [(Difference, &str); 6] = [
-    (Difference::DurableRecords, "silences and notification log on disk"),
+/// The same for the switches that calm random lives hardly meet. The last three are allowances of `mirror::between`.
+pub const RARE_ROWS: [(Difference, &str); 6] = [
+    (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),
     (Difference::NoSecondPage, "notified alert is posted with a new start after a restart"),
@@ -92,7 +90,7 @@ impl Told {
 #[test]
 fn each_switch_has_its_row_in_the_manual() {
     let page = include_str!("../../../docs/differences.md");
-    for (difference, subject) in ROWS.into_iter().chain(DOWN_ROWS) {
+    for (difference, subject) in ROWS.into_iter().chain(RARE_ROWS) {
         assert!(page.contains(&format!("\n| {subject} |")), "{difference:?}");
     }
 }

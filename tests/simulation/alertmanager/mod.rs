@@ -189,7 +189,7 @@ impl Alertmanager {
         }
     }
 
-    /// The process ends. With [`Difference::DurableRecords`] it loses no silence and no log entry.
+    /// The process ends. As at a clean stop, it loses no silence and no log entry.
     pub fn go_down(&self) {
         let state = &mut *self.state.lock();
         state.alerts.note_firing(self.now());
@@ -198,9 +198,6 @@ impl Alertmanager {
             told.ended.retain(|alert, at| told.swept.get(alert) >= Some(at));
         }
         state.groups.clear();
-        if !self.differences.has(Difference::DurableRecords) {
-            (state.records, state.told) = (records::Records::load(&self.setup.disk), BTreeMap::new());
-        }
     }
 
     /// The next process starts on the same disk.

@@ -157,7 +157,10 @@ impl Judge<'_> {
         let is_end = |step| [Step::Resolve, Step::Flap].iter().any(|kind| kind(last.said.alert.0) == step);
         let goes_on = self.life.has(Setting::FixedStart) && !self.has_step(last.at..until, is_end);
         let is_unseen = !self.models.iter().all(saw_end);
-        (is_unseen && (self.switches.has(Difference::NoSecondPage) || !self.has_return(last.at..until))) || goes_on
+        (is_unseen
+            && (self.switches.has(Difference::NoSecondPage)
+                || !self.has_return(last.first_in(self.ours).unwrap_or(0)..until)))
+            || goes_on
     }
 
     /// An expiry is held after a return, or while a node is silent. A sender's own end waits only for another alert's grace period.
