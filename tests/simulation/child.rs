@@ -41,6 +41,7 @@ pub fn run(test: &str, variables: &[(&str, String)]) -> (Option<String>, String)
         printed.recv().unwrap_or_default() + "\nit hangs"
     });
     child.wait().expect("our child");
+    let output = crate::record::save(test, variables, output);
     (output.lines().find_map(|line| Some(line.split_once(RESULT)?.1.to_owned())), output)
 }
 

@@ -14,6 +14,7 @@
 //! | `CARILLON_SHRINK` | in the twin and the mirror: how many failing seeds of each harm are shrunk, 1 |
 //! | `CARILLON_DEPTH` | in the class `mirror-short`: the number of steps, 4 |
 //! | `CARILLON_ACCEPT` | `1`: the findings of this run become the known ones |
+//! | `CARILLON_RECORD` | a directory that gets all messages, to compare two builds |
 //! | `CARILLON_NODES` | `alertmanagers`: all nodes are models of Alertmanager |
 //! | `CARILLON_LOG` | with one seed: the log of the nodes, a filter like `debug` or `carillon::cluster=trace` |
 //!
@@ -37,6 +38,7 @@ mod on_call;
 mod paths;
 mod process;
 mod receiver;
+mod record;
 mod routing;
 mod run;
 mod scenario;

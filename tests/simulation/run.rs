@@ -102,6 +102,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
     while run.now < scenario.end {
         run.step();
     }
+    crate::record::print(&run.receiver.state().requests);
     run.finish()
 }
 

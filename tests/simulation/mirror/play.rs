@@ -77,6 +77,7 @@ pub fn follow(life: &Life, timeline: &Timeline, player: Player) -> Vec<Delivery>
         stage.take(*step);
     }
     stage.wait(timeline.end - stage.now);
+    crate::record::print(&stage.around.destinations.deliveries.lock());
     stage.around.destinations.deliveries.lock().clone()
 }
 

@@ -55,6 +55,7 @@ pub fn compare(life: Life) -> Verdict {
     }
     let (heard, end) = (run.heard(), run.now);
     drop(run);
+    crate::record::print(&heard.deliveries);
     let model = |luck: Luck, dice: u64| -> Heard {
         let mut run = Run::new(&life, &reports, Program::Model(luck), dice);
         run.until(end);
