@@ -17,8 +17,20 @@ const PARTS: [(&str, &str); 6] = [
     ("go", "text json url re2 yaml"),
     ("net", "settings trace tls http_client otlp web_file"),
     ("state", "alert_store outbox nflog silence replication"),
-    ("pipeline", "inhibit notify dispatch intake coordination on_call"),
+    (
+        "pipeline",
+        "inhibit notify parts routing grouping stages delivery views report dispatch intake coordination on_call",
+    ),
     ("web", "access api ui server"),
+];
+
+/// The files on an alert's way through `pipeline`, each importing only from those before it.
+const FILES: [(&str, &str); 5] = [
+    ("routing", "tree plan"),
+    ("grouping", "schedule members group timers finished groups target logs observer placement follow sweep"),
+    ("stages", "mute content"),
+    ("delivery", "attempt state refusals queue pending wait send"),
+    ("dispatch", "catch_up flush attempt runner"),
 ];
 
 /// Folder and its place in the table.
@@ -129,6 +141,29 @@ fn folders_import_only_from_those_above_them() {
     }
     assert!(wrong.is_empty(), "against the order:\n{}", wrong.join("\n"));
     assert_eq!(seen, layers.into_keys().collect(), "the table names exactly the folders that exist");
+}
+
+#[test]
+fn the_files_on_the_way_of_an_alert_import_in_one_direction() {
+    for (folder, order) in FILES {
+        let order: Vec<&str> = order.split(' ').collect();
+        for entry in fs::read_dir(Path::new(ROOT).join("src/pipeline").join(folder)).unwrap() {
+            let path = entry.unwrap().path();
+            let name = path.file_stem().unwrap().to_str().unwrap();
+            if matches!(name, "mod" | "tests") {
+                continue;
+            }
+            let own = order
+                .iter()
+                .position(|known| *known == name)
+                .unwrap_or_else(|| panic!("FILES lacks `{folder}::{name}`"));
+            let code = product_code(&fs::read_to_string(&path).unwrap()).replace(&format!("{folder}::"), "super::");
+            for (sibling, _) in code.match_indices("super::").flat_map(|(at, path)| branches(&code[at + path.len()..]))
+            {
+                assert!(order[..own].contains(&sibling), "`{folder}::{name}` imports `{sibling}`");
+            }
+        }
+    }
 }
 
 #[test]

@@ -1,206 +1,94 @@
-//! One attempt to notify one integration of one group, as plain data: `Deliveries` creates it, `Stages` runs it, and
-//! `Reporter` describes it.
+//! Takes one attempt through the stages wait and send, and writes its notification to the log.
 
-use std::{sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc};
 
-use tokio::time::Instant;
+use futures_util::FutureExt as _;
 
-use super::{
-    content::Content,
-    group::Group,
-    plan::{IntegrationInfo, RouteInfo},
-    views::HeldEnds,
-};
 use crate::{
     base::clock::Time,
-    net::trace::{self, Span},
-    pipeline::notify::{FailureReason, NotifyError, Reason, Receipt, floor::Floor, peer::Failing},
-    state::{
-        nflog::{AlertHash, LogEntry, LogKey},
-        silence::SilenceId,
+    pipeline::{
+        delivery::{
+            attempt::{Attempt, NotDue, Outcome},
+            queue::Deliveries,
+            send::{self, Sender},
+            wait::{Arbiter, Permit, Verdict},
+        },
+        notify::Receipt,
+        parts::DispatcherParts,
+        report::{self, Reporter},
+        stages::content::Content,
     },
+    state::nflog::Nflog,
 };
 
-/// One integration of one group, under the configuration that was in force when the attempt started.
-pub(super) struct Target {
-    pub group: Arc<Group>,
-    pub route: Arc<RouteInfo>,
-    pub integration: Arc<IntegrationInfo>,
-    pub key: LogKey,
+pub(super) struct Courier {
+    arbiter: Arbiter,
+    pub sender: Sender,
+    nflog: Arc<Nflog>,
+    reporter: Arc<Reporter>,
 }
 
-/// An attempt that has a slot in its lane.
-pub(super) struct Attempt {
-    pub target: Target,
-    /// When the notification became due.
-    pub since: Instant,
-    /// How many attempts failed before this one.
-    pub failures: u32,
-    /// The end of this node's back-off.
-    pub retry_at: Option<Instant>,
-    /// The time limit of the request, unless a peer has announced a longer one.
-    pub limit: Duration,
-    pub floor: Floor,
-    /// The longest wait for Alertmanagers since the notification became due.
-    pub delay: Duration,
-    /// The floor has started it, or has let it send.
-    pub is_forced: bool,
-    /// The trace of the flush that found the notification due.
-    pub trace: Option<trace::Context>,
-    /// Keeps the span of that flush open, if the flush started this attempt itself.
-    pub flush_span: Span,
-    /// The last flush before its content was built, by its number in the group.
-    pub flush: Option<u64>,
-    /// The content that this flush built. An attempt that had to wait builds its own.
-    pub prepared: Option<Content>,
-    /// Set when sending begins.
-    pub request: Option<Request>,
-}
-
-/// What an attempt sends.
-pub(super) struct Request {
-    pub reason: Option<Reason>,
-    /// The silence whose end made the notification due.
-    pub silence_ended: Option<SilenceId>,
-    /// See [`Content::causes`].
-    pub causes: Vec<AlertHash>,
-    /// Sorted.
-    pub alerts: Vec<AlertHash>,
-    /// See [`Content::log_only`].
-    pub log_only: bool,
-    /// See [`Content::is_takeover`].
-    pub is_takeover: bool,
-    pub sent: Time,
-    pub began: Instant,
-    pub episode: EpisodeChange,
-}
-
-/// How a request affects the count of notifications: see [`crate::pipeline::notify::retry::Episode`].
-#[derive(Clone, Copy)]
-pub(super) struct EpisodeChange {
-    /// The request is the first of an episode.
-    pub begins: bool,
-    /// The previous episode timed out with this reason, and has not been counted as failed yet.
-    pub previous_failed: Option<FailureReason>,
-}
-
-/// How a request ended.
-pub(super) enum Response {
-    Accepted(Receipt),
-    Failed(Failure),
-    /// Cancelled by the shutdown.
-    Abandoned,
-}
-
-/// How an attempt ended.
-pub(super) enum Outcome {
-    Notified {
-        /// The log entry with this notification in it.
-        entry: Arc<LogEntry>,
-        /// Template errors that did not prevent sending.
-        faults: Option<String>,
-    },
-    NotDue(NotDue),
-    Wait(Wait),
-    Failed(Failure),
-    /// Cancelled by the shutdown.
-    Abandoned,
-}
-
-/// Nothing is due any more.
-#[derive(Default)]
-pub(super) struct NotDue {
-    /// The log entry that the alerts were compared with.
-    pub entry: Option<Arc<LogEntry>>,
-    /// Expired alerts that would be due if all peers were reachable.
-    pub held_ends: Option<HeldEnds>,
-}
-
-/// Something is due, but this node may not send it yet.
-#[derive(Clone, Copy)]
-pub(super) struct Wait {
-    pub until: Instant,
-    pub reason: WaitReason,
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum WaitReason {
-    /// A peer is asking or sending, or has left a request in flight.
-    Claimed,
-    /// After a failure, or for the rate limit of a chat.
-    BackOff,
-    /// A peer has an earlier position.
-    Position,
-    /// A peer that got the post has failed, and retries.
-    PeerRetries,
-}
-
-pub(super) struct Failure {
-    pub error: NotifyError,
-    pub cut_off: Option<CutOff>,
-}
-
-/// Why an unanswered request was cancelled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CutOff {
-    AtLimit,
-    /// It lacks alerts that have arrived since it began, or a reload has changed its integration.
-    Outdated,
-}
-
-/// The state of the delivery when the attempt ended.
-#[derive(Default)]
-pub(super) struct FollowUp {
-    /// Attempts that failed before this one. A reload resets the count, even during an attempt.
-    pub earlier_failures: u32,
-    /// Requests of the current episode, this one included.
-    pub requests: u32,
-    /// After a failure: when the next attempt is made, and whether a peer may make it.
-    pub failing: Option<Failing>,
-    /// This failure makes the episode a failed notification.
-    pub episode_failed: Option<FailureReason>,
-}
-
-/// A finished attempt.
-pub(super) struct Record<'a> {
-    pub attempt: &'a Attempt,
-    pub outcome: Outcome,
-    pub follow_up: FollowUp,
-}
-
-impl Target {
-    /// Looks the key up in the current configuration. `None` if the group or the integration was removed.
-    pub fn find(group: Arc<Group>, key: &LogKey) -> Option<Self> {
-        let route = {
-            let state = group.lock();
-            (!state.removed).then(|| state.route.clone())?
-        };
-        let has_key = |integration: &&Arc<IntegrationInfo>| {
-            let lane = &integration.lane;
-            *lane.receiver == *key.receiver
-                && *lane.kind == *key.integration
-                && u32::try_from(lane.index) == Ok(key.index)
-        };
-        let integration = route.integrations.iter().find(has_key)?.clone();
-        Some(Target { group, route, integration, key: key.clone() })
-    }
-}
-
-impl Request {
-    pub fn new(content: &Content, sent: Time, began: Instant, episode: EpisodeChange) -> Self {
-        let mut alerts: Vec<AlertHash> = content.firing().chain(content.resolved()).collect();
-        alerts.sort_unstable();
-        let silence_ended = content.silence_ended.clone();
-        Request {
-            reason: content.reason,
-            silence_ended,
-            causes: content.causes.clone(),
-            alerts,
-            log_only: content.log_only,
-            is_takeover: content.is_takeover,
-            sent,
-            began,
-            episode,
+impl Courier {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
+        Courier {
+            arbiter: Arbiter::new(parts),
+            sender: Sender::new(parts, deliveries),
+            reporter,
+            nflog: parts.nflog.clone(),
         }
+    }
+
+    /// A panic of the integration is returned as a failure.
+    pub async fn run(&self, attempt: &mut Attempt) -> Outcome {
+        tokio::select! {
+            // A response that has arrived wins over the shutdown.
+            biased;
+            outcome = AssertUnwindSafe(self.notify(attempt)).catch_unwind() => {
+                outcome.unwrap_or_else(|_| send::panicked())
+            }
+            () = self.sender.abandoned() => Outcome::Abandoned,
+        }
+    }
+
+    async fn notify(&self, attempt: &mut Attempt) -> Outcome {
+        let _room = self.sender.room_for(attempt).await;
+        // Wait, and dedup with what the peers knew.
+        let (content, permit) = match self.arbiter.may_notify(attempt).await {
+            Verdict::Go(content, permit) => (content, permit),
+            Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
+            Verdict::Wait(wait) => return Outcome::Wait(wait),
+        };
+        // Send.
+        let (times, receipt) = match self.send(attempt, &content, permit).await {
+            Ok(accepted) => accepted,
+            Err(outcome) => return outcome,
+        };
+        // Gossip. It does not wait for the disk: a crash before the write causes a duplicate either way.
+        let (faults, _span) = (content.notification.faults.text(), report::log_write_span());
+        let record = content.into_log_record(times, receipt.memory, &attempt.target.route);
+        Outcome::Notified { entry: self.nflog.record(&attempt.target.key, &record).0, faults }
+    }
+
+    /// Returns when the request began and when it was accepted, or else how the attempt ends.
+    async fn send(
+        &self,
+        attempt: &mut Attempt,
+        content: &Content,
+        permit: Permit,
+    ) -> Result<((Time, Time), Receipt), Outcome> {
+        let target = &attempt.target;
+        if attempt.is_forced && !content.log_only {
+            self.reporter.forced(target);
+        }
+        let (request, cancel) = self.sender.begin(target, content).ok_or(Outcome::NotDue(NotDue::default()))?;
+        let request = &*attempt.request.insert(request);
+        if content.log_only {
+            Reporter::request_skipped(target, request);
+            return Ok(((request.sent, request.sent), Receipt::default()));
+        }
+        let call = || self.sender.call(target, content, permit, &cancel, request.began);
+        let response = self.reporter.request(target, request, content, call).await;
+        let (done, receipt) = self.sender.end(target, content, request.began, response)?;
+        Ok(((request.sent, done), receipt))
     }
 }

@@ -6,14 +6,16 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use parking_lot::{Mutex, RwLock};
 use tokio::time::{Instant, timeout};
 
-use super::{
-    DispatcherParts, delivery::Deliveries, group::Group, groups::Groups, placement::Placer, plan::Epoch,
-    tree::RouteIndex,
-};
 use crate::{
     alert::Fingerprint,
     base::{blocking, clock::Clock},
-    pipeline::notify::{Peer, peer::PeerGroup},
+    pipeline::{
+        delivery::queue::Deliveries,
+        grouping::{group::Group, groups::Groups, placement::Placer},
+        notify::{Peer, peer::PeerGroup},
+        parts::DispatcherParts,
+        routing::{plan::Epoch, tree::RouteIndex},
+    },
     state::alert_store::Alerts,
 };
 

@@ -1,50 +1,17 @@
-//! Routes alerts into groups, flushes the groups, and delivers what is due. The rules are in `notify`; nothing here
-//! knows HTTP, disks or gossip.
+//! Drives routing, grouping, the stages and delivery, and tells `report` what they did. Nothing here knows HTTP, disks or gossip.
 //!
-//! [`Dispatcher`] is the interface. Behind it, in the order in which an alert passes them:
+//! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` takes a group through one flush, and `attempt`
+//! takes what is due to its receiver. `catch_up` gets the flush times from a peer after a start or a pause.
 //!
-//! | part | job | state that it owns |
-//! |---|---|---|
-//! | `tree::Router` | finds an alert's routes | the routes of each known alert |
-//! | `placement::Placer` | adds the alert to one group for each route | |
-//! | `groups::Groups` | finds groups, and sets their timers | the map of groups |
-//! | `schedule::Schedule` | says when a group is flushed | the times of one group |
-//! | `catch_up::CatchUp` | takes those times from a peer after a start or a pause | |
-//! | `finished::Finished` | finds resolved alerts that a peer has notified as firing | the alerts that have left their groups |
-//! | `timers::Timers` | orders all flushes and retries by time | the heap of timers |
-//! | `flush::Flusher` | compares a group with the notification log | |
-//! | `delivery::Deliveries` | decides when what is due gets an `attempt::Attempt` | deliveries, lanes, back-offs |
-//! | `stages` | **the stages in their order**: inhibit, mute, silence, wait, dedup, send, gossip | |
-//! | `arbiter::Arbiter` | asks the peers whether this node may send | |
-//! | `send::Sender` | calls the integration | |
-//! | `report::Reporter` | log lines, metrics, spans, events and the decision log | what it logged last |
-//!
-//! `runner::Runner` has the tasks that drive them. A refresh of an alert passes none of them: groups share the alert's
-//! [`Entry`] with the store and read it when they flush.
+//! A refresh of an alert passes none of them: groups share the alert's [`Entry`] with the store and read it when they flush.
 //!
 //! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
 //! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
 
-mod arbiter;
 mod attempt;
 mod catch_up;
-mod content;
-mod delivery;
-mod finished;
 mod flush;
-mod group;
-mod groups;
-mod members;
-mod placement;
-mod plan;
-mod report;
 mod runner;
-mod schedule;
-mod send;
-mod stages;
-mod timers;
-mod tree;
-mod views;
 
 use std::{
     cell::LazyCell,
@@ -56,59 +23,40 @@ use std::{
 };
 
 use parking_lot::RwLock;
-use tokio::time::Instant;
 
-use self::{
-    catch_up::CatchUp, delivery::Deliveries, groups::Groups, placement::Placer, plan::Epoch, report::Reporter,
-    runner::Runner, timers::Timers, views::Inspector,
-};
-pub use self::{
-    members::AlertState,
-    plan::Plan,
-    views::{DeliveryStatus, GroupSnapshot, GroupView, HeldEnds, IntegrationLog, IntegrationStatus, Selection},
-};
+use self::{catch_up::CatchUp, runner::Runner};
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
     base::{
         blocking,
         clock::{Clock, Time},
         metrics::Metrics,
-        random::Random,
         tasks::lasting,
     },
     config::Receiver,
-    history::{decision_log::Decisions, event_recorder::Events},
-    net::trace::{self, Tracer},
+    net::trace,
     pipeline::{
+        delivery::queue::Deliveries,
+        grouping::{groups::Groups, placement::Placer, timers::Timers},
         inhibit::Inhibitor,
         notify::{Peer, peer::PeerGroup},
+        report::Reporter,
+        routing::{plan::Epoch, tree},
+        views::Inspector,
     },
     state::{
         alert_store::Alerts,
-        nflog::{LogEntry, LogKey, Nflog},
-        silence::Silences,
+        nflog::{LogEntry, LogKey},
     },
 };
 
-/// The dispatcher's dependencies that a reload does not change.
-pub struct DispatcherParts {
-    pub clock: Clock,
-    pub random: Random,
-    pub metrics: Arc<Metrics>,
-    pub nflog: Arc<Nflog>,
-    pub silences: Arc<Silences>,
-    pub peer: Peer,
-    pub alerts: Arc<Alerts>,
-    /// The limit of file descriptors; `None`: there is none.
-    pub open_files_max: Option<u64>,
-    pub decisions: Decisions,
-    pub events: Events,
-    pub tracer: Tracer,
-    /// `--web.external-url` without a trailing slash.
-    pub external_url: Arc<str>,
-    /// Process start plus `--dispatch.start-delay`: no group is flushed earlier.
-    pub start_at: Instant,
-}
+pub use super::{
+    delivery::{attempt::HeldEnds, state::DeliveryStatus},
+    grouping::members::AlertState,
+    parts::DispatcherParts,
+    routing::plan::Plan,
+    views::{GroupSnapshot, GroupView, IntegrationLog, IntegrationStatus, Selection},
+};
 
 /// Groups alerts and notifies their receivers. Cheap to clone; all clones are one dispatcher.
 #[derive(Clone)]

@@ -11,19 +11,25 @@ use std::{
 use parking_lot::RwLock;
 use tokio::time::{Instant, timeout};
 
-use super::{
-    DispatcherParts,
-    attempt::{Attempt, Outcome, Record},
-    catch_up::CatchUp,
-    delivery::Deliveries,
-    flush::Flusher,
-    groups::Groups,
-    plan::Epoch,
-    report::Reporter,
-    stages::Stages,
-    timers::{Next, Timer, Timers},
+use super::{attempt::Courier, catch_up::CatchUp, flush::Flusher};
+use crate::{
+    base::{clock::Clock, pauses::Pauses, tasks::Vital},
+    pipeline::{
+        delivery::{
+            attempt::{Attempt, Outcome, Record},
+            pending::Ledger,
+            queue::Deliveries,
+        },
+        grouping::{
+            groups::Groups,
+            sweep::Sweeper,
+            timers::{Next, Timer, Timers},
+        },
+        parts::DispatcherParts,
+        report::Reporter,
+        routing::plan::Epoch,
+    },
 };
-use crate::base::{clock::Clock, pauses::Pauses, tasks::Vital};
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
@@ -40,7 +46,9 @@ pub(super) struct Runner {
     timers: Arc<Timers>,
     flusher: Flusher,
     deliveries: Arc<Deliveries>,
-    stages: Stages,
+    courier: Courier,
+    ledger: Arc<Ledger>,
+    sweeper: Arc<Sweeper>,
     reporter: Arc<Reporter>,
     /// Set by each round of the timer task.
     has_moved: AtomicBool,
@@ -56,12 +64,16 @@ impl Runner {
         deliveries: Arc<Deliveries>,
         reporter: Arc<Reporter>,
     ) -> Self {
+        let ledger = Arc::new(Ledger::new(parts, deliveries.clone(), reporter.clone()));
+        let sweeper = Arc::new(Sweeper::new(parts, groups.clone(), reporter.clone()));
         Runner {
             clock: parts.clock.clone(),
             pauses: parts.alerts.pauses().clone(),
             timers,
-            flusher: Flusher::new(parts, groups, deliveries.clone(), reporter.clone()),
-            stages: Stages::new(parts, deliveries.clone(), reporter.clone()),
+            flusher: Flusher::new(parts, groups, ledger.clone(), sweeper.clone(), reporter.clone()),
+            ledger,
+            sweeper,
+            courier: Courier::new(parts, deliveries.clone(), reporter.clone()),
             deliveries,
             reporter,
             has_moved: true.into(),
@@ -130,7 +142,7 @@ impl Runner {
         self.deliveries.stop();
         self.timers.stop();
         if timeout(grace, self.deliveries.until_idle()).await.is_err() {
-            self.stages.sender.abandon_all();
+            self.courier.sender.abandon_all();
             // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
             let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
         }
@@ -178,15 +190,14 @@ impl Runner {
     /// An attempt from start to end.
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
-        let outcome = span.enter(self.stages.run(attempt)).await;
-        let follow_up =
-            self.flusher.conclude(attempt, &outcome, |goes_on| self.deliveries.finish(attempt, &outcome, goes_on));
+        let outcome = span.enter(self.courier.run(attempt)).await;
+        let follow_up = self.ledger.conclude(attempt, &outcome);
         let record = Record { attempt, outcome, follow_up };
         self.reporter.attempt(&record, &span);
         // After the report, because the shutdown only waits for slots.
         self.deliveries.release_slot(&attempt.target.integration.lane);
         if matches!(record.outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) {
-            self.flusher.delivered(&attempt.target.group);
+            self.sweeper.delivered(&attempt.target.group);
         }
     }
 }

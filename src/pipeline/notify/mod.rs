@@ -12,7 +12,7 @@
 //! * [`retry`]: back-off, time limits and the counting of failures;
 //! * [`lanes`]: how many attempts may run at once.
 //!
-//! [`peer`] is the interface to the cluster. `dispatch` owns the groups and their timers, and applies these rules.
+//! [`peer`] is the interface to the cluster. `grouping`, `stages` and `delivery` apply these rules.
 //! Nothing here knows gossip, HTTP routes or disks.
 
 pub mod decide;

@@ -2,12 +2,17 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use super::{DispatcherParts, delivery::Deliveries, group::Group, plan::IntegrationInfo};
 use crate::{
     alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
     base::clock::Time,
     config::model::{Receiver, Route},
-    pipeline::notify::{Peer, mute::Suppression, peer::claims},
+    pipeline::{
+        delivery::{queue::Deliveries, state::DeliveryStatus},
+        grouping::group::Group,
+        notify::{Peer, mute::Suppression, peer::claims},
+        parts::DispatcherParts,
+        routing::plan::IntegrationInfo,
+    },
     state::nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
 };
 
@@ -65,25 +70,6 @@ pub struct IntegrationLog {
     pub send_resolved: bool,
 }
 
-/// A delivery in progress.
-#[derive(Clone, Debug, PartialEq)]
-pub struct DeliveryStatus {
-    pub since: Time,
-    /// Attempts that failed since the last success.
-    pub failures: u32,
-    pub error: Option<String>,
-    pub next_try: Option<Time>,
-    pub is_running: bool,
-}
-
-/// Expired alerts are not notified as resolved, because peers that may still receive them are unreachable.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeldEnds {
-    /// The first of them is notified then at the latest.
-    pub until: Time,
-    pub peers: Vec<Arc<str>>,
-}
-
 /// Which alerts of a group a reader wants.
 #[derive(Clone, Copy, Debug)]
 pub enum Selection<W> {
@@ -109,7 +95,7 @@ pub struct GroupView {
 
 impl GroupView {
     /// Sorts the views of the groups that `view` selects.
-    pub(super) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
+    pub(crate) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
         // Starting from the order of the previous listing makes the second sort nearly linear.
         groups.sort_by_cached_key(|group| group.place.load(Ordering::Relaxed));
         let mut views: Vec<_> = groups.iter().filter_map(|group| Some((view(group)?, group))).collect();
@@ -122,8 +108,8 @@ impl GroupView {
         views.into_iter().map(|(view, _)| view).collect()
     }
 
-    /// See [`super::Dispatcher::groups`].
-    pub(super) fn of<W: Fn(&Labels) -> bool>(
+    /// See [`crate::pipeline::dispatch::Dispatcher::groups`].
+    pub(crate) fn of<W: Fn(&Labels) -> bool>(
         group: &Group,
         now: Time,
         select: impl Fn(&Labels, &Receiver) -> Selection<W>,
@@ -171,7 +157,7 @@ impl GroupSnapshot {
         crate::alert::fingerprint_of([(&*self.key, &*self.receiver.name)].into_iter())
     }
 
-    pub(super) fn of(group: Arc<Group>, now: Time) -> Option<Self> {
+    pub(crate) fn of(group: Arc<Group>, now: Time) -> Option<Self> {
         let state = group.lock();
         if state.removed {
             return None;
@@ -194,7 +180,7 @@ impl GroupSnapshot {
 }
 
 /// Collects the state of a group's integrations from the log, the deliveries and the peers.
-pub(super) struct Inspector {
+pub(crate) struct Inspector {
     nflog: Arc<Nflog>,
     peer: Peer,
     deliveries: Arc<Deliveries>,
@@ -248,7 +234,7 @@ impl Inspector {
 }
 
 /// The node that sent the entry's last notification.
-pub(super) fn last_writer(entry: &LogEntry) -> Writer {
+pub(crate) fn last_writer(entry: &LogEntry) -> Writer {
     let sends = entry.histories().flat_map(|(_, record)| {
         let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));
         let resolved = record.resolved.as_ref().map(|sent| (sent.done, sent.writer));

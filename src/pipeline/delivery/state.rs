@@ -4,18 +4,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::attempt::{CutOff, EpisodeChange, Failure, FollowUp, Outcome};
 use crate::{
     base::clock::{Time, delta},
-    pipeline::{
-        dispatch::{
-            attempt::{CutOff, EpisodeChange, Failure, FollowUp, Outcome},
-            views::DeliveryStatus,
-        },
-        notify::{
-            Progress,
-            floor::Floor,
-            retry::{Episode, Failures, PAUSE},
-        },
+    pipeline::notify::{
+        Progress,
+        floor::Floor,
+        retry::{Episode, Failures, PAUSE},
     },
 };
 
@@ -24,7 +19,7 @@ const CUT_OFF_AFTER_MIN: Duration = Duration::from_secs(10);
 /// How far the wall clock, which times the flushes, may drift from the monotonic one within a `group_interval`.
 const CLOCK_DRIFT: Duration = Duration::from_millis(100);
 
-pub(super) struct Delivery {
+pub(crate) struct Delivery {
     pub stage: Stage,
     /// When the notification became due.
     pub since: Instant,
@@ -40,7 +35,7 @@ pub(super) struct Delivery {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     /// Waits for a slot in its lane.
     Queued,
     /// Its attempt waits for the peers. With `is_woken`, something that it may wait for has changed meanwhile.
@@ -52,7 +47,7 @@ pub(super) enum Stage {
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Event<'a> {
+pub(crate) enum Event<'a> {
     /// A flush has found something due again. `urged` is when it wants the next request at the latest.
     Flushed { has_news: bool, urged: Option<Instant>, group_interval: Duration },
     /// A peer's claim, the log or the members have changed.
@@ -68,10 +63,21 @@ pub(super) enum Event<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(crate) enum Action {
     None,
     SleepUntil(Instant),
     CancelRequest,
+}
+
+/// A delivery in progress.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DeliveryStatus {
+    pub since: Time,
+    /// Attempts that failed since the last success.
+    pub failures: u32,
+    pub error: Option<String>,
+    pub next_try: Option<Time>,
+    pub is_running: bool,
 }
 
 impl Delivery {

@@ -1,6 +1,6 @@
 //! Describes flushes and attempts: log lines, metrics, spans, the event recorder and the decision log.
 //!
-//! The rest of `dispatch` says what happened, and does not know where it is written. Nothing here affects what is sent.
+//! The dispatcher says what happened, and does not know where it is written. Nothing here affects what is sent.
 //! An attempt is reported from its [`Record`]. Only its request is observed while it runs, because a request that hangs
 //! has to show in the metrics, and because its span is passed on to the receiver.
 
@@ -12,17 +12,7 @@ mod throttle;
 
 use std::sync::Arc;
 
-pub(super) use self::spans::{asking_span, log_write_span};
 use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter};
-use super::{
-    DispatcherParts,
-    attempt::{Attempt, Record, Request, Response, Target},
-    content::Content,
-    group::{Group, GroupState},
-    plan::{IntegrationInfo, RouteInfo},
-    stages::Evaluation,
-    views::HeldEnds,
-};
 use crate::{
     alert::{Alert, Entry},
     base::{
@@ -30,10 +20,23 @@ use crate::{
         metrics::Metrics,
     },
     net::trace::{Span, Tracer},
+    pipeline::{
+        delivery::attempt::{Attempt, HeldEnds, Record, Request, Response},
+        grouping::{
+            group::{Group, GroupState},
+            observer::Observer,
+            target::Target,
+        },
+        parts::DispatcherParts,
+        routing::plan::{IntegrationInfo, RouteInfo},
+        stages::{content::Content, mute::Evaluation},
+    },
     state::nflog::{AlertHash, LogEntry},
 };
 
-pub(super) struct Reporter {
+pub(crate) use self::spans::log_write_span;
+
+pub(crate) struct Reporter {
     clock: Clock,
     metrics: Arc<Metrics>,
     tracer: Tracer,
@@ -51,47 +54,6 @@ impl Reporter {
             log: LogWriter::new(parts.clock.clone()),
             events: EventWriter::new(parts),
             decisions: DecisionWriter::new(parts),
-        }
-    }
-
-    /// An alert has joined a group.
-    pub fn alert_grouped(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
-        self.events.record_grouped(group, route, entry);
-    }
-
-    pub fn alert_reposted(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
-        self.events.record_reposted(group, route, entry);
-    }
-
-    /// A resolved alert has left its group.
-    pub fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
-        self.events.record_resolved(group, route, entry);
-    }
-
-    /// A resolved alert is dropped although it was never notified.
-    pub fn end_given_up(&self) {
-        self.metrics.limit_reached_total.with_label_values(&["untold_resolution_age"]).inc();
-    }
-
-    /// The retries for these firings, which are sorted, have failed. Those that are over will not be tried again.
-    pub fn never_delivered(
-        &self,
-        group: &Group,
-        state: &mut GroupState,
-        integration: &Arc<IntegrationInfo>,
-        failed: &[AlertHash],
-    ) {
-        if failed.is_empty() {
-            return;
-        }
-        let now = self.clock.now();
-        let members = state.members.iter().filter(|member| failed.binary_search(&member.hash).is_ok());
-        let lost: Vec<Alert> =
-            members.map(|member| member.entry.alert()).filter(|alert| alert.resolved_at(now)).collect();
-        if let Some(first) = lost.first() {
-            self.metrics.alerts_undelivered_total.inc_by(lost.len() as u64);
-            self.log.never_delivered(group, integration, first, lost.len());
-            self.decisions.never_delivered(group, state, integration, &lost);
         }
     }
 
@@ -177,6 +139,45 @@ impl Reporter {
     /// Forgets integrations that have not failed for a long time.
     pub fn sweep(&self) {
         self.log.sweep();
+    }
+}
+
+impl Observer for Reporter {
+    fn alert_grouped(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_grouped(group, route, entry);
+    }
+
+    fn alert_reposted(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_reposted(group, route, entry);
+    }
+
+    fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
+        self.events.record_resolved(group, route, entry);
+    }
+
+    fn end_given_up(&self) {
+        self.metrics.limit_reached_total.with_label_values(&["untold_resolution_age"]).inc();
+    }
+
+    fn never_delivered(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        integration: &Arc<IntegrationInfo>,
+        failed: &[AlertHash],
+    ) {
+        if failed.is_empty() {
+            return;
+        }
+        let now = self.clock.now();
+        let members = state.members.iter().filter(|member| failed.binary_search(&member.hash).is_ok());
+        let lost: Vec<Alert> =
+            members.map(|member| member.entry.alert()).filter(|alert| alert.resolved_at(now)).collect();
+        if let Some(first) = lost.first() {
+            self.metrics.alerts_undelivered_total.inc_by(lost.len() as u64);
+            self.log.never_delivered(group, integration, first, lost.len());
+            self.decisions.never_delivered(group, state, integration, &lost);
+        }
     }
 }
 

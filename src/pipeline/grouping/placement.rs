@@ -9,19 +9,23 @@ use std::{
 };
 
 use super::{
-    DispatcherParts,
     group::{Group, GroupState},
     groups::Groups,
     members::{Member, Role},
-    plan::{Epoch, IntegrationInfo, RouteInfo},
-    report::Reporter,
+    observer::Observer,
     schedule::{self, Arrival, SAME_FLUSH, Schedule},
-    tree::{self, RouteIndex},
 };
 use crate::{
     alert::{Absence, Entry, Fingerprint, label_set},
     base::clock::{Clock, Time},
-    pipeline::notify::due::{self, Dedup, Fact, Told},
+    pipeline::{
+        notify::due::{self, Dedup, Fact, Told},
+        parts::DispatcherParts,
+        routing::{
+            plan::{Epoch, IntegrationInfo, RouteInfo},
+            tree::{self, RouteIndex},
+        },
+    },
     state::nflog::{LogEntry, Nflog},
 };
 
@@ -40,19 +44,19 @@ enum Trigger {
     Reload { was_grouped: bool },
 }
 
-pub(super) struct Placer {
+pub(crate) struct Placer {
     clock: Clock,
     nflog: Arc<Nflog>,
     groups: Arc<Groups>,
-    reporter: Arc<Reporter>,
+    observer: Arc<dyn Observer>,
     /// The next [`Group::number`]. Starts at the time in nanoseconds, so that a restart repeats none.
     next_number: AtomicU64,
 }
 
 impl Placer {
-    pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, reporter: Arc<Reporter>) -> Self {
+    pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, observer: Arc<dyn Observer>) -> Self {
         let next_number = AtomicU64::new(parts.clock.now().timestamp_nanos_opt().unwrap_or_default().cast_unsigned());
-        Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, reporter, next_number }
+        Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, observer, next_number }
     }
 
     /// Adds the alert to one group for each of its routes.
@@ -92,7 +96,7 @@ impl Placer {
 
     pub fn report_repost(&self, epoch: &Epoch, entry: &Entry) {
         for (group, route) in self.groups_of(epoch, entry) {
-            self.reporter.alert_reposted(&group, route, entry);
+            self.observer.alert_reposted(&group, route, entry);
         }
     }
 
@@ -161,7 +165,7 @@ impl Placer {
             }
             state.members.push(new);
             if trigger == Trigger::Event {
-                self.reporter.alert_grouped(group, &route, &entry);
+                self.observer.alert_grouped(group, &route, &entry);
             }
         }
         let first = Arrival { starts_at: alert.starts_at, accepted_at: alert.accepted_at };

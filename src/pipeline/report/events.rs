@@ -9,17 +9,17 @@ use crate::{
     base::clock::Time,
     history::event_recorder::{self, Event, Events, Notification},
     pipeline::{
-        dispatch::{
-            DispatcherParts,
-            attempt::Target,
-            content::Content,
+        grouping::{
             group::{Group, GroupState},
-            plan::RouteInfo,
+            target::Target,
         },
         notify::{
             Reason,
             mute::{Mute, Stages},
         },
+        parts::DispatcherParts,
+        routing::plan::RouteInfo,
+        stages::content::Content,
     },
     state::silence::Silences,
 };

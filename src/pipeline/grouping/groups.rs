@@ -6,12 +6,10 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{
-    DispatcherParts,
     finished::Finished,
     group::{Group, GroupState},
     members::AlertState,
     timers::{Timer, Timers},
-    tree::RouteIndex,
 };
 use crate::{
     alert::Fingerprint,
@@ -20,15 +18,16 @@ use crate::{
         metrics::Metrics,
         shrink::shrink,
     },
+    pipeline::{parts::DispatcherParts, routing::tree::RouteIndex},
 };
 
 /// The route, and the fingerprint of the group labels.
-pub(super) type GroupId = (RouteIndex, Fingerprint);
+pub(crate) type GroupId = (RouteIndex, Fingerprint);
 
 /// What a group takes beside its alerts: with its timer, its log entry, and a delivery and a claim while it is notified.
 const GROUP_BYTES: usize = 2048;
 
-pub(super) struct Groups {
+pub(crate) struct Groups {
     clock: Clock,
     metrics: Arc<Metrics>,
     timers: Arc<Timers>,

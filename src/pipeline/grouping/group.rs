@@ -1,4 +1,4 @@
-//! One aggregation group: its alerts, its route and its schedule. `placement` and `flush` change it.
+//! One aggregation group: its alerts, its route and its schedule.
 
 use std::sync::{Arc, atomic::AtomicUsize};
 
@@ -7,22 +7,24 @@ use tokio::time::Instant;
 
 use super::{
     members::{Member, Members},
-    plan::RouteInfo,
     schedule::Schedule,
 };
 use crate::{
     alert::{Fingerprint, Labels, Source},
     base::clock::Time,
     history::decision_log::{Group as Named, Run},
-    pipeline::notify::{
-        due::{Fact, Flush},
-        owed::Owed,
-        peer::{Life, Mark},
+    pipeline::{
+        notify::{
+            due::{Fact, Flush},
+            owed::Owed,
+            peer::{Life, Mark},
+        },
+        routing::plan::RouteInfo,
     },
     state::nflog::{LogEntry, LogKey},
 };
 
-pub(super) struct Group {
+pub(crate) struct Group {
     /// Of the group labels.
     pub fingerprint: Fingerprint,
     pub labels: Labels,
@@ -37,7 +39,7 @@ pub(super) struct Group {
     state: Mutex<GroupState>,
 }
 
-pub(super) struct GroupState {
+pub(crate) struct GroupState {
     pub route: Arc<RouteInfo>,
     pub members: Members,
     /// After a change, `Groups::set_timer` has to follow.
@@ -55,7 +57,7 @@ pub(super) struct GroupState {
     pub removed: bool,
 }
 
-pub(super) struct Pending {
+pub(crate) struct Pending {
     pub key: LogKey,
     pub owed: Owed,
     /// The receiver has refused a page with resolved or stored alerts, and the next attempt leaves those out.

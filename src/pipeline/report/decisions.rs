@@ -12,19 +12,20 @@ use crate::{
         Signature, Slot, Status, Totals, Why,
     },
     pipeline::{
-        dispatch::{
-            DispatcherParts,
-            attempt::{self, Record, Request, Target, WaitReason},
+        delivery::attempt::{self, Record, Request, WaitReason},
+        grouping::{
             group::{Group, GroupState},
-            plan::{IntegrationInfo, RouteInfo},
-            stages::Evaluation,
-            views::last_writer,
+            target::Target,
         },
         notify::{
             Peer, Reason,
             mute::{Mute, Stages, Suppression},
             peer::claims,
         },
+        parts::DispatcherParts,
+        routing::plan::{IntegrationInfo, RouteInfo},
+        stages::mute::Evaluation,
+        views::last_writer,
     },
     state::{
         alert_store::Alerts,

@@ -12,7 +12,7 @@ use crate::{
 
 /// Maps an alert's name in the log to its name in the store, for as long as the store has it.
 #[derive(Default)]
-pub(super) struct Finished(Mutex<HashMap<AlertHash, Fingerprint>>);
+pub(crate) struct Finished(Mutex<HashMap<AlertHash, Fingerprint>>);
 
 impl Finished {
     pub fn insert(&self, hash: AlertHash, fingerprint: Fingerprint) {

@@ -28,7 +28,7 @@ pub enum AlertState {
 
 /// What an alert means for the life of its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     /// It fired when it came, or at the last flush.
     Active,
     /// A flush has found it resolved. It leaves when all integrations have succeeded.
@@ -40,7 +40,7 @@ pub(super) enum Role {
 
 /// One alert in one group, with what the group remembers of it.
 #[derive(Debug)]
-pub(super) struct Member {
+pub(crate) struct Member {
     pub entry: Arc<Entry>,
     pub hash: AlertHash,
     pub role: Role,
@@ -139,7 +139,7 @@ impl Member {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Members {
+pub(crate) struct Members {
     list: Vec<Member>,
     index: Option<Box<Index>>,
     /// Members were added since the last sort.

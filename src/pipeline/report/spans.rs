@@ -8,20 +8,12 @@ use std::time::Duration;
 use crate::{
     net::trace::{self, Span, Tracer},
     pipeline::{
-        dispatch::{
-            attempt::{Attempt, Outcome, Record, Response, Target},
-            content::Content,
-            group::Group,
-            stages::Evaluation,
-        },
+        delivery::attempt::{Attempt, Outcome, Record, Response},
+        grouping::{group::Group, target::Target},
         notify::{NotifyError, retry},
+        stages::{content::Content, mute::Evaluation},
     },
 };
-
-/// One round of asking the peers.
-pub fn asking_span() -> Span {
-    trace::child("notify.WaitStage.Exec")
-}
 
 /// The write to the notification log.
 pub fn log_write_span() -> Span {

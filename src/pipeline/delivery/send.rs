@@ -8,17 +8,19 @@ use tokio::{
 };
 
 use super::{
-    DispatcherParts,
-    arbiter::Permit,
-    attempt::{Attempt, CutOff, Failure, NotDue, Outcome, Request, Response, Target},
-    content::Content,
-    delivery::Deliveries,
-    report::Reporter,
+    attempt::{Attempt, CutOff, Failure, Outcome, Request, Response},
+    queue::Deliveries,
+    wait::Permit,
 };
 use crate::{
     base::clock::{Clock, Time},
     net::http_client::Connecting,
-    pipeline::notify::{FailureReason, NotifyError, Progress, Receipt, retry},
+    pipeline::{
+        grouping::target::Target,
+        notify::{FailureReason, NotifyError, Progress, Receipt, retry},
+        parts::DispatcherParts,
+        stages::content::Content,
+    },
     state::{alert_store::Alerts, nflog::Nflog},
 };
 
@@ -31,26 +33,24 @@ const LARGE_BYTES: usize = 1 << 20;
 /// The room for messages has so many parts, whatever the budget is at the moment.
 const ROOM_PARTS: u32 = 1024;
 
-pub(super) struct Sender {
+pub(crate) struct Sender {
     clock: Clock,
     alerts: Arc<Alerts>,
     /// Together, large messages in flight have no more alerts than the memory budget holds.
     room: Semaphore,
     nflog: Arc<Nflog>,
     deliveries: Arc<Deliveries>,
-    reporter: Arc<Reporter>,
     abandon: watch::Sender<bool>,
 }
 
 impl Sender {
-    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
         Sender {
             clock: parts.clock.clone(),
             alerts: parts.alerts.clone(),
             room: Semaphore::new(ROOM_PARTS as usize),
             nflog: parts.nflog.clone(),
             deliveries,
-            reporter,
             abandon: watch::channel(false).0,
         }
     }
@@ -79,55 +79,17 @@ impl Sender {
         room
     }
 
-    /// Returns when the request began and when it was accepted, or else how the attempt ends.
-    pub async fn send(
-        &self,
-        attempt: &mut Attempt,
-        content: &Content,
-        permit: Permit,
-    ) -> Result<((Time, Time), Receipt), Outcome> {
-        let (target, notification) = (&attempt.target, &content.notification);
-        if attempt.is_forced && !content.log_only {
-            self.reporter.forced(target);
+    /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended meanwhile.
+    pub fn begin(&self, target: &Target, content: &Content) -> Option<(Request, Arc<Notify>)> {
+        let (cancel, episode) = self.deliveries.begin_request(target)?;
+        if !content.notification.route_labels.is_empty() {
+            target.group.lock().route_labels = content.notification.route_labels.clone();
         }
-        let Some((cancel, episode)) = self.deliveries.begin_request(target) else {
-            return Err(Outcome::NotDue(NotDue::default()));
-        };
-        if !notification.route_labels.is_empty() {
-            target.group.lock().route_labels = notification.route_labels.clone();
-        }
-        let (sent, began) = (self.clock.now(), self.clock.monotonic());
-        let request = attempt.request.insert(Request::new(content, sent, began, episode));
-        if content.log_only {
-            Reporter::request_skipped(target, request);
-            return Ok(((sent, sent), Receipt::default()));
-        }
-        let call = || self.call(target, content, permit, &cancel, began);
-        let mut failure = match self.reporter.request(target, request, content, call).await {
-            Response::Accepted(receipt) => {
-                target.integration.pace.lock().add(self.clock.monotonic() - began);
-                return Ok(((sent, self.clock.now()), receipt));
-            }
-            Response::Failed(failure) => Some(failure),
-            Response::Abandoned => None,
-        };
-        if failure.as_ref().is_none_or(|failure| failure.error.progress == Progress::Ambiguous) {
-            // The receiver may have got these ends, so a later firing has to count as a new one.
-            self.nflog.note_ends(&target.key, &content.ends);
-        }
-        // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without them.
-        let has_both =
-            content.is_page() && (content.has_stored || (target.integration.send_resolved && !content.ends.is_empty()));
-        if let Some(Failure { error, .. }) =
-            failure.as_mut().filter(|failure| has_both && failure.error.may_be_content && !failure.error.retry)
-        {
-            (error.retry, target.group.lock().pending_mut(&target.key).is_shortened) = (true, true);
-        }
-        Err(failure.map_or(Outcome::Abandoned, Outcome::Failed))
+        Some((Request::new(content, self.clock.now(), self.clock.monotonic(), episode), cancel))
     }
 
     /// Calls the integration and waits for its answer, the permit's limit, `cancel` or the shutdown.
-    async fn call(
+    pub async fn call(
         &self,
         target: &Target,
         content: &Content,
@@ -174,9 +136,40 @@ impl Sender {
             }
         }
     }
+
+    /// Returns when the receiver accepted the request, or else how the attempt ends.
+    pub fn end(
+        &self,
+        target: &Target,
+        content: &Content,
+        began: Instant,
+        response: Response,
+    ) -> Result<(Time, Receipt), Outcome> {
+        let mut failure = match response {
+            Response::Accepted(receipt) => {
+                target.integration.pace.lock().add(self.clock.monotonic() - began);
+                return Ok((self.clock.now(), receipt));
+            }
+            Response::Failed(failure) => Some(failure),
+            Response::Abandoned => None,
+        };
+        if failure.as_ref().is_none_or(|failure| failure.error.progress == Progress::Ambiguous) {
+            // The receiver may have got these ends, so a later firing has to count as a new one.
+            self.nflog.note_ends(&target.key, &content.ends);
+        }
+        // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without them.
+        let has_both =
+            content.is_page() && (content.has_stored || (target.integration.send_resolved && !content.ends.is_empty()));
+        if let Some(Failure { error, .. }) =
+            failure.as_mut().filter(|failure| has_both && failure.error.may_be_content && !failure.error.retry)
+        {
+            (error.retry, target.group.lock().pending_mut(&target.key).is_shortened) = (true, true);
+        }
+        Err(failure.map_or(Outcome::Abandoned, Outcome::Failed))
+    }
 }
 
-pub(super) fn panicked() -> Outcome {
+pub(crate) fn panicked() -> Outcome {
     let error = NotifyError {
         message: "the integration panicked (this is a bug)".to_owned(),
         retry: false,

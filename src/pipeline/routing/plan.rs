@@ -54,7 +54,7 @@ impl Plan {
 }
 
 /// One configuration in force. `number` rises with each reload.
-pub(super) struct Epoch {
+pub(crate) struct Epoch {
     pub number: u64,
     pub router: Arc<Router>,
     /// In the order of [`RouteIndex`].
@@ -63,7 +63,7 @@ pub(super) struct Epoch {
 }
 
 /// One route with all that a flush of its groups needs.
-pub(super) struct RouteInfo {
+pub(crate) struct RouteInfo {
     pub index: RouteIndex,
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
@@ -76,7 +76,7 @@ pub(super) struct RouteInfo {
 }
 
 /// An integration with its metrics and its lane.
-pub(super) struct IntegrationInfo {
+pub(crate) struct IntegrationInfo {
     pub notifier: Arc<dyn Notifier>,
     pub send_resolved: bool,
     /// Zero if it has none.

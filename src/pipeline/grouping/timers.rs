@@ -9,7 +9,7 @@ use super::group::Group;
 use crate::{base::shrink::shrink, state::nflog::LogKey};
 
 #[derive(Default)]
-pub(super) struct Timers {
+pub(crate) struct Timers {
     state: Mutex<State>,
     /// Interrupts [`Timers::sleep`].
     changed: Notify,
@@ -21,7 +21,7 @@ struct State {
     stopped: bool,
 }
 
-pub(super) enum Timer {
+pub(crate) enum Timer {
     Flush(Arc<Group>),
     /// A delivery's back-off, or its wait for peers, is over.
     Resume(Box<LogKey>),
@@ -32,7 +32,7 @@ pub(super) enum Timer {
 }
 
 /// What the timer task does next.
-pub(super) enum Next {
+pub(crate) enum Next {
     /// A timer, with the instant that it was set for.
     Expired(Instant, Timer),
     /// Until the earliest timer, if there is one.

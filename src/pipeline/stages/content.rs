@@ -4,20 +4,19 @@ use std::{cell::RefCell, sync::Arc};
 
 use tokio::time::Instant;
 
-use super::{
-    DispatcherParts,
-    attempt::Target,
-    group::GroupState,
-    plan::{IntegrationInfo, RouteInfo},
-    stages::Evaluation,
-};
+use super::mute::Evaluation;
 use crate::{
     alert::{Alert, HOLD, Labels, Phase, Source},
     base::clock::{Time, delta},
     history::decision_log::ALERTS_MAX,
-    pipeline::notify::{
-        HandedOver, Memory, Notification, Reason,
-        due::{Dedup, Fact, Standing, Terms, Told},
+    pipeline::{
+        grouping::{group::GroupState, target::Target},
+        notify::{
+            HandedOver, Memory, Notification, Reason,
+            due::{Dedup, Fact, Standing, Terms, Told},
+        },
+        parts::DispatcherParts,
+        routing::plan::{IntegrationInfo, RouteInfo},
     },
     state::{
         alert_store::Alerts,
@@ -27,7 +26,7 @@ use crate::{
 };
 
 /// One notification, ready to be sent.
-pub(super) struct Content {
+pub(crate) struct Content {
     /// `None` if nothing is due.
     pub reason: Option<Reason>,
     /// The silence whose end made it due again.
@@ -52,14 +51,14 @@ pub(super) struct Content {
     due: Time,
 }
 
-pub(super) struct Composer {
+pub(crate) struct Composer {
     pub silences: Arc<Silences>,
     alerts: Arc<Alerts>,
     external_url: Arc<str>,
 }
 
 /// The settings that decide what is due for an integration.
-pub(super) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
+pub(crate) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
     Terms {
         send_resolved: integration.send_resolved,
         group_interval: route.route.group_interval,

@@ -6,22 +6,27 @@ use std::{sync::Arc, time::Duration};
 use chrono::TimeDelta;
 use tokio::time::{Instant, timeout_at};
 
-use super::{
-    DispatcherParts,
-    attempt::{Attempt, NotDue, Target, Wait, WaitReason},
-    content::{Composer, Content},
-    report, schedule, stages,
-    views::HeldEnds,
-};
+use super::attempt::{Attempt, HeldEnds, NotDue, Wait, WaitReason};
 use crate::{
     alert::{Absence, Answered},
     base::clock::{Clock, Time, delta},
-    net::http_client::CONNECT_FIRST,
-    pipeline::notify::{
-        Peer, Reason,
-        decide::{Decision, Situation, decide},
-        peer::{End, Failing, Outlook, Question, Step, claims::OVERDUE},
-        retry::ATTEMPT_LIMIT,
+    net::{
+        http_client::CONNECT_FIRST,
+        trace::{self, Span},
+    },
+    pipeline::{
+        grouping::{schedule, target::Target},
+        notify::{
+            Peer, Reason,
+            decide::{Decision, Situation, decide},
+            peer::{End, Failing, Outlook, Question, Step, claims::OVERDUE},
+            retry::ATTEMPT_LIMIT,
+        },
+        parts::DispatcherParts,
+        stages::{
+            content::{Composer, Content},
+            mute,
+        },
     },
     state::{
         alert_store::Alerts,
@@ -35,7 +40,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// A flush that runs this much after its time still counts as on time.
 const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
-pub(super) struct Arbiter {
+pub(crate) struct Arbiter {
     clock: Clock,
     started_at: Time,
     peer: Peer,
@@ -45,7 +50,7 @@ pub(super) struct Arbiter {
 }
 
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
-pub(super) enum Verdict {
+pub(crate) enum Verdict {
     /// This node holds the claim until `Deliveries::finish`. The content includes what the peers knew.
     Go(Content, Permit),
     NotDue(NotDue),
@@ -53,7 +58,7 @@ pub(super) enum Verdict {
 }
 
 /// The right to send one request.
-pub(super) struct Permit {
+pub(crate) struct Permit {
     peer: Peer,
     limit: Duration,
     /// The peers were told that they may send, because the request has no connection yet.
@@ -192,7 +197,7 @@ impl Arbiter {
                     if self.peer.is_alone() {
                         continue;
                     }
-                    let answers = report::asking_span().enter(self.peer.ask(self.question(attempt, &content))).await;
+                    let answers = asking_span().enter(self.peer.ask(self.question(attempt, &content))).await;
                     match self.content_now(attempt, answers) {
                         Some(merged) => content = merged,
                         None => return Verdict::NotDue(NotDue::default()),
@@ -293,7 +298,7 @@ impl Arbiter {
         attempt.flush = Some(state.flushes);
         // A group that has started over sends nothing before its first flush.
         state.schedule.flushed_at().filter(|_| !state.removed)?;
-        let found = stages::evaluate(state, &self.composer.silences, &absence, self.clock.now());
+        let found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
         Some(self.composer.content(target, state, &found, self.nflog.peek(&target.key), ends_wait_until))
     }
 }
@@ -335,4 +340,9 @@ impl Permit {
         self.limit = self.limit.max(limit);
         self.peer.step(&target.key, Step::Extend(limit));
     }
+}
+
+/// One round of asking the peers.
+fn asking_span() -> Span {
+    trace::child("notify.WaitStage.Exec")
 }

@@ -7,14 +7,11 @@ use crate::{
     alert::Alert,
     base::clock::Clock,
     pipeline::{
-        dispatch::{
-            attempt::{NotDue, Outcome, Record, Target},
-            group::Group,
-            plan::IntegrationInfo,
-            stages::Evaluation,
-            views::HeldEnds,
-        },
+        delivery::attempt::{HeldEnds, NotDue, Outcome, Record},
+        grouping::{group::Group, target::Target},
         notify::NotifyError,
+        routing::plan::IntegrationInfo,
+        stages::mute::Evaluation,
     },
 };
 

@@ -5,9 +5,9 @@ use std::{collections::HashMap, time::Duration};
 
 use tokio::time::Instant;
 
+use super::state::DeliveryStatus;
 use crate::{
     base::clock::{Time, delta},
-    pipeline::dispatch::DeliveryStatus,
     state::nflog::LogKey,
 };
 
@@ -17,7 +17,7 @@ const KEYS_MAX: usize = 4_096;
 const MARGIN: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
-pub(super) struct Refusals(HashMap<LogKey, Refusal>);
+pub(crate) struct Refusals(HashMap<LogKey, Refusal>);
 
 struct Refusal {
     since: Instant,

@@ -7,9 +7,6 @@
 //! An [`Attempt`] that is returned from here occupies a slot in its lane. The caller has to run it, and then call
 //! [`Deliveries::finish`] and [`Deliveries::release_slot`].
 
-mod refusals;
-mod state;
-
 use std::{
     collections::{HashMap, HashSet},
     sync::Arc,
@@ -18,18 +15,10 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
-use self::{
-    refusals::Refusals,
-    state::{Action, Delivery, Event, Stage},
-};
 use super::{
-    DispatcherParts,
-    attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome, Target},
-    group::Group,
-    groups::Groups,
-    plan::{Epoch, IntegrationInfo},
-    timers::{Timer, Timers},
-    views::DeliveryStatus,
+    attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
+    refusals::Refusals,
+    state::{Action, Delivery, DeliveryStatus, Event, Stage},
 };
 use crate::{
     base::{
@@ -38,12 +27,22 @@ use crate::{
         random::Random,
     },
     net::trace::{self, Span},
-    pipeline::notify::{
-        Peer, Progress,
-        floor::{ALERTMANAGER_SETTLES, Floor},
-        lanes::{self, Lane, Lanes},
-        peer::{End, Failing},
-        retry::{self, Failures},
+    pipeline::{
+        grouping::{
+            group::Group,
+            groups::Groups,
+            target::Target,
+            timers::{Timer, Timers},
+        },
+        notify::{
+            Peer, Progress,
+            floor::{ALERTMANAGER_SETTLES, Floor},
+            lanes::{self, Lane, Lanes},
+            peer::{End, Failing},
+            retry::{self, Failures},
+        },
+        parts::DispatcherParts,
+        routing::plan::{Epoch, IntegrationInfo},
     },
     state::nflog::{LogKey, Nflog},
 };
@@ -51,7 +50,7 @@ use crate::{
 /// After so many failures, a group in which nothing fires any more shares probes with others of its kind.
 const FAILURES_UNTIL_SHARED: u32 = 3;
 
-pub(super) struct Deliveries {
+pub(crate) struct Deliveries {
     clock: Clock,
     random: Random,
     metrics: Arc<Metrics>,
@@ -332,7 +331,7 @@ impl Deliveries {
         Some(self.table.lock().by_key.get(key)?.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
-    /// See [`super::Dispatcher::failing_deliveries`].
+    /// See [`crate::pipeline::dispatch::Dispatcher::failing_deliveries`].
     pub fn failing(&self) -> Vec<(LogKey, DeliveryStatus)> {
         fn integration(key: &LogKey) -> (&str, &str, u32) {
             (&key.receiver, &key.integration, key.index)

@@ -102,7 +102,7 @@ impl Router {
         paths
     }
 
-    /// See [`super::Dispatcher::prefetch`].
+    /// See [`crate::pipeline::dispatch::Dispatcher::prefetch`].
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         let known = self.lock();
         black_box(alerts.filter(|alert| known.by_alert.contains_key(alert)).count());

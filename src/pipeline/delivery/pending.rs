@@ -1,0 +1,167 @@
+//! Keeps a group's record of what each integration is owed in step with its deliveries.
+
+use std::sync::Arc;
+
+use super::{
+    attempt::{Attempt, FollowUp, Outcome, Wait, WaitReason},
+    queue::Deliveries,
+};
+use crate::{
+    alert::{Absence, Phase},
+    base::clock::{Clock, Time},
+    net::trace::Span,
+    pipeline::{
+        grouping::{
+            group::{Group, GroupState},
+            logs::Candidate,
+            members::{Members, Role},
+            observer::Observer,
+            target::Target,
+        },
+        notify::{
+            Peer,
+            due::{Dedup, Standing},
+            owed::Answer,
+            retry::EPISODE_MIN,
+        },
+        parts::DispatcherParts,
+        routing::plan::IntegrationInfo,
+        stages::{content::Composer, mute::Evaluation},
+    },
+    state::nflog::{LogEntry, LogKey, Nflog},
+};
+
+/// A larger group is copied for each of several integrations only when there is room for its message.
+const PREPARED_ALERTS_MAX: usize = 1000;
+
+pub(crate) struct Ledger {
+    clock: Clock,
+    nflog: Arc<Nflog>,
+    peer: Peer,
+    composer: Composer,
+    deliveries: Arc<Deliveries>,
+    observer: Arc<dyn Observer>,
+}
+
+impl Ledger {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, observer: Arc<dyn Observer>) -> Self {
+        let (clock, nflog, peer) = (parts.clock.clone(), parts.nflog.clone(), parts.peer.clone());
+        Ledger { clock, nflog, peer, composer: Composer::new(parts), deliveries, observer }
+    }
+
+    /// Notes the firings that are owed now, and starts or urges their delivery. Returns the attempt if it can start.
+    pub fn submit(
+        &self,
+        group: &Arc<Group>,
+        state: &mut GroupState,
+        found: &Evaluation,
+        candidate: &Candidate,
+        span: &Span,
+    ) -> Option<Attempt> {
+        let (Candidate { integration, key, entry }, dedup) = (candidate, candidate.dedup(found.now));
+        let new = found.facts.iter().filter(|fact| dedup.standing(fact).0 == Standing::NewFiring).map(|fact| fact.hash);
+        // The last Alertmanager of a cluster would try for so long.
+        let (position, interval) = (self.peer.position(), state.route.route.group_interval);
+        let spent = (found.now - state.flush().tick).to_std().unwrap_or_default();
+        let until = self.clock.monotonic()
+            + interval.max(EPISODE_MIN).saturating_sub(spent)
+            + position.peer_timeout * position.others;
+        let has_live =
+            state.members.iter().zip(&found.facts).any(|(member, fact)| !member.is_stored && !fact.phase.is_over());
+        let is_for_stored = !has_live && state.members.iter().any(|member| member.is_stored);
+        let pending = state.pending_mut(key);
+        let has_news = pending.owed.add(new, entry.as_deref(), until);
+        let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
+        let given_up = pending.owed.take_given_up(entry.as_deref());
+        pending.outlives_group = (pending.owed.got_error() || is_for_stored)
+            && !has_live
+            && !(integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open));
+        self.observer.never_delivered(group, state, integration, &given_up);
+        let target = Target {
+            group: group.clone(),
+            route: state.route.clone(),
+            integration: integration.clone(),
+            key: key.clone(),
+        };
+        let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
+        let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
+        attempt.flush = Some(state.flushes);
+        if found.facts.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
+            attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
+        }
+        Some(attempt)
+    }
+
+    /// A flush has found nothing due for this integration, so a delivery that still waits decides again.
+    pub fn withdraw(&self, group: &Group, state: &mut GroupState, candidate: &Candidate) {
+        let Candidate { key, integration, entry } = candidate;
+        if self.settle(group, state, integration, key, entry.as_deref()) {
+            self.deliveries.wake(key);
+        }
+    }
+
+    /// Nothing is due for this integration. Returns whether something was until now.
+    fn settle(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        integration: &Arc<IntegrationInfo>,
+        key: &LogKey,
+        entry: Option<&LogEntry>,
+    ) -> bool {
+        let Some(place) = state.pending.iter().position(|pending| pending.key == *key) else { return false };
+        let given_up = state.pending.swap_remove(place).owed.take_given_up(entry);
+        state.pending.shrink_to_fit();
+        self.observer.never_delivered(group, state, integration, &given_up);
+        true
+    }
+
+    /// Books the end of an attempt in its group and in its delivery. It holds the group's lock, so that no flush comes between.
+    pub fn conclude(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
+        let finish = |goes_on| self.deliveries.finish(attempt, outcome, goes_on);
+        let (Target { group, integration, key, .. }, state) = (&attempt.target, &mut *attempt.target.group.lock());
+        let (entry, has_flushed_since) =
+            (self.nflog.peek(key), !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes));
+        let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
+        let mut has_given_up = false;
+        if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
+            let answer = match (failure.cut_off, failure.error.retry) {
+                (Some(_), _) => Answer::None,
+                (None, true) => Answer::Error,
+                (None, false) => Answer::Refusal,
+            };
+            has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
+            pending.is_shortened &= failure.error.retry;
+        } else if matches!(outcome, Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. })) {
+            // The peer's failures stand for this node's, so both give a firing up at the same time.
+            has_given_up = pending.owed.failed(&[], self.clock.monotonic(), Answer::Error);
+        }
+        // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager sends it at 70.
+        let has_ends_left = matches!(outcome, Outcome::Notified { .. })
+            && integration.send_resolved
+            && lacks_an_end(entry.as_deref(), &state.members, self.clock.now())
+            && std::mem::replace(&mut pending.followed_up, state.flushes) != state.flushes;
+        let goes_on = has_ends_left || (has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some());
+        // In a group that has started over, what is owed waits for the first flush.
+        let is_done = !has_flushed_since && !goes_on && (state.schedule.flushed_at().is_some() || state.removed);
+        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && is_done {
+            self.settle(group, state, integration, key, entry.as_deref());
+        }
+        let finished = finish(goes_on);
+        if has_given_up {
+            // Nothing may be due any more, and the group must not outlive its last alert by a back-off.
+            self.deliveries.wake(key);
+        }
+        finished
+    }
+}
+
+/// Whether the receiver lacks an unmuted end that a flush has found.
+fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool {
+    let dedup = Dedup::new(entry, None, now);
+    members.iter().filter(|member| member.may_leave() && !member.muted).any(|member| {
+        let (standing, fact) = dedup.standing(&member.fact(&Absence::default(), now));
+        // An idle alert that has only expired may be held.
+        standing.is_end() && (member.role == Role::Over || fact.phase == Phase::Ended)
+    })
+}

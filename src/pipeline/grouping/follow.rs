@@ -1,0 +1,48 @@
+//! Keeps the flush times of a group equal on all nodes.
+
+use super::{group::GroupState, logs::Candidate};
+use crate::{
+    base::clock::Time,
+    pipeline::{
+        notify::{Peer, due::Fact},
+        parts::DispatcherParts,
+    },
+};
+
+pub(crate) struct Follower {
+    started_at: Time,
+    peer: Peer,
+}
+
+impl Follower {
+    pub fn new(parts: &DispatcherParts) -> Self {
+        Follower { started_at: parts.clock.now(), peer: parts.peer.clone() }
+    }
+
+    /// Moves an open group to the flush times of its last message, whichever node sent it. Returns `false` if this flush
+    /// then has to wait for the next of those times.
+    pub fn follow_log(
+        &self,
+        state: &mut GroupState,
+        candidates: &[Candidate],
+        facts: &[Fact],
+        is_first: bool,
+        now: Time,
+    ) -> bool {
+        let interval = state.route.route.group_interval;
+        let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
+        let newest = entries.filter(|(at, _)| Some(*at) >= state.flush().since).max_by_key(|(at, _)| *at);
+        let Some((tick, candidate)) = newest.filter(|(at, _)| state.schedule.differs_from(*at, interval)) else {
+            return true;
+        };
+        // Nobody may have made the flushes since a message from before this node's start, unless Alertmanagers have.
+        let is_current = tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
+        if is_current && candidate.dedup(now).continues(facts) {
+            return state.schedule.peer_sent(tick, interval, is_first);
+        }
+        if is_first {
+            state.schedule.disown(tick);
+        }
+        true
+    }
+}

@@ -1,0 +1,35 @@
+//! The addressee of a notification.
+
+use std::sync::Arc;
+
+use super::group::Group;
+use crate::{
+    pipeline::routing::plan::{IntegrationInfo, RouteInfo},
+    state::nflog::LogKey,
+};
+
+/// One integration of one group, under the configuration that was in force when the attempt started.
+pub(crate) struct Target {
+    pub group: Arc<Group>,
+    pub route: Arc<RouteInfo>,
+    pub integration: Arc<IntegrationInfo>,
+    pub key: LogKey,
+}
+
+impl Target {
+    /// Looks the key up in the current configuration. `None` if the group or the integration was removed.
+    pub fn find(group: Arc<Group>, key: &LogKey) -> Option<Self> {
+        let route = {
+            let state = group.lock();
+            (!state.removed).then(|| state.route.clone())?
+        };
+        let has_key = |integration: &&Arc<IntegrationInfo>| {
+            let lane = &integration.lane;
+            *lane.receiver == *key.receiver
+                && *lane.kind == *key.integration
+                && u32::try_from(lane.index) == Ok(key.index)
+        };
+        let integration = route.integrations.iter().find(has_key)?.clone();
+        Some(Target { group, route, integration, key: key.clone() })
+    }
+}

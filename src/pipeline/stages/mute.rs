@@ -1,0 +1,69 @@
+//! The stages inhibit, mute and silence, for a whole group.
+
+use std::sync::Arc;
+
+use crate::{
+    alert::{Absence, Fingerprint},
+    base::clock::Time,
+    pipeline::{
+        grouping::group::GroupState,
+        notify::{
+            due::{Fact, Muting},
+            mute::{self, Mute, Suppressed},
+        },
+    },
+    state::silence::Silences,
+};
+
+/// A group at one moment, after the stages inhibit, mute and silence.
+pub(crate) struct Evaluation {
+    pub now: Time,
+    /// One for each member, in the members' order.
+    pub facts: Vec<Fact>,
+    pub suppressed: Suppressed,
+    /// Names of the time intervals that mute the route.
+    pub muted_by: Vec<Arc<str>>,
+    /// When the first grace period ends that keeps an alert back: its own, or that of a source that inhibits it.
+    pub grace_until: Option<Time>,
+}
+
+/// Inhibit, mute, silence. As in Alertmanager, time intervals count as they were at the flush. One that has begun since
+/// mutes only the alerts that came since.
+pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Absence, now: Time) -> Evaluation {
+    state.members.sort();
+    let (route, members) = (&state.route, &state.members);
+    let flushed_at = state.schedule.flushed_at().unwrap_or(now);
+    let (interval, muted_by) = route.intervals.muting(flushed_at).unzip();
+    let begun = interval.or_else(|| (flushed_at < now).then(|| route.intervals.muting(now))?.map(|(stage, _)| stage));
+    let stages = mute::Stages { inhibitor: &route.inhibitor, silences, interval, now };
+    let (facts, muted_by) = (Vec::with_capacity(members.len()), muted_by.unwrap_or_default());
+    let mut found = Evaluation { now, facts, suppressed: Suppressed::default(), muted_by, grace_until: None };
+    // A pass of its own, so that the cache misses overlap.
+    let fingerprints: Vec<Fingerprint> = members.iter().map(|member| member.entry.fingerprint()).collect();
+    for (member, fingerprint) in members.iter().zip(fingerprints) {
+        let (mut fact, labels) = (member.fact(absence, now), member.entry.labels());
+        let stages = mute::Stages { interval: if fact.accepted_at > flushed_at { begun } else { interval }, ..stages };
+        let (mute, mut waits_until) = (stages.mute(fingerprint, labels), member.waits_until(fact.phase));
+        // An owed firing outlasts the start of a time interval, but not that of a silence.
+        let is_owed_and_silenced =
+            || !state.pending.is_empty() && !silences.silencing(fingerprint, labels, now).0.is_empty();
+        fact.muting = match &mute {
+            None => Muting::None,
+            Some(Mute::Inhibited { source, .. }) => {
+                waits_until = route.inhibitor.source(*source).and_then(|source| source.grace_until());
+                Muting::Suppressed
+            }
+            Some(Mute::Interval(_)) if is_owed_and_silenced() => Muting::Suppressed,
+            Some(Mute::Interval(_)) => Muting::Interval,
+            Some(Mute::Silenced(_, acknowledged)) => acknowledged.map_or(Muting::Suppressed, Muting::Acknowledged),
+        };
+        if let Some(mute) = mute.filter(|_| fact.is_muted()) {
+            found.suppressed.add(&mute);
+        }
+        if let Some(until) = waits_until.filter(|until| now < *until) {
+            found.grace_until = Some(found.grace_until.map_or(until, |first| first.min(until)));
+        }
+        found.facts.push(fact);
+    }
+    found
+}
