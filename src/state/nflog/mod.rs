@@ -1,27 +1,33 @@
 //! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
-//! `entry` defines entries and their merge, `past` what they forget, `wire` their protobuf form. This file holds the entries, passes each change
-//! to storage and peers, and removes expired ones.
+//! `entry` and `history` define entries and their merge, `retention` and `past` what they forget, and `wire` their protobuf
+//! form. This file holds the entries, passes each change to storage and peers, and removes expired ones.
 
+mod alertmanager;
+mod clock_repair;
 mod entry;
+mod history;
+mod key;
 mod marker;
 mod notified;
 mod past;
+mod retention;
 mod wire;
 
 use std::{cmp::Reverse, collections::HashMap, io, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
 
-pub use entry::{
-    AlertHash, Delivered, End, Fired, History, Known, LOWEST_PERIOD, LastStatus, ListedBatch, LogEntry, LogKey, Memory,
-    MemoryValue, Resolved, Writer,
-};
+pub use alertmanager::{LOWEST_PERIOD, ListedBatch};
+pub use entry::{Delivered, End, LogEntry};
+pub use history::{Fired, History, Known, LastStatus, Resolved};
+pub use key::{AlertHash, LogKey, Writer};
 pub use past::PAST_KEPT;
 use prost::Message;
 use wire::{MeshEntry, Read};
 use xxhash_rust::xxh64::xxh64;
 
+pub use crate::integrations::{Memory, MemoryValue};
 use crate::{
     base::{
         clock::{Clock, Time},

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::entry::{AlertHash, History};
+use super::{history::History, key::AlertHash};
 
 /// How many recent histories are searched for an equal one.
 const RECENT: usize = 4;

@@ -1,0 +1,98 @@
+//! Converts between our entries and Alertmanager's, which list only the last notification. Pure.
+
+use std::collections::HashSet;
+
+use super::{
+    entry::{LogEntry, clamp},
+    history::{Fired, History, LastStatus, Resolved},
+    key::{AlertHash, Writer},
+};
+use crate::{base::clock::Time, integrations::Memory};
+
+/// The period assumed for entries of Alertmanager, which has no periods.
+pub const LOWEST_PERIOD: u64 = 1;
+
+/// The last notification, as an entry of Alertmanager records it.
+#[derive(Clone, Debug)]
+pub struct ListedBatch {
+    pub timestamp: Time,
+    pub expires_at: Time,
+    pub firing: Vec<u64>,
+    pub resolved: Vec<u64>,
+    pub memory: Memory,
+}
+
+impl LogEntry {
+    /// Converts an entry of Alertmanager, which lists only its last batch and has no periods. Periods are inferred from
+    /// `before`, our own entry. A batch has all firing alerts of its group, so an alert missing from a newer batch has
+    /// ended.
+    #[must_use]
+    pub fn from_alertmanager(batch: &ListedBatch, before: Option<&LogEntry>) -> LogEntry {
+        let at = clamp(batch.timestamp);
+        let history_before = |hash: &u64| before.and_then(|entry| entry.history(AlertHash(*hash)));
+        let mut history = Vec::with_capacity(batch.firing.len() + batch.resolved.len());
+        for hash in &batch.firing {
+            let period = history_before(hash).map_or(LOWEST_PERIOD, |known| period_of_listed_firing(known, at));
+            let fired = Fired { done: at, period, writer: Writer::UNKNOWN, sent: at, saw: None };
+            history.push((AlertHash(*hash), History { fired: Some(fired), ..History::default() }));
+        }
+        for hash in &batch.resolved {
+            history.push((AlertHash(*hash), ended(history_before(hash), at)));
+        }
+        if let Some(before) = before.filter(|before| before.notified_at < at) {
+            let listed: HashSet<u64> = batch.firing.iter().chain(&batch.resolved).copied().collect();
+            for (hash, known) in before.histories() {
+                let is_open = matches!(known.last_status(), LastStatus::Fired(_) | LastStatus::Unsure);
+                if is_open && !listed.contains(&hash.0) {
+                    history.push((hash, ended(Some(known), at)));
+                }
+            }
+        }
+        LogEntry::new(0, at, batch.expires_at, (batch.memory.clone(), at), history)
+    }
+
+    /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.
+    ///
+    /// Nothing is listed as firing after a notification without firing alerts, although a muted alert may still be open.
+    /// Alertmanager would otherwise repeat that notification.
+    #[must_use]
+    pub fn listed(&self) -> (Vec<u64>, Vec<u64>) {
+        let (mut firing, mut resolved) = (Vec::with_capacity(self.history.len()), Vec::new());
+        let (mut last_fired, mut last_resolved) = (None, None);
+        for (hash, history) in self.history.iter() {
+            match history.last_status() {
+                LastStatus::Fired(_) | LastStatus::Unsure => {
+                    firing.push(hash.0);
+                    last_fired = last_fired.max(history.last_notified());
+                }
+                LastStatus::Resolved(status) => {
+                    resolved.push(hash.0);
+                    last_resolved = last_resolved.max(Some(status.sent));
+                }
+                LastStatus::None => {}
+            }
+        }
+        if last_resolved > last_fired {
+            firing.clear();
+        }
+        (firing, resolved)
+    }
+}
+
+/// Alertmanager said "firing" at `at`. After an end that we know to be older it was a new period, which
+/// our own store will number one higher when the alert is posted again.
+fn period_of_listed_firing(known: &History, at: Time) -> u64 {
+    let highest = known.highest_period().max(LOWEST_PERIOD);
+    match known.last_status() {
+        LastStatus::Resolved(end) if end.done < at => highest.max(end.period.saturating_add(1)),
+        _ => highest,
+    }
+}
+
+/// Alertmanager said "resolved" at `at`, or must have said it before.
+fn ended(known: Option<&History>, at: Time) -> History {
+    let period = known.map_or(LOWEST_PERIOD, |known| known.highest_period().max(LOWEST_PERIOD));
+    let (writer, explicit) = (Writer::UNKNOWN, false);
+    let resolved = Resolved { done: at, period, writer, explicit, ends_at: at, sent: at, saw: None };
+    History { resolved: Some(resolved), ..History::default() }
+}

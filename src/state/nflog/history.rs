@@ -1,0 +1,177 @@
+//! What one integration was told of one alert, and how two copies of that merge. Pure.
+
+use super::key::Writer;
+use crate::{
+    alert::Alert,
+    base::clock::{self, Time},
+};
+
+/// Notifications of different nodes that are closer than this have no certain order.
+const ORDER_UNCERTAINTY: chrono::TimeDelta = clock::TOLERANCE.checked_mul(4).unwrap();
+
+/// The latest notification of an alert as firing.
+///
+/// `done` and `sent` are merged separately and may come from different requests: a node that is paused during its
+/// request sees the answer after other nodes have sent newer ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Fired {
+    /// When the last answer arrived.
+    pub done: Time,
+    /// The node that got this answer.
+    pub writer: Writer,
+    /// When the last request began.
+    pub sent: Time,
+    /// The alert's period in this request.
+    pub period: u64,
+    /// `done` of the newest "resolved" that a writer knew when it began.
+    pub saw: Option<Time>,
+}
+
+/// The latest notification of an alert as resolved. Merged like [`Fired`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Resolved {
+    pub done: Time,
+    pub writer: Writer,
+    pub sent: Time,
+    pub period: u64,
+    /// A sender resolved the alert; otherwise it expired.
+    pub explicit: bool,
+    /// The end in the notification.
+    pub ends_at: Time,
+    /// `done` of the newest "firing" that a writer knew when it began.
+    pub saw: Option<Time>,
+}
+
+impl Resolved {
+    /// Whether this is the end of the firing that the alert shows, and not of one before it: numbers of periods begin
+    /// anew when an alert was forgotten.
+    #[must_use]
+    pub fn is_end_of(&self, alert: &Alert) -> bool {
+        let is_of_period = self.writer == Writer::UNKNOWN || self.period >= alert.period;
+        is_of_period && alert.accepted_at <= self.done && alert.newest_start() <= self.ends_at
+    }
+}
+
+/// The latest known end, notified or not. Stops stale copies from firing again. The higher period wins, then an
+/// explicit end, then the later one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Known {
+    pub period: u64,
+    pub explicit: bool,
+    pub ends_at: Time,
+}
+
+/// The notification history of one alert at one integration.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct History {
+    pub fired: Option<Fired>,
+    pub resolved: Option<Resolved>,
+    pub known: Option<Known>,
+    /// When a node of an earlier release last failed to deliver the firing. It is only passed on, so that all copies are equal.
+    pub missed: Option<Time>,
+}
+
+/// The status of an alert in the last notification that the receiver got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LastStatus<'a> {
+    /// Never notified.
+    None,
+    Fired(&'a Fired),
+    Resolved(&'a Resolved),
+    /// Two nodes sent "firing" and "resolved" concurrently. The current status has to be sent again.
+    Unsure,
+}
+
+impl History {
+    /// Whether a sender has ended the firing that was last notified, since it was.
+    #[must_use]
+    pub fn has_ended_since(&self) -> bool {
+        let LastStatus::Fired(fired) = self.last_status() else { return false };
+        self.known.is_some_and(|end| end.explicit && fired.period <= end.period && fired.sent < end.ends_at)
+    }
+
+    /// The status that the receiver got last.
+    #[must_use]
+    #[inline]
+    pub fn last_status(&self) -> LastStatus<'_> {
+        match (&self.fired, &self.resolved) {
+            (None, None) => LastStatus::None,
+            (Some(fired), None) => LastStatus::Fired(fired),
+            (None, Some(resolved)) => LastStatus::Resolved(resolved),
+            (Some(fired), Some(resolved)) => later_of(fired, resolved),
+        }
+    }
+
+    /// The highest period in this history. An alert record below it is stale.
+    #[must_use]
+    pub fn highest_period(&self) -> u64 {
+        let fired = self.fired.map_or(0, |f| f.period);
+        let resolved = self.resolved.as_ref().map_or(0, |r| r.period);
+        let known = self.known.as_ref().map_or(0, |k| k.period);
+        fired.max(resolved).max(known)
+    }
+
+    /// When the alert was last notified, if ever.
+    #[must_use]
+    pub fn last_notified(&self) -> Option<Time> {
+        self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
+    }
+
+    /// When the alert was last notified or missed.
+    pub(super) fn last_noted(&self) -> Option<Time> {
+        self.last_notified().max(self.missed)
+    }
+
+    /// When the last request with this alert began.
+    #[must_use]
+    pub fn last_begun(&self) -> Option<Time> {
+        self.fired.map(|f| f.sent).max(self.resolved.as_ref().map(|r| r.sent))
+    }
+
+    pub(super) fn join(&mut self, other: &History) {
+        match (&mut self.fired, &other.fired) {
+            (Some(mine), Some(theirs)) => mine.join(theirs),
+            (mine, theirs) => *mine = mine.or(*theirs),
+        }
+        match (&mut self.resolved, &other.resolved) {
+            (Some(mine), Some(theirs)) => mine.join(theirs),
+            (mine, theirs) => *mine = mine.or(*theirs),
+        }
+        self.known = self.known.max(other.known);
+        self.missed = self.missed.max(other.missed);
+    }
+}
+
+impl Fired {
+    fn join(&mut self, other: &Fired) {
+        (self.done, self.writer) = (self.done, self.writer).max((other.done, other.writer));
+        (self.sent, self.period) = (self.sent, self.period).max((other.sent, other.period));
+        self.saw = self.saw.max(other.saw);
+    }
+}
+
+impl Resolved {
+    fn join(&mut self, other: &Resolved) {
+        (self.done, self.writer) = (self.done, self.writer).max((other.done, other.writer));
+        let notified = |status: &Resolved| (status.sent, status.period, status.explicit, status.ends_at);
+        (self.sent, self.period, self.explicit, self.ends_at) = notified(self).max(notified(other));
+        self.saw = self.saw.max(other.saw);
+    }
+}
+
+fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
+    let fired_knew = fired.saw.is_some_and(|saw| saw >= resolved.done);
+    let resolved_knew = resolved.saw.is_some_and(|saw| saw >= fired.done);
+    if fired_knew && !resolved_knew {
+        return LastStatus::Fired(fired);
+    }
+    if resolved_knew && !fired_knew {
+        return LastStatus::Resolved(resolved);
+    }
+    let gap = (resolved.sent - fired.done).max(fired.sent - resolved.done);
+    if !fired_knew && fired.writer != resolved.writer && gap <= ORDER_UNCERTAINTY {
+        return LastStatus::Unsure;
+    }
+    // One writer, or far apart: the clock decides, and "firing" is the safer of two equals.
+    if fired.done >= resolved.done { LastStatus::Fired(fired) } else { LastStatus::Resolved(resolved) }
+}
