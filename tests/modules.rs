@@ -29,7 +29,7 @@ const FILES: [(&str, &str); 5] = [
     ("routing", "tree plan"),
     ("grouping", "schedule members group timers finished groups target logs observer placement follow sweep"),
     ("stages", "mute content"),
-    ("delivery", "attempt state refusals queue pending wait send"),
+    ("delivery", "attempt state episodes refusals queue pending wait send"),
     ("dispatch", "catch_up flush attempt runner"),
 ];
 

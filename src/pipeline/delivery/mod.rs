@@ -2,13 +2,15 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `attempt`, `state`, `refusals` | one attempt, one delivery, and the deliveries that were refused for good |
+//! | `attempt`, `state` | one attempt as data, and one delivery as a machine |
+//! | `episodes`, `refusals` | what the metrics and the pages need to know of failures |
 //! | `queue` | says when a delivery gets its next attempt |
 //! | `pending` | notes in the group what is owed, when a delivery begins and when an attempt ends |
 //! | `wait` | the wait stage: asks the peers whether this node may send |
 //! | `send` | the send stage: calls the integration |
 
 pub(super) mod attempt;
+mod episodes;
 pub(super) mod pending;
 pub(super) mod queue;
 pub(super) mod refusals;

@@ -17,6 +17,7 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::{
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
+    episodes::Episodes,
     refusals::Refusals,
     state::{Action, Delivery, DeliveryStatus, Event, Stage},
 };
@@ -73,6 +74,7 @@ struct Table {
 /// A delivery, with what its attempts need.
 struct Job {
     delivery: Delivery,
+    episodes: Episodes,
     group: Arc<Group>,
     /// As it was configured at the last attempt.
     integration: Arc<IntegrationInfo>,
@@ -85,17 +87,17 @@ struct Job {
 
 impl Job {
     fn begin_attempt(&mut self, target: Target, now: Instant) -> Attempt {
-        self.delivery.begin_attempt(now);
+        self.delivery.on(Event::AttemptBegins, now);
         (self.integration, self.cancel) = (target.integration.clone(), Arc::default());
-        let Delivery { since, ref failures, floor, delay, .. } = self.delivery;
+        let (delivery, failures) = (&self.delivery, self.delivery.failures());
         Attempt {
             target,
-            since,
+            since: delivery.since(),
             failures: failures.count(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
-            floor,
-            delay,
+            floor: delivery.floor(),
+            delay: delivery.delay(),
             is_forced: false,
             trace: self.trace.clone(),
             flush_span: Span::default(),
@@ -152,6 +154,7 @@ impl Deliveries {
         let has_slot = self.take_slot(&mut table, &target, floor);
         let job = table.by_key.entry(target.key.clone()).or_insert(Job {
             delivery: Delivery::new(now, floor),
+            episodes: Episodes::default(),
             group: target.group.clone(),
             integration: target.integration.clone(),
             is_over: false,
@@ -173,7 +176,7 @@ impl Deliveries {
 
     /// Handles the [`Timer::Resume`] that was set for `at`.
     pub fn resume(&self, key: &LogKey, at: Instant) -> Option<Attempt> {
-        let is_current = |job: &&Job| job.delivery.stage == Stage::Asleep(at);
+        let is_current = |job: &&Job| job.delivery.stage() == Stage::Asleep(at);
         let group = self.table.lock().by_key.get(key).filter(is_current)?.group.clone();
         let Some(target) = Target::find(group, key) else {
             self.table.lock().remove(key);
@@ -181,21 +184,21 @@ impl Deliveries {
             return None;
         };
         let mut table = self.table.lock();
-        let floor = table.by_key.get(key)?.delivery.floor;
+        let floor = table.by_key.get(key)?.delivery.floor();
         let has_slot = self.take_slot(&mut table, &target, floor);
         let job = table.by_key.get_mut(key)?;
-        job.delivery.stage = Stage::Queued;
+        job.delivery.on(Event::Resumed, self.clock.monotonic());
         has_slot.then(|| job.begin_attempt(target, self.clock.monotonic()))
     }
 
     /// Handles a [`Timer::Floor`]: starts the delivery if it still waits in its lane.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
-        let is_overdue = |job: &&Job| job.delivery.stage == Stage::Queued && job.delivery.floor.at() <= now;
+        let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.floor().at() <= now;
         let group = self.table.lock().by_key.get(key).filter(is_overdue)?.group.clone();
         let target = Target::find(group, key)?;
         let mut table = self.table.lock();
-        if table.stopped || table.by_key.get(key)?.delivery.stage != Stage::Queued {
+        if table.stopped || table.by_key.get(key)?.delivery.stage() != Stage::Queued {
             return None;
         }
         if !table.lanes.force(&target.integration.lane, key) {
@@ -234,10 +237,9 @@ impl Deliveries {
     pub fn begin_request(&self, target: &Target) -> Option<(Arc<Notify>, EpisodeChange)> {
         let mut table = self.table.lock();
         let job = table.by_key.get_mut(&target.key)?;
-        Some((
-            job.cancel.clone(),
-            job.delivery.begin_request(target.route.route.group_interval, self.clock.monotonic()),
-        ))
+        let now = self.clock.monotonic();
+        job.delivery.on(Event::RequestBegins, now);
+        Some((job.cancel.clone(), job.episodes.begin_request(target.route.route.group_interval, now)))
     }
 
     /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, a flush during the
@@ -247,9 +249,9 @@ impl Deliveries {
         // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
         let table = &mut *self.table.lock();
         let mut follow_up = FollowUp::default();
-        if let Some(Job { delivery, .. }) = table.by_key.get_mut(key) {
-            (delivery.floor, delivery.delay) = (attempt.floor, attempt.delay);
-            follow_up = delivery.end_attempt(outcome);
+        if let Some(Job { delivery, episodes, .. }) = table.by_key.get_mut(key) {
+            delivery.on(Event::AttemptEnded { floor: attempt.floor, delay: attempt.delay }, now);
+            follow_up = episodes.end_attempt(outcome, delivery.failures().count());
         }
         let end = match outcome {
             Outcome::Notified { .. } => {
@@ -271,9 +273,10 @@ impl Deliveries {
             Outcome::Abandoned => End::Failed(self.abandoned(key)),
         };
         self.peer.end(key, end);
-        match table.by_key.get_mut(key).filter(|job| !matches!(job.delivery.stage, Stage::Asleep(_))) {
+        match table.by_key.get_mut(key).filter(|job| !matches!(job.delivery.stage(), Stage::Asleep(_))) {
             Some(job) if goes_on => {
                 job.delivery = Delivery::new(now, self.floor_from(now, integration));
+                job.episodes = Episodes::default();
                 self.handle(table, key, Event::Waits(now));
             }
             Some(_) => table.remove(key),
@@ -340,10 +343,10 @@ impl Deliveries {
         let mut table = self.table.lock();
         table.refusals.prune(instant, |key| self.notified_at(key));
         let all = || table.by_key.iter().map(|(key, job)| (key, &job.delivery));
-        let failed = all().filter(|(_, delivery)| delivery.failures.count() > 0);
+        let failed = all().filter(|(_, delivery)| delivery.failures().count() > 0);
         let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
         let waiting = all().filter(|(key, delivery)| {
-            delivery.failures.count() > 0 || (delivery.stage == Stage::Queued && failed.contains(&integration(key)))
+            delivery.failures().count() > 0 || (delivery.stage() == Stage::Queued && failed.contains(&integration(key)))
         });
         let waiting = waiting.map(|(key, delivery)| (key.clone(), delivery.status(now, instant)));
         waiting.chain(table.refusals.statuses(now, instant)).collect()
@@ -406,13 +409,13 @@ impl Deliveries {
     fn fail(&self, table: &mut Table, target: &Target, failure: &Failure, is_takeover: bool) -> Option<Failing> {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
         let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
-        let Job { delivery: Delivery { failures, .. }, is_over, .. } = table.by_key.get_mut(key)?;
+        let Job { delivery, is_over, .. } = table.by_key.get_mut(key)?;
         if !failure.error.retry {
             if !table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }
             // Each peer tries once; this node waits for the next flush.
-            let (retry_at, limit) = (now + interval / 2, failures.attempt_limit);
+            let (retry_at, limit) = (now + interval / 2, delivery.failures().attempt_limit);
             return Some(Failing {
                 retry_at,
                 hand_over: true,
@@ -424,11 +427,8 @@ impl Deliveries {
             });
         }
         let (elsewhere, longest) = (self.peer.outlook(key, log_count).failures, retry::longest_wait(interval));
-        failures.add(&failure.error, now, elsewhere, longest, self.random.unit_f64());
-        let given_up = failure.cut_off == Some(CutOff::Outdated);
-        if given_up {
-            failures.skip_back_off(now);
-        }
+        delivery.on(Event::Failed { failure, elsewhere, longest, random: self.random.unit_f64() }, now);
+        let (failures, given_up) = (delivery.failures(), failure.cut_off == Some(CutOff::Outdated));
         let mut retry_at = failures.retry_at.unwrap_or(now);
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
             retry_at = table.lanes.share_probe(lane, key, retry_at);
@@ -437,9 +437,9 @@ impl Deliveries {
         let position = self.peer.position();
         let floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
         table.lanes.failed(lane, key);
-        self.handle(table, key, Event::Failed { failure, retry_at, floor });
+        self.handle(table, key, Event::Retries { failure, retry_at, floor });
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
-        let limit = table.by_key.get(key)?.delivery.failures.attempt_limit;
+        let limit = table.by_key.get(key)?.delivery.failures().attempt_limit;
         Some(Failing { retry_at, hand_over, permanent: false, is_takeover, given_up, limit, log_count })
     }
 

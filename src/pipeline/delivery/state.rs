@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::attempt::{CutOff, EpisodeChange, Failure, FollowUp, Outcome};
+use super::attempt::{CutOff, Failure};
 use crate::{
     base::clock::{Time, delta},
     pipeline::notify::{
         Progress,
         floor::Floor,
-        retry::{Episode, Failures, PAUSE},
+        retry::{Failures, PAUSE},
     },
 };
 
@@ -20,18 +20,17 @@ const CUT_OFF_AFTER_MIN: Duration = Duration::from_secs(10);
 const CLOCK_DRIFT: Duration = Duration::from_millis(100);
 
 pub(crate) struct Delivery {
-    pub stage: Stage,
+    stage: Stage,
     /// When the notification became due.
-    pub since: Instant,
-    pub failures: Failures,
-    pub floor: Floor,
+    since: Instant,
+    failures: Failures,
+    floor: Floor,
     /// The longest wait for Alertmanagers so far.
-    pub delay: Duration,
+    delay: Duration,
     /// A flush wants a request by then, whatever the back-off of any node says.
     urged: Option<Instant>,
     /// No request comes before this: the receiver has asked for that, or may still be handling the last one.
     asked_for: Option<Instant>,
-    episode: Option<Episode>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,17 +48,43 @@ pub(crate) enum Stage {
 #[derive(Clone, Copy)]
 pub(crate) enum Event<'a> {
     /// A flush has found something due again. `urged` is when it wants the next request at the latest.
-    Flushed { has_news: bool, urged: Option<Instant>, group_interval: Duration },
+    Flushed {
+        has_news: bool,
+        urged: Option<Instant>,
+        group_interval: Duration,
+    },
     /// A peer's claim, the log or the members have changed.
     Woken,
     /// Another group has reached the receiver.
     ReceiverIsBack,
     /// The new configuration may have mended what failed. With `has_changed`, the integration has other settings.
-    Reloaded { has_changed: bool },
+    Reloaded {
+        has_changed: bool,
+    },
+    /// Its sleep is over, and it needs a slot in its lane.
+    Resumed,
+    AttemptBegins,
+    RequestBegins,
+    /// The attempt has ended with this floor, and this wait for Alertmanagers.
+    AttemptEnded {
+        floor: Floor,
+        delay: Duration,
+    },
     /// The attempt may not send before this instant.
     Waits(Instant),
-    /// The request has failed, and may be repeated at `retry_at`. The next attempt has this floor.
-    Failed { failure: &'a Failure, retry_at: Instant, floor: Floor },
+    /// The request has failed, which begins a back-off: see [`Failures::add`].
+    Failed {
+        failure: &'a Failure,
+        elsewhere: u32,
+        longest: Duration,
+        random: f64,
+    },
+    /// The lane allows the failed request to be repeated at `retry_at`. The next attempt has this floor.
+    Retries {
+        failure: &'a Failure,
+        retry_at: Instant,
+        floor: Floor,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,15 +108,59 @@ pub struct DeliveryStatus {
 impl Delivery {
     pub fn new(since: Instant, floor: Floor) -> Self {
         let (failures, delay) = Default::default();
-        Delivery { stage: Stage::Queued, since, failures, floor, delay, urged: None, asked_for: None, episode: None }
+        Delivery { stage: Stage::Queued, since, failures, floor, delay, urged: None, asked_for: None }
     }
 
+    pub fn stage(&self) -> Stage {
+        self.stage
+    }
+
+    pub fn since(&self) -> Instant {
+        self.since
+    }
+
+    pub fn failures(&self) -> &Failures {
+        &self.failures
+    }
+
+    pub fn floor(&self) -> Floor {
+        self.floor
+    }
+
+    pub fn delay(&self) -> Duration {
+        self.delay
+    }
+
+    /// The only way in which a delivery changes.
     pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
         match event {
             Event::Flushed { urged, .. } => self.urged = urged.or(self.urged),
             Event::Reloaded { .. } => self.failures.reset(),
-            _ => {}
+            Event::Resumed => self.stage = Stage::Queued,
+            Event::AttemptBegins => {
+                self.stage = Stage::Asking { is_woken: false };
+                if let Some(at) = self.urged_at() {
+                    self.end_back_off(at.max(now));
+                }
+            }
+            Event::RequestBegins => {
+                self.stage = Stage::Sending { began: now, lacks_news: false };
+                self.urged.take_if(|at| *at <= now);
+            }
+            Event::AttemptEnded { floor, delay } => (self.floor, self.delay) = (floor, delay),
+            Event::Failed { failure, elsewhere, longest, random } => {
+                self.failures.add(&failure.error, now, elsewhere, longest, random);
+                if failure.cut_off == Some(CutOff::Outdated) {
+                    self.failures.skip_back_off(now);
+                }
+            }
+            Event::Woken | Event::ReceiverIsBack | Event::Waits(_) | Event::Retries { .. } => {}
         }
+        self.react(event, now)
+    }
+
+    /// The part of an event's effect that depends on the stage.
+    fn react(&mut self, event: Event<'_>, now: Instant) -> Action {
         match (event, self.stage) {
             (Event::Flushed { has_news, group_interval, .. }, Stage::Sending { began, lacks_news }) => {
                 let lacks_news = lacks_news || has_news;
@@ -114,7 +183,7 @@ impl Delivery {
             }
             (Event::Waits(_), Stage::Asking { is_woken: true }) => self.sleep(now),
             (Event::Waits(until), _) => self.sleep(until),
-            (Event::Failed { failure, retry_at, floor }, _) => {
+            (Event::Retries { failure, retry_at, floor }, _) => {
                 if failure.cut_off == Some(CutOff::AtLimit) {
                     self.failures.double_limit();
                 }
@@ -148,39 +217,6 @@ impl Delivery {
         }
     }
 
-    pub fn begin_attempt(&mut self, now: Instant) {
-        self.stage = Stage::Asking { is_woken: false };
-        if let Some(at) = self.urged_at() {
-            self.end_back_off(at.max(now));
-        }
-    }
-
-    pub fn begin_request(&mut self, group_interval: Duration, now: Instant) -> EpisodeChange {
-        self.stage = Stage::Sending { began: now, lacks_news: false };
-        self.urged.take_if(|at| *at <= now);
-        let previous = self.episode.take_if(|episode| episode.is_over(now));
-        let previous_failed = previous.filter(|episode| !episode.is_counted).map(|episode| episode.failure());
-        let begins = self.episode.is_none();
-        self.episode.get_or_insert_with(|| Episode::begin(now, group_interval)).attempts += 1;
-        EpisodeChange { begins, previous_failed }
-    }
-
-    /// Books the outcome in the episode.
-    pub fn end_attempt(&mut self, outcome: &Outcome) -> FollowUp {
-        let mut episode_failed = None;
-        if let Outcome::Failed(failure) = outcome {
-            let error = &failure.error;
-            let is_counted = self.episode.as_ref().is_some_and(|episode| episode.is_counted);
-            episode_failed = ((!error.retry || error.counts_at_once) && !is_counted).then_some(error.reason);
-            if let Some(episode) = &mut self.episode {
-                episode.is_counted |= error.counts_at_once;
-                episode.last_reason = Some(error.reason);
-            }
-        }
-        let requests = self.episode.as_ref().map_or(1, |episode| episode.attempts);
-        FollowUp { earlier_failures: self.failures.count(), requests, failing: None, episode_failed }
-    }
-
     /// `now` and `instant` are the same moment on the two clocks.
     pub fn status(&self, now: Time, instant: Instant) -> DeliveryStatus {
         DeliveryStatus {
@@ -207,11 +243,11 @@ mod tests {
         for (progress, pause) in [(Progress::Ambiguous, PAUSE), (Progress::NotSent, Duration::ZERO)] {
             let floor = Floor::new(now, minute);
             let mut delivery = Delivery::new(now, floor);
-            delivery.begin_request(minute, now);
+            delivery.on(Event::RequestBegins, now);
             delivery.on(Event::Flushed { has_news: true, urged: Some(now), group_interval: minute }, now);
             let mut failure = Failure { error: retry::cut_off(minute), cut_off: None };
             failure.error.progress = progress;
-            let action = delivery.on(Event::Failed { failure: &failure, retry_at: now + minute, floor }, now);
+            let action = delivery.on(Event::Retries { failure: &failure, retry_at: now + minute, floor }, now);
             assert_eq!(action, Action::SleepUntil(now + pause));
         }
     }

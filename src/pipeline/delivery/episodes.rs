@@ -1,0 +1,39 @@
+//! Counts the requests of one delivery as Alertmanager's metrics count notifications. No decision depends on it.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::attempt::{EpisodeChange, FollowUp, Outcome};
+use crate::pipeline::notify::retry::Episode;
+
+#[derive(Default)]
+pub(crate) struct Episodes {
+    current: Option<Episode>,
+}
+
+impl Episodes {
+    pub fn begin_request(&mut self, group_interval: Duration, now: Instant) -> EpisodeChange {
+        let previous = self.current.take_if(|episode| episode.is_over(now));
+        let previous_failed = previous.filter(|episode| !episode.is_counted).map(|episode| episode.failure());
+        let begins = self.current.is_none();
+        self.current.get_or_insert_with(|| Episode::begin(now, group_interval)).attempts += 1;
+        EpisodeChange { begins, previous_failed }
+    }
+
+    /// Books the outcome in the episode.
+    pub fn end_attempt(&mut self, outcome: &Outcome, earlier_failures: u32) -> FollowUp {
+        let mut episode_failed = None;
+        if let Outcome::Failed(failure) = outcome {
+            let error = &failure.error;
+            let is_counted = self.current.as_ref().is_some_and(|episode| episode.is_counted);
+            episode_failed = ((!error.retry || error.counts_at_once) && !is_counted).then_some(error.reason);
+            if let Some(episode) = &mut self.current {
+                episode.is_counted |= error.counts_at_once;
+                episode.last_reason = Some(error.reason);
+            }
+        }
+        let requests = self.current.as_ref().map_or(1, |episode| episode.attempts);
+        FollowUp { earlier_failures, requests, failing: None, episode_failed }
+    }
+}
