@@ -10,7 +10,7 @@ use crate::{
     net::trace::{self, Span},
     pipeline::{
         grouping::target::Target,
-        notify::{FailureReason, NotifyError, Reason, Receipt, floor::Floor, peer::Failing},
+        notify::{FailureReason, NotifyError, Reason, Receipt, decide::Wait, floor::Floor, peer::Failing},
         stages::content::Content,
     },
     state::{
@@ -112,25 +112,6 @@ pub struct HeldEnds {
     /// The first of them is notified then at the latest.
     pub until: Time,
     pub peers: Vec<Arc<str>>,
-}
-
-/// Something is due, but this node may not send it yet.
-#[derive(Clone, Copy)]
-pub(crate) struct Wait {
-    pub until: Instant,
-    pub reason: WaitReason,
-}
-
-#[derive(Clone, Copy)]
-pub(crate) enum WaitReason {
-    /// A peer is asking or sending, or has left a request in flight.
-    Claimed,
-    /// After a failure, or for the rate limit of a chat.
-    BackOff,
-    /// A peer has an earlier position.
-    Position,
-    /// A peer that got the post has failed, and retries.
-    PeerRetries,
 }
 
 pub(crate) struct Failure {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    attempt::{Attempt, FollowUp, Outcome, Wait, WaitReason},
+    attempt::{Attempt, FollowUp, Outcome},
     queue::Deliveries,
 };
 use crate::{
@@ -20,6 +20,7 @@ use crate::{
         },
         notify::{
             Peer,
+            decide::{Wait, WaitReason},
             due::{Dedup, Standing},
             owed::Answer,
             retry::EPISODE_MIN,

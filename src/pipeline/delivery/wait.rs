@@ -3,10 +3,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use chrono::TimeDelta;
 use tokio::time::{Instant, timeout_at};
 
-use super::attempt::{Attempt, HeldEnds, NotDue, Wait, WaitReason};
+use super::attempt::{Attempt, HeldEnds, NotDue};
 use crate::{
     alert::{Absence, Answered},
     base::clock::{Clock, Time, delta},
@@ -15,10 +14,11 @@ use crate::{
         trace::{self, Span},
     },
     pipeline::{
-        grouping::{schedule, target::Target},
+        grouping::target::Target,
         notify::{
-            Peer, Reason,
-            decide::{Decision, Situation, decide},
+            Peer,
+            decide::{self, Decision, PAUSE, Situation, Task, Wait, WaitReason},
+            migration::{self, Precedence},
             peer::{End, Failing, Outlook, Question, Step, claims::OVERDUE},
             retry::ATTEMPT_LIMIT,
         },
@@ -33,12 +33,6 @@ use crate::{
         nflog::{LogKey, Nflog},
     },
 };
-
-/// After this many rounds of asking without getting the claim, the attempt waits for [`PAUSE`].
-const ROUNDS_MAX: u32 = 3;
-const PAUSE: Duration = Duration::from_secs(1);
-/// A flush that runs this much after its time still counts as on time.
-const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
 pub(crate) struct Arbiter {
     clock: Clock,
@@ -140,53 +134,27 @@ impl Arbiter {
             // A starved node never settles for long, and can still ask.
             attempt.is_forced |= timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), settling).await.is_err();
         }
-        let Attempt { since, retry_at, .. } = *attempt;
         let prepared = prepared.filter(|_| !has_waited);
         let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Answered::All)) else {
             return Verdict::NotDue(NotDue::default());
         };
         let (mut asked, mut rounds) = (false, 0);
         let wait = loop {
-            // What is only logged waits for the back-off of no node: its group cannot close before it.
-            let retry_at = retry_at.filter(|_| !content.log_only);
-            let outlook = self.outlook(&attempt.target.key);
-            let base = retry_at.unwrap_or_else(|| self.first_base(&attempt.target, &content, outlook, since));
-            if base > since && retry_at.is_none() {
-                attempt.floor.not_before(base + self.peer.position().wait);
-            }
-            // An Alertmanager that has begun to wait does not move up when a member leaves. This node would move into its turn.
-            attempt.delay = if outlook.delay.is_zero() { Duration::ZERO } else { attempt.delay.max(outlook.delay) };
+            let situation = self.situation(attempt, &content, asked);
             let key = &attempt.target.key;
-            let mut others = self.peer.others(key, content.log_count(), base, attempt.delay);
-            let skips_back_off = content.log_only && outlook.failures > 0;
-            others.turn = others.turn.min(if skips_back_off { since } else { attempt.floor.moment() });
-            let now = self.clock.monotonic();
-            let wait = |until, reason| Wait { until, reason };
-            // The receiver of this name may be somebody else here, so the peer keeps the message for as long as it retries.
-            if let Some(until) = outlook.retried_until.filter(|_| content.is_takeover && !content.log_only) {
-                attempt.floor.not_before(until);
-                let owed = attempt
-                    .target
-                    .group
-                    .lock()
-                    .pending(key)
-                    .and_then(|pending| pending.owed.first_deadline(content.seen.as_deref()));
-                break wait(owed.map_or(until, |deadline| deadline.min(until)), WaitReason::PeerRetries);
-            }
-            match decide(&Situation { now, is_due: content.reason.is_some(), tick: since, retry_at, others, asked }) {
+            match decide::decide(&situation, &mut attempt.floor) {
                 Decision::Skip => return self.nothing_to_send(attempt, content),
-                Decision::Wait(until) if others.claim_until == Some(until) => break wait(until, WaitReason::Claimed),
-                Decision::Wait(until) if retry_at == Some(until) => break wait(until, WaitReason::BackOff),
-                Decision::Wait(until) => break wait(until, WaitReason::Position),
+                Decision::Wait(wait) => break wait,
                 Decision::Send if self.peer.step(key, Step::Begin { log_count: content.log_count() }) => {
                     return Verdict::Go(content, self.permit(attempt));
                 }
-                // A peer got there first. The next pass finds its claim, or asks again.
-                Decision::Send if rounds < ROUNDS_MAX => {
+                Decision::Send => {
+                    if let Some(wait) = decide::after_lost_claim(rounds, situation.now) {
+                        break wait;
+                    }
                     self.peer.end(key, End::SteppedBack);
                     asked = false;
                 }
-                Decision::Send => break wait(now + PAUSE, WaitReason::Claimed),
                 Decision::Ask => {
                     if rounds == 0
                         && let Err(wait) = self.admit(attempt, &content).await
@@ -224,28 +192,24 @@ impl Arbiter {
         Err(Wait { until, reason: WaitReason::BackOff })
     }
 
-    /// The instant from which positions count. A node that has just started lacks some alerts, so it may start a group
-    /// over that the Alertmanagers continue. Their positions count from their next flush.
-    fn first_base(&self, target: &Target, content: &Content, outlook: Outlook, since: Instant) -> Instant {
-        let Some(entry) = content.seen.as_ref().filter(|_| outlook.follows_alertmanagers) else {
-            // The Alertmanagers got these alerts first, so their turns have begun already.
-            let is_late = content.reason == Some(Reason::FirstNotification)
-                && content.notification.alerts.iter().any(|alert| alert.starts_at < self.started_at);
-            // The nodes that got the post go first. Their receiver of this name may be somebody else.
-            let position = self.peer.position();
-            let base = if content.is_takeover {
-                since + position.takeover
-            } else if content.is_page() && outlook.failures == 0 {
-                since.checked_sub(position.head_start).unwrap_or(since)
-            } else {
-                since
-            };
-            return base + if is_late { position.delay_to_go_last } else { Duration::ZERO };
+    /// Gathers the inputs of the decision. The peers' part depends on when the turns begin.
+    fn situation(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> Situation {
+        let Content { reason, log_only, is_takeover, .. } = *content;
+        let task = Task { reason, since: attempt.since, retry_at: attempt.retry_at, log_only, is_takeover };
+        let Target { group, route, key, .. } = &attempt.target;
+        let (outlook, seen) = (self.outlook(key), content.seen.as_deref());
+        let precedence = match seen.filter(|_| outlook.follows_alertmanagers) {
+            Some(entry) => {
+                let own_flush = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(task.since));
+                Precedence::of_open_group(entry.due_at, own_flush, route.route.group_interval)
+            }
+            None => Precedence::of_other_group(&content.notification, self.started_at),
         };
-        let due_at = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(since));
-        let after = entry.due_at.clamp(due_at - FLUSH_LATENESS, due_at);
-        let flush = schedule::next_after(entry.due_at, after, target.route.route.group_interval);
-        since + (flush - due_at).to_std().unwrap_or_default()
+        let begin = decide::turns_begin(&task, &self.peer.position(), &outlook, precedence, &mut attempt.floor);
+        attempt.delay = migration::delay(attempt.delay, outlook.delay);
+        let others = self.peer.others(key, content.log_count(), begin, attempt.delay);
+        let owed_until = outlook.retried_until.and_then(|_| group.lock().pending(key)?.owed.first_deadline(seen));
+        Situation { now: self.clock.monotonic(), task, outlook, others, owed_until, asked }
     }
 
     fn nothing_to_send(&self, attempt: &mut Attempt, content: Content) -> Verdict {

@@ -13,13 +13,16 @@ use super::{
     groups::Groups,
     members::{Member, Role},
     observer::Observer,
-    schedule::{self, Arrival, SAME_FLUSH, Schedule},
+    schedule::{Arrival, SAME_FLUSH, Schedule},
 };
 use crate::{
     alert::{Absence, Entry, Fingerprint, label_set},
     base::clock::{Clock, Time},
     pipeline::{
-        notify::due::{self, Dedup, Fact, Told},
+        notify::{
+            due::{self, Dedup, Fact, Told},
+            grid,
+        },
         parts::DispatcherParts,
         routing::{
             plan::{Epoch, IntegrationInfo, RouteInfo},
@@ -233,7 +236,7 @@ impl Placer {
         });
         if let Some(log) = awaiting {
             // A flush that this node has missed would have seen the end.
-            let tick = schedule::last_until(log.due_at, now, route.route.group_interval);
+            let tick = grid::last_until(log.due_at, now, route.route.group_interval);
             if tick > fact.ends_at.max(fact.updated_at) {
                 member.note_phase(&fact, tick);
             }
@@ -243,8 +246,7 @@ impl Placer {
         let is_logged = || logs.iter().any(|log| Dedup::new(Some(log), None, now).told(&fact) == Told::Over);
         let is_event = member.entry.lock().is_event();
         let ended_at = if is_event && !is_logged() { fact.ends_at.max(fact.updated_at) } else { fact.ends_at };
-        let is_recent =
-            |log: &Arc<LogEntry>| schedule::last_until(log.due_at, now, route.route.group_interval) < ended_at;
+        let is_recent = |log: &Arc<LogEntry>| grid::last_until(log.due_at, now, route.route.group_interval) < ended_at;
         match trigger {
             Trigger::Event => logs.iter().all(is_recent),
             Trigger::Start | Trigger::Reopened => false,

@@ -12,7 +12,11 @@ use crate::{
         clock::{self, Time, delta},
         pauses,
     },
-    pipeline::notify::{due::Flush, peer::FlushTimes},
+    pipeline::notify::{
+        due::Flush,
+        grid::{last_until, nanos, next_after, plus},
+        peer::FlushTimes,
+    },
 };
 
 /// Flush times that are closer than this are the same one.
@@ -170,35 +174,6 @@ impl Schedule {
         self.last_tick = last_until(anchor, self.moment(), interval);
         self.next = next_after(anchor, self.moment(), interval);
     }
-}
-
-/// The first moment of the grid through `anchor` that lies after `now`; at most one interval away, also
-/// when the wall clock was set back.
-#[must_use]
-pub fn next_after(anchor: Time, now: Time, interval: Duration) -> Time {
-    let interval = nanos(interval);
-    let since = span(anchor, now).rem_euclid(interval);
-    plus(now, interval - since)
-}
-
-/// The last moment of the grid through `anchor` that lies not after `now`.
-#[must_use]
-pub fn last_until(anchor: Time, now: Time, interval: Duration) -> Time {
-    plus(now, -span(anchor, now).rem_euclid(nanos(interval)))
-}
-
-fn nanos(interval: Duration) -> i128 {
-    i128::try_from(interval.as_nanos()).unwrap_or(i128::MAX / 4).max(1_000_000)
-}
-
-fn span(from: Time, to: Time) -> i128 {
-    let whole = |at: Time| i128::from(at.timestamp()) * 1_000_000_000 + i128::from(at.timestamp_subsec_nanos());
-    whole(to) - whole(from)
-}
-
-fn plus(at: Time, nanos: i128) -> Time {
-    let nanos = i64::try_from(nanos).unwrap_or(i64::MAX);
-    at.checked_add_signed(TimeDelta::nanoseconds(nanos)).unwrap_or(at)
 }
 
 #[cfg(test)]

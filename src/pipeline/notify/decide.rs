@@ -1,20 +1,46 @@
 //! Whether this node may notify a key now: "Order" of docs/developing/notifying.md as a pure function, called again whenever an
 //! input has changed.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
-use super::peer::Others;
+use super::{
+    Reason,
+    floor::Floor,
+    migration::Precedence,
+    peer::{Others, Outlook, Position},
+};
 
-/// The inputs of the decision. All times are monotonic.
+/// After this many rounds of asking without getting the claim, the attempt waits for [`PAUSE`].
+const ROUNDS_MAX: u32 = 3;
+
+pub const PAUSE: Duration = Duration::from_secs(1);
+
+/// What an attempt has to send. All times are monotonic.
+#[derive(Clone, Copy, Debug)]
+pub struct Task {
+    /// `None` if nothing is due.
+    pub reason: Option<Reason>,
+    /// When it became due.
+    pub since: Instant,
+    /// The end of this node's back-off.
+    pub retry_at: Option<Instant>,
+    /// It is only written to the log.
+    pub log_only: bool,
+    /// Only other nodes got the posts that make it due.
+    pub is_takeover: bool,
+}
+
+/// The inputs of [`decide`].
 #[derive(Clone, Copy, Debug)]
 pub struct Situation {
     pub now: Instant,
-    pub is_due: bool,
-    /// When the notification became due.
-    pub tick: Instant,
-    /// The end of this node's back-off.
-    pub retry_at: Option<Instant>,
+    pub task: Task,
+    pub outlook: Outlook,
     pub others: Others,
+    /// When the retries of the oldest owed firing end. It matters only while a peer retries.
+    pub owed_until: Option<Instant>,
     /// The peers were asked in this attempt, and all have answered or timed out.
     pub asked: bool,
 }
@@ -23,24 +49,92 @@ pub struct Situation {
 pub enum Decision {
     /// Nothing is due.
     Skip,
-    /// Decide again at this instant.
-    Wait(Instant),
+    Wait(Wait),
     Ask,
     Send,
 }
 
-/// The first rule that applies wins.
-#[must_use]
-pub fn decide(s: &Situation) -> Decision {
-    if !s.is_due {
+/// Something is due, but this node may not send it yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Wait {
+    pub until: Instant,
+    pub reason: WaitReason,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitReason {
+    /// A peer is asking or sending, or has left a request in flight.
+    Claimed,
+    /// After a failure, or for the rate limit of a chat.
+    BackOff,
+    /// A peer has an earlier position.
+    Position,
+    /// A peer that got the post has failed, and retries.
+    PeerRetries,
+}
+
+impl Task {
+    /// What is only logged waits for no back-off, because its group cannot close before it.
+    fn back_off_until(&self) -> Option<Instant> {
+        self.retry_at.filter(|_| !self.log_only)
+    }
+}
+
+/// The instant from which the nodes' turns count. If that is later than the flush, the floor moves with it.
+pub fn turns_begin(
+    task: &Task,
+    position: &Position,
+    outlook: &Outlook,
+    precedence: Precedence,
+    floor: &mut Floor,
+) -> Instant {
+    if let Some(until) = task.back_off_until() {
+        return until;
+    }
+    let is_page = matches!(task.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded));
+    // The nodes that got the post go first, because their receiver of this name may be somebody else.
+    let usual = if task.is_takeover {
+        task.since + position.takeover
+    } else if is_page && outlook.failures == 0 {
+        task.since.checked_sub(position.head_start).unwrap_or(task.since)
+    } else {
+        task.since
+    };
+    let begin = precedence.turns_begin(task.since, usual, position);
+    if begin > task.since {
+        floor.not_before(begin + position.wait);
+    }
+    begin
+}
+
+/// The first rule that applies wins. Only the retries of a peer that got the post move the floor.
+pub fn decide(situation: &Situation, floor: &mut Floor) -> Decision {
+    let Situation { now, task, outlook, others, owed_until, asked } = *situation;
+    let wait = |until, reason| Decision::Wait(Wait { until, reason });
+    if task.reason.is_none() {
         return Decision::Skip;
     }
-    let barriers = [Some(s.tick), s.retry_at, s.others.claim_until, Some(s.others.turn)];
-    match barriers.into_iter().flatten().find(|until| *until > s.now) {
-        Some(until) => Decision::Wait(until),
-        None if s.asked => Decision::Send,
+    // The receiver of this name may be somebody else here, so the peer keeps the message for as long as it retries.
+    if let Some(until) = outlook.retried_until.filter(|_| task.is_takeover && !task.log_only) {
+        floor.not_before(until);
+        return wait(owed_until.map_or(until, |deadline| deadline.min(until)), WaitReason::PeerRetries);
+    }
+    // The turn includes the back-off of the peers, which what is only logged skips too.
+    let turn = others.turn.min(if task.log_only && outlook.failures > 0 { task.since } else { floor.moment() });
+    let barriers = [Some(task.since), task.back_off_until(), others.claim_until, Some(turn)];
+    match barriers.into_iter().flatten().find(|until| *until > now) {
+        Some(until) if others.claim_until == Some(until) => wait(until, WaitReason::Claimed),
+        Some(until) if task.back_off_until() == Some(until) => wait(until, WaitReason::BackOff),
+        Some(until) => wait(until, WaitReason::Position),
+        None if asked => Decision::Send,
         None => Decision::Ask,
     }
+}
+
+/// A peer has got the claim, after this node has asked so many times. `None` means that this node decides again at once.
+#[must_use]
+pub fn after_lost_claim(rounds: u32, now: Instant) -> Option<Wait> {
+    (rounds >= ROUNDS_MAX).then_some(Wait { until: now + PAUSE, reason: WaitReason::Claimed })
 }
 
 #[cfg(test)]
@@ -59,6 +153,29 @@ mod tests {
         base + Duration::from_millis(offset_ms)
     }
 
+    fn due(now: Instant, since: Instant, retry_at: Option<Instant>, others: Others) -> Situation {
+        let task =
+            Task { reason: Some(Reason::FirstNotification), since, retry_at, log_only: false, is_takeover: false };
+        Situation { now, task, outlook: Outlook::default(), others, owed_until: None, asked: false }
+    }
+
+    /// The floor is too far away to matter.
+    fn decide(s: &Situation) -> Decision {
+        super::decide(s, &mut Floor::new(moment(s.now, 1_000_000), Duration::ZERO))
+    }
+
+    #[test]
+    fn a_takeover_waits_for_a_peer_that_retries_and_no_other_task_does() {
+        let (now, until) = (base(), moment(base(), 60_000));
+        let mut s = due(now, now, None, Others { claim_until: None, turn: now });
+        s.outlook.retried_until = Some(until);
+        assert_eq!(decide(&s), Decision::Ask);
+        s.task.is_takeover = true;
+        assert_eq!(decide(&s), Decision::Wait(Wait { until, reason: WaitReason::PeerRetries }));
+        s.task.log_only = true;
+        assert_eq!(decide(&s), Decision::Ask);
+    }
+
     proptest! {
         /// Whatever the barriers are, following the decisions leads to Send in a few steps, right after the last
         /// barrier.
@@ -71,21 +188,15 @@ mod tests {
             turn in 0u64..100_000,
         ) {
             let base = base();
-            let mut s = Situation {
-                now: moment(base, now),
-                is_due: true,
-                tick: moment(base, tick),
-                retry_at: retry.map(|ms| moment(base, ms)),
-                others: Others { claim_until: claim.map(|ms| moment(base, ms)), turn: moment(base, turn) },
-                asked: false,
-            };
+            let others = Others { claim_until: claim.map(|ms| moment(base, ms)), turn: moment(base, turn) };
+            let mut s = due(moment(base, now), moment(base, tick), retry.map(|ms| moment(base, ms)), others);
             let last = [tick, retry.unwrap_or(0), claim.unwrap_or(0), turn, now].into_iter().max().unwrap_or(0);
             let mut steps = 0;
             loop {
                 steps += 1;
                 prop_assert!(steps <= 6, "starved: {s:?}");
                 match decide(&s) {
-                    Decision::Wait(until) => {
+                    Decision::Wait(Wait { until, .. }) => {
                         prop_assert!(until > s.now && until <= moment(base, last));
                         s.now = until;
                     }
@@ -103,7 +214,8 @@ mod tests {
         let now = base();
         let later = now + Duration::from_secs(1);
         let others = Others { claim_until: Some(later), turn: later };
-        let s = Situation { now, is_due: false, tick: later, retry_at: Some(later), others, asked: false };
+        let mut s = due(now, later, Some(later), others);
+        s.task.reason = None;
         assert_eq!(decide(&s), Decision::Skip);
     }
 
@@ -111,7 +223,7 @@ mod tests {
     fn nothing_is_sent_without_asking_first() {
         let now = base();
         let others = Others { claim_until: None, turn: now };
-        let s = Situation { now, is_due: true, tick: now, retry_at: None, others, asked: false };
+        let s = due(now, now, None, others);
         assert_eq!(decide(&s), Decision::Ask);
         assert_eq!(decide(&Situation { asked: true, ..s }), Decision::Send);
     }

@@ -8,6 +8,8 @@
 //! * [`due`]: the difference, and the notification's reason;
 //! * [`owed`]: the firings that stay due through the retries of their flush;
 //! * [`decide`](mod@decide): skip, wait, ask the peers, or send;
+//! * [`migration`]: how Alertmanagers in the cluster change that;
+//! * [`grid`]: the times of flushes;
 //! * [`floor`]: when it is sent whatever else says wait;
 //! * [`retry`]: back-off, time limits and the counting of failures;
 //! * [`lanes`]: how many attempts may run at once.
@@ -19,8 +21,10 @@ pub mod decide;
 pub mod due;
 mod fact;
 pub mod floor;
+pub mod grid;
 pub mod integration;
 pub mod lanes;
+pub mod migration;
 pub mod mute;
 pub mod owed;
 pub mod peer;

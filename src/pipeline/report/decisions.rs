@@ -12,13 +12,14 @@ use crate::{
         Signature, Slot, Status, Totals, Why,
     },
     pipeline::{
-        delivery::attempt::{self, Record, Request, WaitReason},
+        delivery::attempt::{self, Record, Request},
         grouping::{
             group::{Group, GroupState},
             target::Target,
         },
         notify::{
             Peer, Reason,
+            decide::WaitReason,
             mute::{Mute, Stages, Suppression},
             peer::claims,
         },
