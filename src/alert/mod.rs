@@ -89,7 +89,7 @@ impl Alert {
     /// Its phase on a node that has missed no post.
     #[must_use]
     pub fn plain_phase(&self, now: Time) -> Phase {
-        Phase::of(self, Source::Sender, None, &Absence::default(), now)
+        Phase::without_hold(self, Source::Sender, None, now)
     }
 
     /// Whether this firing's first and last post are one: it reaches the nodes of a cluster at slightly different times.

@@ -88,6 +88,18 @@ impl Phase {
         }
     }
 
+    /// The phase on a node that has missed no post. It is never [`Phase::Held`].
+    #[must_use]
+    pub fn without_hold(alert: &Alert, source: Source, grace_until: Option<Time>, now: Time) -> Self {
+        Phase::of(alert, source, grace_until, &Absence::default(), now)
+    }
+
+    /// The phase for an integration whose log entry has a sender's end of this firing; `None` if that is no news.
+    #[must_use]
+    pub fn after_logged_end(self) -> Option<Self> {
+        (self != Phase::Ended).then_some(Phase::Ended)
+    }
+
     /// Whether its end has passed, in doubt or not.
     #[must_use]
     pub fn is_over(self) -> bool {

@@ -117,6 +117,19 @@ pub struct HeldEnds {
 pub(crate) struct Failure {
     pub error: NotifyError,
     pub cut_off: Option<CutOff>,
+    /// The receiver has refused the page for good, and gets a shorter one next.
+    pub is_shortened: bool,
+}
+
+impl Failure {
+    pub fn new(error: NotifyError, cut_off: Option<CutOff>) -> Self {
+        Failure { error, cut_off, is_shortened: false }
+    }
+
+    /// Whether another attempt follows before the next flush.
+    pub fn is_retried(&self) -> bool {
+        self.error.retry || self.is_shortened
+    }
 }
 
 /// Why an unanswered request was cancelled.

@@ -27,7 +27,7 @@ impl Episodes {
         if let Outcome::Failed(failure) = outcome {
             let error = &failure.error;
             let is_counted = self.current.as_ref().is_some_and(|episode| episode.is_counted);
-            episode_failed = ((!error.retry || error.counts_at_once) && !is_counted).then_some(error.reason);
+            episode_failed = ((!failure.is_retried() || error.counts_at_once) && !is_counted).then_some(error.reason);
             if let Some(episode) = &mut self.current {
                 episode.is_counted |= error.counts_at_once;
                 episode.last_reason = Some(error.reason);

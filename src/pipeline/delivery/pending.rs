@@ -7,7 +7,7 @@ use super::{
     queue::Deliveries,
 };
 use crate::{
-    alert::{Absence, Phase},
+    alert::Phase,
     base::clock::{Clock, Time},
     net::trace::Span,
     pipeline::{
@@ -126,13 +126,13 @@ impl Ledger {
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
-            let answer = match (failure.cut_off, failure.error.retry) {
+            let answer = match (failure.cut_off, failure.is_retried()) {
                 (Some(_), _) => Answer::None,
                 (None, true) => Answer::Error,
                 (None, false) => Answer::Refusal,
             };
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
-            pending.is_shortened &= failure.error.retry;
+            pending.is_shortened &= failure.is_retried();
         } else if matches!(outcome, Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. })) {
             // The peer's failures stand for this node's, so both give a firing up at the same time.
             has_given_up = pending.owed.failed(&[], self.clock.monotonic(), Answer::Error);
@@ -161,7 +161,7 @@ impl Ledger {
 fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool {
     let dedup = Dedup::new(entry, None, now);
     members.iter().filter(|member| member.may_leave() && !member.muted).any(|member| {
-        let (standing, fact) = dedup.standing(&member.fact(&Absence::default(), now));
+        let (standing, fact) = dedup.standing(&member.fact_without_hold(now));
         // An idle alert that has only expired may be held.
         standing.is_end() && (member.role == Role::Over || fact.phase == Phase::Ended)
     })

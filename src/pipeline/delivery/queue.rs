@@ -410,7 +410,7 @@ impl Deliveries {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
         let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
         let Job { delivery, is_over, .. } = table.by_key.get_mut(key)?;
-        if !failure.error.retry {
+        if !failure.is_retried() {
             if !table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }

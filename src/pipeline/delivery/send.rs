@@ -113,7 +113,7 @@ impl Sender {
             if !connecting.is_waiting() {
                 permit.connected(target, content);
             } else if self.nflog.peek(&target.key).is_some_and(|entry| entry.log_count > content.log_count()) {
-                return Response::Failed(Failure { error: retry::overtaken(now - began), cut_off: None });
+                return Response::Failed(Failure::new(retry::overtaken(now - began), None));
             } else {
                 permit.still_connecting(target, content, began, now);
             }
@@ -127,12 +127,12 @@ impl Sender {
         }
         match in_time.ok().flatten() {
             Some(Ok(receipt)) => Response::Accepted(receipt),
-            Some(Err(error)) => Response::Failed(Failure { error, cut_off: None }),
+            Some(Err(error)) => Response::Failed(Failure::new(error, None)),
             None if *self.abandon.borrow() => Response::Abandoned,
             None => {
                 let waited = self.clock.monotonic().saturating_duration_since(began).min(permit.limit());
                 let cut_off = if waited < permit.limit() { CutOff::Outdated } else { CutOff::AtLimit };
-                Response::Failed(Failure { error: retry::cut_off(waited), cut_off: Some(cut_off) })
+                Response::Failed(Failure::new(retry::cut_off(waited), Some(cut_off)))
             }
         }
     }
@@ -160,10 +160,10 @@ impl Sender {
         // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without them.
         let has_both =
             content.is_page() && (content.has_stored || (target.integration.send_resolved && !content.ends.is_empty()));
-        if let Some(Failure { error, .. }) =
+        if let Some(failure) =
             failure.as_mut().filter(|failure| has_both && failure.error.may_be_content && !failure.error.retry)
         {
-            (error.retry, target.group.lock().pending_mut(&target.key).is_shortened) = (true, true);
+            (failure.is_shortened, target.group.lock().pending_mut(&target.key).is_shortened) = (true, true);
         }
         Err(failure.map_or(Outcome::Abandoned, Outcome::Failed))
     }
@@ -179,5 +179,5 @@ pub(crate) fn panicked() -> Outcome {
         counts_at_once: false,
         may_be_content: false,
     };
-    Outcome::Failed(Failure { error, cut_off: None })
+    Outcome::Failed(Failure::new(error, None))
 }

@@ -245,7 +245,7 @@ mod tests {
             let mut delivery = Delivery::new(now, floor);
             delivery.on(Event::RequestBegins, now);
             delivery.on(Event::Flushed { has_news: true, urged: Some(now), group_interval: minute }, now);
-            let mut failure = Failure { error: retry::cut_off(minute), cut_off: None };
+            let mut failure = Failure::new(retry::cut_off(minute), None);
             failure.error.progress = progress;
             let action = delivery.on(Event::Retries { failure: &failure, retry_at: now + minute, floor }, now);
             assert_eq!(action, Action::SleepUntil(now + pause));

@@ -31,7 +31,7 @@ impl Follower {
     ) -> bool {
         let interval = state.route.route.group_interval;
         let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
-        let newest = entries.filter(|(at, _)| Some(*at) >= state.flush().since).max_by_key(|(at, _)| *at);
+        let newest = entries.filter(|(at, _)| state.flush().owns(*at)).max_by_key(|(at, _)| *at);
         let Some((tick, candidate)) = newest.filter(|(at, _)| state.schedule.differs_from(*at, interval)) else {
             return true;
         };

@@ -107,9 +107,7 @@ impl GroupState {
 
     /// The last flush.
     pub fn flush(&self) -> Flush {
-        // Routes with the same key share a log entry, but each keeps its own schedule.
-        let flush = self.schedule.last_flush();
-        if self.route.shares_name { Flush { since: Some(Time::MAX_UTC), ..flush } } else { flush }
+        self.schedule.last_flush(self.route.shares_name)
     }
 
     /// Whether one Alertmanager would have no such group, so that the next alert gets `group_wait`.
@@ -146,7 +144,7 @@ impl GroupState {
             // copy of an alert that has only expired.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
             // The same holds for a copy that fires, and that is from disk or that the log has ended.
-            let missed_end = || Fact::of(&alert, member.hash, now).missed_end(logged?.history(member.hash)?, now);
+            let missed_end = || Fact::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);
             let is_doubtful = if alert.explicit {
                 fired() > alert.ends_at
             } else {

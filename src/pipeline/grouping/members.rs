@@ -79,6 +79,13 @@ impl Member {
         Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
     }
 
+    /// Its state for a caller to which a held alert is the same as an expired one.
+    pub fn fact_without_hold(&self, now: Time) -> Fact {
+        let alert = self.entry.lock();
+        let phase = Phase::without_hold(&alert, self.entry.source(), self.entry.grace_until(), now);
+        Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
+    }
+
     /// When its phase changes without a post, so that its group needs an extra flush.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
@@ -104,6 +111,13 @@ impl Member {
         }
     }
 
+    /// Example: this node and its Prometheus are down from 0 to 300, and the alert expires at 200. At 330 Prometheus posts
+    /// it with a new start, although it has fired all along. That must not page again, so no flush may note the expiry.
+    pub fn sender_may_have_restarted(&self) -> bool {
+        let alert = self.entry.lock();
+        self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
+    }
+
     pub fn may_leave(&self) -> bool {
         matches!(self.role, Role::Over | Role::Idle)
     }
@@ -126,13 +140,7 @@ impl Member {
             (Phase::Expired | Phase::Ended, _) => Role::Over,
             (Phase::Firing | Phase::Remembered, _) => Role::Active,
         };
-        // A hold hides no new firing, with one exception. A Prometheus that restarts with this node gives a new start to
-        // what has fired all along, and that must not page again.
-        let may_be_restarted = || {
-            let alert = self.entry.lock();
-            self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
-        };
-        if !is_seen && (fact.phase.is_resolved() || (fact.phase.is_over() && !may_be_restarted())) {
+        if !is_seen && (fact.phase.is_resolved() || (fact.phase.is_over() && !self.sender_may_have_restarted())) {
             self.seen_over = Some(at);
         }
     }

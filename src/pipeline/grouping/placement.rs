@@ -16,7 +16,7 @@ use super::{
     schedule::{Arrival, SAME_FLUSH, Schedule},
 };
 use crate::{
-    alert::{Absence, Entry, Fingerprint, label_set},
+    alert::{Entry, Fingerprint, label_set},
     base::clock::{Clock, Time},
     pipeline::{
         notify::{
@@ -159,7 +159,7 @@ impl Placer {
         if let Some(member) = state.members.get_mut(entry.fingerprint()) {
             (member.entry, member.routed, member.is_stored) = (new.entry, new.routed, is_stored);
             member.role = if is_live { Role::Active } else { member.role };
-            fact = member.fact(&Absence::default(), now);
+            fact = member.fact_without_hold(now);
         } else {
             if fires {
                 new.role = Role::Active;
@@ -229,7 +229,7 @@ impl Placer {
     /// message. Senders repeat an end for 15 minutes, and peers send many old ones after a start.
     fn admits_end(&self, group: &Group, route: &RouteInfo, member: &mut Member, trigger: Trigger, now: Time) -> bool {
         let logs: Vec<Arc<LogEntry>> = self.logs(group, route).flatten().collect();
-        let fact = member.fact(&Absence { started_at: Some(now), ..Absence::default() }, now);
+        let fact = member.fact_without_hold(now);
         let awaiting = self.logs(group, route).zip(route.integrations.iter()).find_map(|(log, integration)| {
             let is_noted = log.as_ref()?.note_of(fact.end()).is_none();
             log.filter(|log| log.has_as_firing(fact.hash) && (integration.send_resolved || !is_noted))
@@ -237,7 +237,7 @@ impl Placer {
         if let Some(log) = awaiting {
             // A flush that this node has missed would have seen the end.
             let tick = grid::last_until(log.due_at, now, route.route.group_interval);
-            if tick > fact.ends_at.max(fact.updated_at) {
+            if tick > fact.ends_at.max(fact.updated_at) && !member.sender_may_have_restarted() {
                 member.note_phase(&fact, tick);
             }
             return true;

@@ -81,8 +81,8 @@ impl Schedule {
         self.flushed_at
     }
 
-    pub fn last_flush(&self) -> Flush {
-        Flush { tick: self.last_tick, since: self.since }
+    pub fn last_flush(&self, shares_entry: bool) -> Flush {
+        Flush { tick: self.last_tick, since: self.since, shares_entry }
     }
 
     /// Whether some node had this alert when the group began here.

@@ -35,6 +35,16 @@ pub struct Flush {
     pub tick: Time,
     /// When the group began, or was last reloaded. Earlier notifications do not stand for this flush.
     pub since: Option<Time>,
+    /// Another route has the same key and receiver. The two share a log entry, but each keeps its own schedule.
+    pub shares_entry: bool,
+}
+
+impl Flush {
+    /// Whether a logged message of the flush at `tick` may be this group's.
+    #[must_use]
+    pub fn owns(&self, tick: Time) -> bool {
+        !self.shares_entry && Some(tick) >= self.since
+    }
 }
 
 /// The role of one alert in the next message.
@@ -106,8 +116,8 @@ impl<'a> Dedup<'a> {
     pub fn standing(&self, fact: &Fact) -> (Standing, Fact) {
         use Phase::{Awaited, Ended, Expired, Firing, Held, Remembered};
         let history = self.history(fact.hash);
-        let missed_end = history.and_then(|history| fact.missed_end(history, self.now));
-        let fact = missed_end.map_or(*fact, |ends_at| Fact { phase: Ended, ends_at, ..*fact });
+        let missed_end = history.and_then(|history| fact.with_missed_end(history, self.now));
+        let fact = missed_end.unwrap_or(*fact);
         let told = history.map_or(Told::Nothing, |history| fact.told(history, |done| self.is_in_last(done)));
         // As in Alertmanager, retries end at a flush that a time interval mutes. A firing that has only waited outlasts it.
         let owed = self.owed.filter(|owed| !owed.got_error() || fact.muting != Muting::Interval);
@@ -216,7 +226,7 @@ impl<'a> Dedup<'a> {
     pub fn made_at(&self, facts: &[Fact], terms: Terms, flush: Flush) -> Option<Time> {
         let (entry, interval) = (self.entry?, terms.group_interval);
         let is_within = flush.tick < plus(entry.due_at, interval) && entry.due_at <= plus(flush.tick, interval);
-        (is_within && Some(entry.due_at) >= flush.since && self.continues(facts)).then_some(entry.due_at)
+        (is_within && flush.owns(entry.due_at) && self.continues(facts)).then_some(entry.due_at)
     }
 
     /// Whether the last message had one of these firings. A node with another configuration has the same keys.

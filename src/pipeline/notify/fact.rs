@@ -105,11 +105,12 @@ impl Fact {
         self.accepted_at.max(self.newest_start) > end
     }
 
-    /// The explicit end that the log has and this copy has missed. Example: this node's last post is from 40, and a peer
+    /// This fact with an explicit end that the log has and this copy has missed.
+    /// Example: this node's last post is from 40, and a peer
     /// has notified "resolved at 50". A post after 50 would show that the alert fires again.
     #[must_use]
     #[inline]
-    pub fn missed_end(&self, history: &History, now: Time) -> Option<Time> {
+    pub fn with_missed_end(&self, history: &History, now: Time) -> Option<Fact> {
         // An Alertmanager's entry does not say why or when an alert ended, only when it said so.
         let notified = history.resolved.as_ref().filter(|end| match end.writer {
             Writer::UNKNOWN => {
@@ -121,7 +122,11 @@ impl Fact {
         let end =
             history.known.filter(|end| end.explicit).map(|end| end.ends_at).max(notified.map(|end| end.ends_at))?;
         let is_later = !self.began_after(end) && !clock::is_after(self.updated_at, end, clock::TOLERANCE * 4);
-        (is_later && self.phase != Phase::Ended && !clock::is_after(end, now, clock::TOLERANCE * 4)).then_some(end)
+        (is_later && !clock::is_after(end, now, clock::TOLERANCE * 4)).then_some(Fact {
+            phase: self.phase.after_logged_end()?,
+            ends_at: end,
+            ..*self
+        })
     }
 
     /// `is_in_last` says whether what was answered at a time belongs to the last message.

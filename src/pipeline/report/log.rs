@@ -7,9 +7,8 @@ use crate::{
     alert::Alert,
     base::clock::Clock,
     pipeline::{
-        delivery::attempt::{HeldEnds, NotDue, Outcome, Record},
+        delivery::attempt::{Failure, HeldEnds, NotDue, Outcome, Record},
         grouping::{group::Group, target::Target},
-        notify::NotifyError,
         routing::plan::IntegrationInfo,
         stages::mute::Evaluation,
     },
@@ -60,7 +59,7 @@ impl LogWriter {
                 }
                 self.recovery(target);
             }
-            Outcome::Failed(failure) => self.failure(target, &failure.error, attempts),
+            Outcome::Failed(failure) => self.failure(target, failure, attempts),
             Outcome::NotDue(NotDue { held_ends: Some(held), .. }) => self.ends_held(held),
             Outcome::NotDue(_) | Outcome::Wait(_) => {}
             Outcome::Abandoned => {
@@ -104,10 +103,10 @@ impl LogWriter {
         );
     }
 
-    fn failure(&self, target: &Target, error: &NotifyError, attempts: u32) {
+    fn failure(&self, target: &Target, failure: &Failure, attempts: u32) {
         let Some(failures) = self.failures.lock().add(&target.integration.lane, self.clock.monotonic()) else { return };
-        let reason = error.reason.as_str();
-        if error.retry {
+        let (error, reason) = (&failure.error, failure.error.reason.as_str());
+        if failure.is_retried() {
             log!(warn, target, attempts, failures, reason, err = %error, "Notify attempt failed, will retry later");
         } else {
             let next = "with the next flush";

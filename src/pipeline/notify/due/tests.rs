@@ -62,7 +62,7 @@ fn reason(entry: Option<&LogEntry>, facts: &[Fact], send_resolved: bool, tick: i
 }
 
 fn flush(tick: i64) -> Flush {
-    Flush { tick: at(tick), since: None }
+    Flush { tick: at(tick), since: None, shares_entry: false }
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_post_that_overtakes_the_resolved_of_a_flush_is_no_new_firing() {
 #[test]
 fn a_repeat_is_due_at_a_flush_that_is_milliseconds_early() {
     let facts = [fact(1, None)];
-    let early = Flush { tick: at(3630) - Duration::from_millis(3), since: None };
+    let early = Flush { tick: at(3630) - Duration::from_millis(3), since: None, shares_entry: false };
     let reason = dedup(Some(&history(&[(30, &facts)]))).reason(&facts, terms(true), early, None);
     assert_eq!(reason, Some(Reason::RepeatIntervalElapsed));
 }
@@ -363,7 +363,7 @@ fn a_flush_that_a_peer_has_made_sends_only_what_that_peer_lacked() {
     let open = history(&[(30, &[a])]);
     let is_due = |accepted, since| {
         let b = Fact { accepted_at: at(accepted), ..fact(2, None) };
-        dedup(Some(&open)).reason(&[a, b], terms, Flush { tick: at(40), since }, None).is_some()
+        dedup(Some(&open)).reason(&[a, b], terms, Flush { tick: at(40), since, shares_entry: false }, None).is_some()
     };
     assert!(is_due(20, None) && !is_due(32, None));
     assert!(is_due(32, Some(at(40))), "the group has begun anew");
