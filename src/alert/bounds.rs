@@ -6,7 +6,7 @@
 
 use chrono::TimeDelta;
 
-use super::{Alert, Posted, merge::SHORT_LIFE};
+use super::{Alert, Posted, firings, merge::SHORT_LIFE};
 use crate::base::clock::Time;
 
 /// An older end may have been overtaken by the next firing, unless its sender is known to move its start, or gives a
@@ -53,7 +53,7 @@ impl Reach {
         let newest_start = self.newest_start.max(other.newest_start);
         Reach {
             newest_start,
-            ended: self.ended.max(other.ended).filter(|(through, _)| *through >= newest_start),
+            ended: self.ended.max(other.ended).filter(|(through, _)| firings::covers(*through, newest_start)),
             fires_until: self.fires_until.max(other.fires_until),
         }
     }

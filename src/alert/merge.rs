@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 use chrono::TimeDelta;
 
-use super::{Alert, HOLD, Labels, Zones, bounds::Reach};
+use super::{Alert, Labels, Zones, bounds::Reach, firings};
 use crate::base::clock::{self, Time};
 
 /// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
@@ -100,27 +100,18 @@ fn join(a: &Alert, b: &Alert) -> Alert {
 pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let mut merged = join(a, b);
     let (lower, higher) = if a.period < b.period { (a, b) } else { (b, a) };
-    // A node without the alert's history, such as a new one, numbers its firings from 1.
-    let began = lower.starts_at.min(lower.accepted_at);
-    if lower.period < higher.period && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began) {
+    if firings::follows(lower, higher) {
         return Alert { period: higher.period.saturating_add(1), ..lower.clone() };
     }
-    // Such a firing may have any old start. It is new if it came when the other's end was no longer shared.
     for (old, new) in [(a, b), (b, a)] {
-        let is_later = |end: Time| new.accepted_at - end.max(old.accepted_at) > clock::delta(HOLD);
-        if old.explicit && new.period <= old.period && new.has_fired() && old.ends_at.is_some_and(is_later) {
+        if firings::came_long_after(new, old) {
             return Alert { period: old.period.saturating_add(1), ..new.clone() };
         }
     }
-    // The higher period may be only an expiry that one node has seen for lack of posts. The later post decides.
-    if lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at {
+    if firings::continues(lower, higher) {
         return join(higher, &Alert { period: higher.period, ..lower.clone() });
     }
-    // Example: this node has period 3 since 160, and a peer that missed two firings has ended its period 1 at 170. That end
-    // counts, unless the peer's clock is so far ahead that it takes each firing post for an end.
-    let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, clock::WRONG);
-    let is_known_end = lower.period < higher.period && lower.has_fired() && !lower.ends_at.is_some_and(is_doubtful);
-    let ended = Reach::of(lower).ended.filter(|(_, end)| is_known_end && *end > higher.accepted_at);
+    let ended = Reach::of(lower).ended.filter(|(_, end)| firings::ends_higher(lower, *end, higher));
     if ended.is_some() {
         let reach = Reach::of(&merged);
         reach.joined(Reach { ended, ..reach }).put_into(&mut merged);

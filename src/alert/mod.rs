@@ -1,6 +1,7 @@
 //! Labels, fingerprints, matchers, and the alert with its merge rule. No I/O and no clock.
 
 mod bounds;
+pub mod firings;
 mod heartbeat;
 mod intern;
 mod labels;

@@ -4,7 +4,11 @@
 
 use chrono::TimeDelta;
 
-use super::{Alert, Change, Interner, Posted, Zones, merge::is_extension};
+use super::{
+    Alert, Change, Interner, Posted, Zones,
+    firings::{ends_an_earlier_firing, overlaps},
+    merge::is_extension,
+};
 use crate::base::clock::{self, Time};
 
 /// How long Prometheus repeats a resolution, and the time that its last repetition may take.
@@ -122,34 +126,6 @@ impl Meaning {
             _ => Change::of_refresh(alert, has_other_text, is_extension(old_end, alert, now), now),
         }
     }
-}
-
-fn overlaps(posted: &Posted<'_>, alert: &Alert) -> bool {
-    let is_inside = |at: Time| at > alert.starts_at && alert.ends_at.is_none_or(|end| at < end);
-    is_inside(posted.starts_at) || is_inside(posted.ends_at)
-}
-
-/// A resolution can come after the next firing in two ways:
-///
-/// * Of a Prometheus pair, one resolves at 30 and repeats that for 15 minutes. The other posts "firing" at 40, with a start of its own.
-/// * Behind a load balancer, "ended at 107" is overtaken by "fires since 112".
-///
-/// If this guess is wrong, the alert fires until it expires, so it is made only for an alert that expires soon.
-fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
-    let (start, newest_start) = (posted.starts_at, alert.newest_start());
-    let is_recent = |at: Time| at - newest_start < clock::TOLERANCE * 4;
-    let is_repeated = alert.period > 1
-        && start != newest_start
-        && clock::is_after(alert.accepted_at, posted.ends_at, clock::TOLERANCE);
-    // Some senders give the time of each post as the start, and date their end back. Their newest start is their last post.
-    let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
-        && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at) && !posted.is_from_script()));
-    (is_repeated || is_overtaken)
-        && posted.start_given
-        && start < posted.ends_at
-        && now - posted.ends_at < END_REPEATED_FOR
-        && !alert.has_expired(now)
-        && alert.ends_at.is_some_and(|end| end - now < END_REPEATED_FOR)
 }
 
 /// Annotations and generator URL of the post, copied only if they differ.

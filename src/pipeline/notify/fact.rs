@@ -1,15 +1,13 @@
 //! One alert at one flush, and what a receiver was told of it. Pure.
 
-use chrono::TimeDelta;
-
 use crate::{
-    alert::{Alert, Phase},
+    alert::{
+        Alert, Phase,
+        firings::{self, Dated},
+    },
     base::clock::{self, Time},
     state::nflog::{AlertHash, End, Fired, History, LastStatus, Resolved, Writer},
 };
-
-/// An Alertmanager sends alerts as they were before it waited for its position, which takes less than this.
-const ALERTMANAGER_WAIT_MAX: TimeDelta = TimeDelta::seconds(120);
 
 /// What the mute stages make of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,10 +97,8 @@ impl Fact {
         End { alert: self.hash, period: self.period, explicit, ends_at }
     }
 
-    /// The one test for "is this another firing than the one that ended then?". It goes by times, because a node that
-    /// has forgotten an alert numbers its firings from 1 again.
     fn began_after(&self, end: Time) -> bool {
-        self.accepted_at.max(self.newest_start) > end
+        firings::began_after(self.accepted_at, self.newest_start, end)
     }
 
     /// This fact with an explicit end that the log has and this copy has missed.
@@ -158,8 +154,9 @@ impl Fact {
     /// Whether another node has notified a later firing than this ended one.
     fn is_older_than(&self, fired: &Fired) -> bool {
         if fired.writer == Writer::UNKNOWN {
-            return self.phase == Phase::Ended && fired.sent - self.updated_at > ALERTMANAGER_WAIT_MAX;
+            return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.sent);
         }
-        self.period < fired.period && self.accepted_at.max(self.ends_at) <= fired.done
+        let end = Dated { period: self.period, at: self.accepted_at.max(self.ends_at) };
+        firings::precedes_notified(end, Dated { period: fired.period, at: fired.done })
     }
 }

@@ -8,10 +8,10 @@
 
 mod absence;
 mod budget;
-mod forgotten;
 mod limit;
 mod spare;
 mod table;
+mod tombstones;
 
 use std::{
     hint::black_box,

@@ -7,9 +7,9 @@ use chrono::TimeDelta;
 use super::{
     AlertsConfig, PutOutcome,
     budget::{self, Admission, Budget, NameId, Newcomer, Routing},
-    forgotten::Tombstones,
     limit::Limiter,
     spare::Spare,
+    tombstones::Tombstones,
 };
 use crate::{
     alert::{

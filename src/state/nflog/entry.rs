@@ -14,6 +14,7 @@ use super::{
     notified::Histories,
 };
 use crate::{
+    alert::firings::{self, Dated},
     base::clock::{Time, delta},
     integrations::Memory,
 };
@@ -87,8 +88,7 @@ impl LogEntry {
         if history.known.is_some_and(|known| known.ends_at > status.sent) {
             return None;
         }
-        // The end belongs to a firing before the notified one.
-        if status.period > end.period && end.ends_at <= status.sent {
+        if firings::precedes_notified(Dated { period: end.period, at: end.ends_at }, status.dated()) {
             return None;
         }
         // With a slow receiver the firing may have been sent after its end.

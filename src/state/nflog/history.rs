@@ -2,7 +2,10 @@
 
 use super::key::Writer;
 use crate::{
-    alert::Alert,
+    alert::{
+        Alert,
+        firings::{self, Dated},
+    },
     base::clock::{self, Time},
 };
 
@@ -43,12 +46,11 @@ pub struct Resolved {
 }
 
 impl Resolved {
-    /// Whether this is the end of the firing that the alert shows, and not of one before it: numbers of periods begin
-    /// anew when an alert was forgotten.
+    /// Whether this is the end of the firing that the alert shows, and not of one before it.
     #[must_use]
     pub fn is_end_of(&self, alert: &Alert) -> bool {
-        let is_of_period = self.writer == Writer::UNKNOWN || self.period >= alert.period;
-        is_of_period && alert.accepted_at <= self.done && alert.newest_start() <= self.ends_at
+        let period = (self.writer != Writer::UNKNOWN).then_some(self.period);
+        firings::is_notified_end_of(period, self.ends_at, self.done, alert)
     }
 }
 
@@ -87,7 +89,9 @@ impl History {
     #[must_use]
     pub fn has_ended_since(&self) -> bool {
         let LastStatus::Fired(fired) = self.last_status() else { return false };
-        self.known.is_some_and(|end| end.explicit && fired.period <= end.period && fired.sent < end.ends_at)
+        self.known.is_some_and(|end| {
+            end.explicit && firings::ends_notified(Dated { period: end.period, at: end.ends_at }, fired.dated())
+        })
     }
 
     /// The status that the receiver got last.
@@ -143,6 +147,10 @@ impl History {
 }
 
 impl Fired {
+    pub(super) fn dated(&self) -> Dated {
+        Dated { period: self.period, at: self.sent }
+    }
+
     fn join(&mut self, other: &Fired) {
         (self.done, self.writer) = (self.done, self.writer).max((other.done, other.writer));
         (self.sent, self.period) = (self.sent, self.period).max((other.sent, other.period));

@@ -7,11 +7,11 @@
 use std::collections::VecDeque;
 
 use crate::{
-    alert::{Alert, Fingerprint, FingerprintMap},
-    base::{
-        clock::{self, Time},
-        shrink::shrink,
+    alert::{
+        Alert, Fingerprint, FingerprintMap,
+        firings::{self, Dated},
     },
+    base::{clock::Time, shrink::shrink},
 };
 
 /// About 12 MB. Beyond it the oldest is dropped: by then peers have cleaned up as well.
@@ -79,11 +79,8 @@ impl Tombstones {
     /// The explicit end of the firing in a peer's record, if it is known.
     pub(super) fn end_of(&self, alert: &Alert) -> Option<Time> {
         let tombstone = self.periods.get(&alert.fingerprint())?;
-        let is_of_it = |end: &Time| {
-            alert.period <= u64::from(tombstone.period)
-                && alert.newest_start() < *end
-                && !clock::is_after(alert.accepted_at, *end, clock::TOLERANCE * 4)
-        };
+        let is_of_it =
+            |end: &Time| firings::is_collected_end_of(Dated { period: tombstone.period.into(), at: *end }, alert);
         tombstone.ended.filter(is_of_it).filter(|_| !alert.explicit)
     }
 
