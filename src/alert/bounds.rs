@@ -6,12 +6,11 @@
 
 use chrono::TimeDelta;
 
-use super::{Alert, Posted, firings, merge::SHORT_LIFE};
-use crate::base::clock::Time;
-
-/// An older end may have been overtaken by the next firing, unless its sender is known to move its start, or gives a
-/// longer life than Prometheus does.
-const DATED_BACK_MAX: TimeDelta = TimeDelta::seconds(10);
+use super::{Alert, Posted, firings};
+use crate::base::{
+    clock::Time,
+    durations::{DATED_BACK_MAX, SHORT_LIFE},
+};
 
 /// Extra times needed to merge records of one period. Each is stored only if it differs from its default, so most
 /// alerts have none.

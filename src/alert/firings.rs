@@ -3,10 +3,11 @@
 //! Periods alone cannot tell, because a node that has forgotten an alert numbers its firings from 1 again. Times alone
 //! cannot either, because scripts date their ends back and repeat their starts. Each test uses what its caller can know.
 
-use chrono::TimeDelta;
-
-use super::{Alert, END_REPEATED_FOR, HOLD, Posted};
-use crate::base::clock::{self, Time};
+use super::{Alert, Posted};
+use crate::base::{
+    clock::{self, Time},
+    durations::{ALERTMANAGER_WAIT_MAX, CLOCK_ERROR, CLOCK_WRONG, END_REPEATED_FOR, HOLD, NETWORK_DELAY},
+};
 
 /// An end or a notification of the firing with this number.
 #[derive(Clone, Copy, Debug)]
@@ -41,10 +42,9 @@ pub(super) fn overlaps(posted: &Posted<'_>, alert: &Alert) -> bool {
 /// If this guess is wrong, the alert fires until it expires, so it is made only for an alert that expires soon.
 pub(super) fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
     let (start, newest_start) = (posted.starts_at, alert.newest_start());
-    let is_recent = |at: Time| at - newest_start < clock::TOLERANCE * 4;
-    let is_repeated = alert.period > 1
-        && start != newest_start
-        && clock::is_after(alert.accepted_at, posted.ends_at, clock::TOLERANCE);
+    let is_recent = |at: Time| at - newest_start < NETWORK_DELAY;
+    let is_repeated =
+        alert.period > 1 && start != newest_start && clock::is_after(alert.accepted_at, posted.ends_at, CLOCK_ERROR);
     // Some senders give the time of each post as the start, and date their end back. Their newest start is their last post.
     let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
         && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at) && !posted.is_from_script()));
@@ -79,7 +79,7 @@ pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
 /// missed two firings has ended its period 1 at 170. That end counts, unless the peer's clock is so far ahead that it takes
 /// each firing post for an end.
 pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
-    let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, clock::WRONG);
+    let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, CLOCK_WRONG);
     lower.period < higher.period
         && lower.has_fired()
         && !lower.ends_at.is_some_and(is_doubtful)
@@ -91,7 +91,7 @@ pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
 pub fn is_collected_end_of(end: Dated, alert: &Alert) -> bool {
     alert.period <= end.period
         && alert.newest_start() < end.at
-        && !clock::is_after(alert.accepted_at, end.at, clock::TOLERANCE * 4)
+        && !clock::is_after(alert.accepted_at, end.at, NETWORK_DELAY)
 }
 
 /// Whether a notified end is that of the alert's firing. An Alertmanager's notification has no period.
@@ -119,6 +119,3 @@ pub fn precedes_notified(end: Dated, notified: Dated) -> bool {
 pub fn precedes_alertmanagers(end_posted_at: Time, notified_at: Time) -> bool {
     notified_at - end_posted_at > ALERTMANAGER_WAIT_MAX
 }
-
-/// An Alertmanager sends alerts as they were before it waited for its position, which takes less than this.
-const ALERTMANAGER_WAIT_MAX: TimeDelta = TimeDelta::seconds(120);

@@ -4,16 +4,11 @@
 
 use std::cmp::Ordering;
 
-use chrono::TimeDelta;
-
 use super::{Alert, Labels, Zones, bounds::Reach, firings};
-use crate::base::clock::{self, Time};
-
-/// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
-/// end is held for longer.
-pub const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
-/// An end that moves by less is not worth a write.
-const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
+use crate::base::{
+    clock::{self, Time},
+    durations::{EXTENSION_MIN, NETWORK_DELAY, SHORT_LIFE},
+};
 
 /// How a post or a record changed the stored alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -123,7 +118,7 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
 #[must_use]
 pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> {
     // A peer whose clock is minutes ahead takes firing posts for ends. Such an end must not postpone the true one.
-    let is_ahead = |end| end <= theirs.updated_at && clock::is_after(end, now, clock::TOLERANCE * 4);
+    let is_ahead = |end| end <= theirs.updated_at && clock::is_after(end, now, NETWORK_DELAY);
     if own.explicit && own.resolved_at(now) && theirs.ends_at.is_some_and(is_ahead) {
         None
     } else if own.is_from_the_future(now) && !theirs.is_from_the_future(now) {
@@ -173,6 +168,8 @@ pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> b
 
 #[cfg(test)]
 mod tests {
+    use crate::base::durations::CLOCK_WRONG;
+    use chrono::TimeDelta;
     use std::borrow::Cow;
 
     use chrono::DateTime;
@@ -484,7 +481,7 @@ mod tests {
         fn nodes_that_merge_each_others_records_come_to_agree(
             posts in prop::collection::vec(any_posts(), 4),
             early in prop::collection::vec((0..4usize, 0..4usize), 0..12),
-            clock in prop_oneof![0i64..20, (0i64..20).prop_map(|second| second - clock::WRONG.num_seconds())],
+            clock in prop_oneof![0i64..20, (0i64..20).prop_map(|second| second - CLOCK_WRONG.num_seconds())],
         ) {
             let mut nodes: Vec<Alert> = posts.iter().map(|posts| record_of(posts)).collect();
             prop_assert_eq!(merge(&nodes[0], &nodes[1]), merge(&nodes[1], &nodes[0]));

@@ -22,16 +22,19 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::base::{
+    clock::{self, Time},
+    durations::{CLOCK_WRONG, ONE_POST},
+};
+
 pub use bounds::Bounds;
 pub use heartbeat::has_heartbeat_name;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
-pub use merge::{Change, SHORT_LIFE, change_between, merge, merge_from_peer};
-pub use phase::{Absence, Answered, HOLD, Phase, Source};
-pub use post::{END_REPEATED_FOR, Meaning, accept};
+pub use merge::{Change, change_between, merge, merge_from_peer};
+pub use phase::{Absence, Answered, Phase, Source};
+pub use post::{Meaning, accept};
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
-
-use crate::base::clock::{self, Time};
 
 /// One alert as it stands at one moment. Cheap to clone: all text is shared.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,7 +99,7 @@ impl Alert {
     /// Whether this firing's first and last post are one: it reaches the nodes of a cluster at slightly different times.
     #[must_use]
     pub fn is_one_post(&self) -> bool {
-        !clock::is_after(self.updated_at, self.accepted_at, clock::TOLERANCE * 2)
+        !clock::is_after(self.updated_at, self.accepted_at, ONE_POST)
     }
 
     /// Whether its sender may post it, and its end, only once. A rule repeats both, and always gives a link to itself.
@@ -108,7 +111,7 @@ impl Alert {
     /// Whether it was stored by a clock that was far ahead of `now`.
     #[must_use]
     pub fn is_from_the_future(&self, now: Time) -> bool {
-        clock::is_after(self.updated_at.max(self.accepted_at), now, clock::WRONG)
+        clock::is_after(self.updated_at.max(self.accepted_at), now, CLOCK_WRONG)
     }
 
     /// Over by `now` only because no post came. Unlike a sender's end, that can be wrong.

@@ -2,16 +2,13 @@
 //!
 //! An alert's end is always its sender's word. The phase is a judgement beside it, and does not reach the disk.
 
-use std::time::Duration;
-
 use chrono::TimeDelta;
 
 use super::Alert;
-use crate::base::clock::{self, Time, delta};
-
-/// How long an expired alert may yet be posted, by a sender that restarts or that reaches only an unreachable peer.
-/// Prometheus waits up to ten minutes before it fires again after a restart.
-pub const HOLD: Duration = Duration::from_secs(15 * 60);
+use crate::base::{
+    clock::{self, Time, delta},
+    durations::{CLOCK_ERROR, CLOCK_WRONG, HOLD, LONG_LIFE},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
@@ -73,7 +70,7 @@ impl Phase {
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
         let is_in_grace = || grace_lasts(grace_until, now);
         let is_believed = || alert.outlasts_restart() && !is_in_grace();
-        let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, clock::TOLERANCE));
+        let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, CLOCK_ERROR));
         match alert.ends_at.filter(has_passed) {
             None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Remembered,
             None => Phase::Firing,
@@ -116,7 +113,7 @@ impl Phase {
 /// Whether a grace period with this end is running. One that ends many minutes ahead began before the clock was set back.
 #[inline]
 pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
-    until.is_some_and(|until| now < until && until - now <= clock::WRONG)
+    until.is_some_and(|until| now < until && until - now <= CLOCK_WRONG)
 }
 
 impl Absence {
@@ -137,7 +134,7 @@ impl Alert {
     /// Whether it is an event, or ends an hour or more after its last post. Its sender may not post again before that end.
     #[must_use]
     pub fn outlasts_restart(&self) -> bool {
-        self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > TimeDelta::minutes(59))
+        self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > LONG_LIFE)
     }
 
     /// Whether a script has posted it once. A rule gives both a link and an end.

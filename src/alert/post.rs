@@ -2,20 +2,15 @@
 //!
 //! Times merge as in Alertmanager (tests/alertmanager/api.md). Only a post can begin a period.
 
-use chrono::TimeDelta;
-
 use super::{
     Alert, Change, Interner, Posted, Zones,
     firings::{ends_an_earlier_firing, overlaps},
     merge::is_extension,
 };
-use crate::base::clock::{self, Time};
-
-/// How long Prometheus repeats a resolution, and the time that its last repetition may take.
-pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
-
-/// A script whose clock is ahead by up to this can still resolve an alert with a distant end.
-const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
+use crate::base::{
+    clock::{self, Time},
+    durations::{CLOCK_ERROR, END_REPEATED_FOR, SENDER_LEAD_MAX},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
@@ -64,7 +59,7 @@ impl Meaning {
         let cuts_short = || posted.is_from_script() && !alert.timeout && end - posted.ends_at > END_REPEATED_FOR;
         let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
         let says_end =
-            posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(clock::TOLERANCE) || cuts_short()));
+            posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(CLOCK_ERROR) || cuts_short()));
         if alert.explicit && posted.ends_at == end && !says_end {
             Meaning::Outdated
         } else if alert.is_from_the_future(now) {
@@ -80,7 +75,7 @@ impl Meaning {
             } else {
                 Meaning::NewFiring
             }
-        } else if clock::is_after(end, posted.ends_at, clock::TOLERANCE) {
+        } else if clock::is_after(end, posted.ends_at, CLOCK_ERROR) {
             // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted since.
             let is_forgotten = was_away && end - posted.ends_at > END_REPEATED_FOR;
             if alert.timeout || is_forgotten || !overlaps(posted, alert) { Meaning::Shortens } else { Meaning::Refresh }

@@ -16,13 +16,10 @@ use chrono::{DateTime, TimeDelta, Utc};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::durations::CLOCK_STEP;
+
 /// Wall-clock time, UTC. Go's zero time (0001-01-01T00:00:00Z) is written as an `Option` that is `None`.
 pub type Time = DateTime<Utc>;
-
-/// How far clocks may differ that count as the same: those of synchronized machines, and of nodes after their correction.
-pub const TOLERANCE: TimeDelta = TimeDelta::milliseconds(250);
-/// A difference from which one of two clocks is plainly wrong. A time that is further in the future is not believed.
-pub const WRONG: TimeDelta = TimeDelta::minutes(3);
 
 /// Whether `at` is more than `margin` after `other`. For each alert of a post or flush: comparing is far cheaper than
 /// subtracting.
@@ -68,12 +65,12 @@ impl Correction {
     /// again, it would be wrong by as much in the other direction.
     fn at(&self, own: Time, monotonic: impl FnOnce() -> Instant) -> TimeDelta {
         let correction = self.get();
-        if correction.abs() <= TOLERANCE * 8 {
+        if correction.abs() <= CLOCK_STEP * 2 {
             return correction;
         }
         let (mut applied, now) = (self.0.applied.lock(), monotonic());
         let error = applied.map(|(at, time)| own - time - delta(now.saturating_duration_since(at)));
-        if error.is_some_and(|error| error.abs() < TOLERANCE * 4) {
+        if error.is_some_and(|error| error.abs() < CLOCK_STEP) {
             return TimeDelta::zero();
         }
         *applied = own.checked_add_signed(correction).map(|time| (now, time));

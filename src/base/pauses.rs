@@ -2,23 +2,15 @@
 //!
 //! Every question looks at the clock first, so no task can act on a pause that the heartbeat has not seen yet.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
-use crate::base::clock::{Clock, Time, delta};
-
-/// A longer gap between heartbeats is a pause.
-pub const GAP: Duration = Duration::from_secs(1);
-/// The longest time between heartbeats.
-pub const BEAT: Duration = Duration::from_millis(750);
-/// After a longer pause, a flush that fell into it is no longer on time.
-pub const MISSES_FLUSHES: Duration = Duration::from_secs(4);
-/// Prometheus's default timeout for a post. A shorter pause loses no posts.
-pub const LOSES_POSTS: Duration = Duration::from_secs(10);
-/// How long after a pause requests may still come from its backlog.
-const BACKLOG: Duration = Duration::from_secs(5);
+use super::{
+    clock::{Clock, Time, delta},
+    durations::{HEARTBEAT, PAUSE_BACKLOG, PAUSE_LOSES_POSTS, PAUSE_MIN, PAUSE_MISSES_FLUSHES},
+};
 
 /// Clones share their state.
 #[derive(Clone, Debug)]
@@ -46,7 +38,7 @@ impl Pauses {
         Pauses { clock: clock.clone(), state: Arc::default(), woken: Arc::default() }
     }
 
-    /// Must be called every [`BEAT`], from the first call on.
+    /// Must be called every [`HEARTBEAT`], from the first call on.
     pub fn beat(&self) {
         self.look(|state, now| state.beat = Some(now));
     }
@@ -55,7 +47,7 @@ impl Pauses {
     pub async fn keep_beating(self) {
         loop {
             self.beat();
-            tokio::time::sleep(BEAT).await;
+            tokio::time::sleep(HEARTBEAT).await;
         }
     }
 
@@ -65,10 +57,10 @@ impl Pauses {
         self.look(|state, _| state.last.map(|(_, woke_at)| woke_at))
     }
 
-    /// When the last pause ended, if it was longer than [`MISSES_FLUSHES`].
+    /// When the last pause ended, if it was longer than [`PAUSE_MISSES_FLUSHES`].
     #[must_use]
     pub fn returned_at(&self) -> Option<Instant> {
-        self.look(|state, _| state.last.filter(|(from, to)| *to - *from > MISSES_FLUSHES).map(|(_, to)| to))
+        self.look(|state, _| state.last.filter(|(from, to)| *to - *from > PAUSE_MISSES_FLUSHES).map(|(_, to)| to))
     }
 
     /// Returns when a pause has ended. Only one task may wait here.
@@ -79,7 +71,9 @@ impl Pauses {
     /// Whether one pause follows another. The next may begin at any moment, so nothing should be waited for.
     #[must_use]
     pub fn is_starved(&self) -> bool {
-        self.look(|state, (now, _)| state.is_repeated && state.last.is_some_and(|(_, woke_at)| now < woke_at + BACKLOG))
+        self.look(|state, (now, _)| {
+            state.is_repeated && state.last.is_some_and(|(_, woke_at)| now < woke_at + PAUSE_BACKLOG)
+        })
     }
 
     /// The earliest time at which a message that was handled at `handled` can have been sent: it may have waited in a
@@ -87,7 +81,7 @@ impl Pauses {
     #[must_use]
     pub fn earliest_sent(&self, handled: Instant) -> Instant {
         let last = self.look(|state, _| state.last);
-        last.filter(|(from, to)| *from < handled && handled < *to + BACKLOG).map_or(handled, |(from, _)| from)
+        last.filter(|(from, to)| *from < handled && handled < *to + PAUSE_BACKLOG).map_or(handled, |(from, _)| from)
     }
 
     /// Since when posts may have been lost, once for each long pause. A wall clock that jumps forward counts too: the
@@ -102,12 +96,12 @@ impl Pauses {
         let now = (self.clock.monotonic(), self.clock.now());
         if let Some((at, wall)) = state.beat {
             let gap = now.0.saturating_duration_since(at);
-            if gap > GAP {
-                state.is_repeated = state.last.is_some_and(|(_, woke_at)| at < woke_at + BACKLOG);
+            if gap > PAUSE_MIN {
+                state.is_repeated = state.last.is_some_and(|(_, woke_at)| at < woke_at + PAUSE_BACKLOG);
                 (state.last, state.beat) = (Some((at, now.0)), Some(now));
                 self.woken.notify_one();
             }
-            if gap > LOSES_POSTS || now.1 - wall > delta(LOSES_POSTS) {
+            if gap > PAUSE_LOSES_POSTS || now.1 - wall > delta(PAUSE_LOSES_POSTS) {
                 (state.missed_since, state.beat) = (state.missed_since.or(Some(wall)), Some(now));
             }
         }
@@ -117,6 +111,8 @@ impl Pauses {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use chrono::TimeDelta;
 
     use super::*;

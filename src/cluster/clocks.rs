@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 
 use super::{Member, View};
-use crate::base::clock::{TOLERANCE, delta};
+use crate::base::{clock::delta, durations::CLOCK_ERROR};
 
 /// Clocks that are this close agree. It leaves room for the error of measuring them.
 const AGREEMENT: TimeDelta = TimeDelta::seconds(1);
@@ -49,7 +49,7 @@ impl View {
 /// A peer's offset after a measurement, which may be wrong by half its round trip. A slow one changes only what it disproves.
 pub(super) fn offset_after(known: Option<TimeDelta>, measured: TimeDelta, round_trip: Duration) -> TimeDelta {
     let error = delta(round_trip / 2);
-    if error < TOLERANCE { measured } else { known.unwrap_or_default().clamp(measured - error, measured + error) }
+    if error < CLOCK_ERROR { measured } else { known.unwrap_or_default().clamp(measured - error, measured + error) }
 }
 
 fn offset_of(member: &Member) -> Option<TimeDelta> {
@@ -58,7 +58,7 @@ fn offset_of(member: &Member) -> Option<TimeDelta> {
 
 /// Whether a clock agrees with the corrected time, and better than with this node's own.
 fn bears_out(offset: TimeDelta, correction: TimeDelta) -> bool {
-    correction.abs() >= TOLERANCE && (offset - correction).abs() < AGREEMENT.min(offset.abs())
+    correction.abs() >= CLOCK_ERROR && (offset - correction).abs() < AGREEMENT.min(offset.abs())
 }
 
 #[cfg(test)]

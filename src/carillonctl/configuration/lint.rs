@@ -11,9 +11,10 @@ use crate::{
         matcher::{Literals, MatchOp, Matcher},
         timeinterval::Spec,
     },
+    base::durations::POSITION_STEP_MAX,
     config::{Config, Route, places::Place},
     go::text::format_prometheus_duration,
-    pipeline::{coordination::STEP_MAX, on_call::RouteFault},
+    pipeline::on_call::RouteFault,
 };
 
 /// What a warning is about, for `--ignore`.
@@ -128,7 +129,7 @@ impl Lint<'_> {
             let really = text(group.saturating_mul(times));
             self.add(Kind::RepeatInterval, &at, what, &format!("notifications are repeated each {really}"));
         }
-        let step = cluster.peer_timeout.min(STEP_MAX);
+        let step = cluster.peer_timeout.min(POSITION_STEP_MAX);
         let last_turn = step.saturating_mul(cluster.nodes.saturating_sub(1));
         if group < last_turn && parent.is_none_or(|parent| parent.group_interval != group) {
             let what = format!(

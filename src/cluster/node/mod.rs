@@ -36,7 +36,6 @@ use self::{
     transport::{Traffic, Transport},
     view::ViewPublisher,
 };
-pub(super) use self::{deltas::Change, questions::Question};
 use super::{
     ClusterError, Notice, ReadReason, View,
     discovery::Discovery,
@@ -48,6 +47,9 @@ use super::{
     swim::{Output, Swim, SwimConfig, Verdict},
     wire::{Hello, Leaving, Message, Phase, Purpose, Reconnect, Refused, WireMember, WireState},
 };
+use crate::base::durations::PAUSE_MIN;
+
+pub(super) use self::{deltas::Change, questions::Question};
 
 const COMMANDS_MAX: usize = 65_536;
 /// Work per turn of the loop, so that packets and timers are not starved.
@@ -243,7 +245,7 @@ impl Node {
             self.peers.measure_clocks_again();
             self.dirty = true;
         }
-        if delay >= crate::base::pauses::GAP {
+        if delay >= PAUSE_MIN {
             self.comparisons.on_activity(now);
             self.questions.cancel_all();
             self.peers.request_exchange_with_all();

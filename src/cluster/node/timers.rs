@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{sync::Notify, time::Instant};
 
-use crate::base::clock::{self, Clock, Time, delta};
+use crate::base::{
+    clock::{Clock, Time, delta},
+    durations::CLOCK_STEP,
+};
 
 /// How far housekeeping may be put off in a stable cluster, to share a wake-up.
 const HOUSEKEEPING_SLACK: Duration = Duration::from_millis(1500);
@@ -79,7 +82,7 @@ impl Timers {
     pub fn has_clock_stepped(&mut self) -> bool {
         let now = (self.clock.monotonic(), self.clock.now());
         let (instant, wall) = std::mem::replace(&mut self.woke, now);
-        (now.1 - wall - delta(now.0 - instant)).abs() > clock::TOLERANCE * 4
+        (now.1 - wall - delta(now.0 - instant)).abs() > CLOCK_STEP
     }
 
     pub fn health_score(&self) -> i64 {

@@ -36,11 +36,11 @@ use super::{
     pool::{InFlight, Key, Lease, Pool, Sender},
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
     target::Target,
-    time_limits::{self, CONNECT_FIRST, Doubling},
+    time_limits::{self, Doubling},
     tls::{CurrentTls, TlsSetup},
 };
 use crate::{
-    base::clock::Clock,
+    base::{clock::Clock, durations::CONNECT_FIRST},
     net::{
         settings::HttpConfig,
         tls::{alert, is_handshake_refusal},

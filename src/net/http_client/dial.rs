@@ -186,6 +186,7 @@ fn lookup_text(error: &io::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use crate::base::durations::CONNECT_FIRST;
     use std::future::pending;
 
     use tokio::{
@@ -237,13 +238,10 @@ mod tests {
             sleep(Duration::from_secs(6)).await;
             answer
         };
-        timeout(super::super::time_limits::CONNECT_FIRST, dialer.look_up("a", 80, slow)).await.unwrap_err();
-        assert_eq!(
-            timeout(super::super::time_limits::CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap(),
-            found
-        );
+        timeout(CONNECT_FIRST, dialer.look_up("a", 80, slow)).await.unwrap_err();
+        assert_eq!(timeout(CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap(), found);
         // A result is used once, and an abandoned lookup expires.
-        timeout(super::super::time_limits::CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap_err();
+        timeout(CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap_err();
         sleep(LOOKUP_AGE_MAX).await;
         assert_eq!(dialer.look_up("a", 80, async { Err("new".to_owned()) }).await, Err("new".to_owned()));
     }

@@ -36,6 +36,8 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, header::CONTENT_TYPE};
 use prometheus::{IntCounterVec, Opts};
 
+use crate::base::{clock::Clock, random::Random};
+
 pub use channel::Channel;
 pub use client::Client;
 pub(crate) use dial::Dialer;
@@ -44,10 +46,8 @@ pub use error::{ErrorKind, HttpConfigError, HttpError};
 pub(crate) use oauth2::TokenSource;
 pub use proxy::ProxyEnvironment;
 pub use secret::{SecretError, read_pem_file, read_secret, read_secret_now, read_text_file};
-pub(crate) use time_limits::{CONNECT_FIRST, Connecting, Doubling, Step};
+pub(crate) use time_limits::{Connecting, Doubling, Step};
 pub use tls::client_config;
-
-use crate::base::{clock::Clock, random::Random};
 
 /// What all clients of a process share.
 #[derive(Clone, Debug)]

@@ -15,11 +15,8 @@ use tokio::{
     time::{timeout, timeout_at},
 };
 
-use crate::base::clock::Clock;
+use crate::base::{clock::Clock, durations::CONNECT_FIRST};
 
-/// The first limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
-/// at once.
-pub(crate) const CONNECT_FIRST: Duration = Duration::from_secs(5);
 /// How long a late connection is watched, and how many of one client are.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
 const WATCHED_MAX: usize = 4;

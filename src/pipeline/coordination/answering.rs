@@ -1,6 +1,6 @@
 //! Answers peers' requests and receives their claims.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -15,15 +15,12 @@ use super::{
     records::{Records, Room},
 };
 use crate::{
-    base::clock::Clock,
+    base::{clock::Clock, durations::FORWARD_LIMIT},
     cluster::{Handler, ReadReason, codec::Blob},
     history::decision_log::{Reader, Subject},
     pipeline::notify::peer::claims::{KeyId, Name, Roster},
     state::nflog::LogKey,
 };
-
-/// Half of the asker's timeout, so that this node's answer still arrives in time.
-const FORWARD_LIMIT: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub(super) struct Answerer {

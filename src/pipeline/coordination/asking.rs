@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     alert::Answered,
-    base::clock::Clock,
+    base::{clock::Clock, durations::QUESTION_LIMIT},
     cluster::{self, Member, View},
     pipeline::notify::peer::{
         Question,
@@ -28,8 +28,6 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// Later answers are ignored.
-const ASK_LIMIT: Duration = Duration::from_secs(1);
 /// How long a question waits for others to share its message.
 const WINDOW: Duration = Duration::from_millis(2);
 /// Questions in one message.
@@ -97,7 +95,7 @@ impl Asker {
         let read = OptionFuture::from(
             reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster, &self.records)),
         );
-        let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), ASK_LIMIT);
+        let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), QUESTION_LIMIT);
         let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
         let now = self.clock.monotonic();
         let answered =

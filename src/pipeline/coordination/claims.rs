@@ -13,7 +13,8 @@ use super::{
 };
 use crate::{
     base::{
-        clock::{self, Clock, delta},
+        clock::{Clock, delta},
+        durations::NETWORK_DELAY,
         metrics::Metrics,
         pauses::Pauses,
     },
@@ -164,7 +165,7 @@ impl ClaimDriver {
         self.protocol.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
             let began = self.pauses.earliest_sent(began);
             // Both clocks may be off, and the claim took time to get here.
-            let began = now - delta(monotonic.saturating_duration_since(began)) - clock::TOLERANCE * 4;
+            let began = now - delta(monotonic.saturating_duration_since(began)) - NETWORK_DELAY;
             entry.has_notification_by(Writer::named(holder), began)
         });
     }

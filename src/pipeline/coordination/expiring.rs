@@ -9,15 +9,16 @@ use super::{
     records::{Records, Room, mark_of},
 };
 use crate::{
-    alert::{Fingerprint, SHORT_LIFE, Source},
-    base::clock::{self, Clock, Time, delta},
+    alert::{Fingerprint, Source},
+    base::{
+        clock::{Clock, Time, delta},
+        durations::{FETCH_BEFORE_END, ONE_POST, SHORT_LIFE},
+    },
     cluster::codec::Blob,
     pipeline::notify::peer::Life,
     state::outbox::Kind,
 };
 
-/// How long before its end an alert is asked for at the latest.
-const MARGIN: Duration = Duration::from_secs(5);
 /// Time between scans of all alerts.
 const SCAN_MIN: Duration = Duration::from_secs(1);
 const SCAN_MAX: Duration = Duration::from_secs(10);
@@ -38,7 +39,7 @@ pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<
 
 /// The firing alerts to ask for, and the time until the next scan. Those that get no later end are asked for again.
 fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
-    let margin = now + delta(MARGIN);
+    let margin = now + delta(FETCH_BEFORE_END);
     let mut next = SCAN_MAX;
     let mut ending = Vec::new();
     for entry in records.alerts().snapshot() {
@@ -79,7 +80,7 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
 
 /// The records of the listed alerts for which this node has newer information.
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
-    let later_by = 2 * clock::TOLERANCE.num_milliseconds();
+    let later_by = ONE_POST.num_milliseconds();
     let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {
         let entry = records.alerts().get(Fingerprint(*alert))?;
         let mark = mark_of(&entry, now);

@@ -9,12 +9,10 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::membership::Membership;
 use crate::{
-    base::{clock::Clock, pauses::Pauses},
+    base::{clock::Clock, durations::AFTER_PAUSE, pauses::Pauses},
     cluster::ClusterConfig,
 };
 
-/// Time for the cluster's task to notice the pause too and become unsettled.
-const AFTER_PAUSE: Duration = Duration::from_millis(500);
 /// Waiters also poll, because a wake-up can fall between their check and their wait.
 const POLL: Duration = Duration::from_millis(250);
 /// How long a node without `--cluster.peer` waits for others to dial it: in gossip intervals, and at most.

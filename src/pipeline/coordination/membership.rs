@@ -12,17 +12,13 @@ use super::{
     restart_state::SavedPeers,
 };
 use crate::{
+    base::durations::{POSITION_STEP_MAX, RECENTLY_LOST},
     cluster::{Cluster, Member, View},
     pipeline::notify::peer::{
         Position,
         claims::{Name, Roster},
     },
 };
-
-/// How long a peer is still asked after it was declared down.
-const RECENTLY_LOST: Duration = Duration::from_secs(2);
-/// The longest wait per position. It can be short because the question, not the wait, prevents duplicates.
-pub const STEP_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Membership {
     /// Empty before joining and after stopping.
@@ -188,5 +184,5 @@ fn name_of(member: &Member) -> Name {
 }
 
 fn roster(me: Name, live: Vec<Name>, ready: Vec<Name>, patience: Duration) -> Roster {
-    Roster { me, live, ready, step: patience.min(STEP_MAX), patience }
+    Roster { me, live, ready, step: patience.min(POSITION_STEP_MAX), patience }
 }

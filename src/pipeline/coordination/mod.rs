@@ -57,11 +57,6 @@ use self::{
     records::Records,
     restart_state::SavedPeers,
 };
-pub use self::{
-    membership::STEP_MAX,
-    reachability::{Reachability, SeenMember},
-    restart_state::recall_addresses,
-};
 use crate::{
     base::{
         clock::{Clock, Correction},
@@ -73,6 +68,11 @@ use crate::{
     history::decision_log::{AskPeers, Reader},
     pipeline::{intake::Intake, notify::Peer},
     state::{outbox::Outbox, replication::Replica},
+};
+
+pub use self::{
+    reachability::{Reachability, SeenMember},
+    restart_state::recall_addresses,
 };
 
 /// What a [`Coordinator`] is built from.

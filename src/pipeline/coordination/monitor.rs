@@ -1,11 +1,8 @@
 //! Reacts to changes of membership and to the passing of time: positions, claim renewals, pauses, clock correction.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
 };
 
 use chrono::TimeDelta;
@@ -13,15 +10,11 @@ use chrono::TimeDelta;
 use super::{claims::ClaimDriver, gate::Gate, membership::Membership, records::Records};
 use crate::{
     base::{
-        clock::{self, Clock, Correction},
-        pauses,
+        clock::{Clock, Correction},
+        durations::{CLAIM_RENEWAL, CLOCK_ERROR, CLOCK_LEAD_MIN, HEARTBEAT},
     },
     cluster::View,
 };
-
-const RENEWAL: Duration = Duration::from_secs(1);
-/// A clock that is less ahead takes no firing alert for expired.
-const LEAD_MIN: TimeDelta = TimeDelta::seconds(10);
 
 pub(super) struct Monitor {
     pub clock: Clock,
@@ -45,10 +38,10 @@ impl Monitor {
     pub async fn run_ticks(self: Arc<Self>) {
         let mut renewed = self.clock.monotonic();
         while let Some(cluster) = self.membership.cluster() {
-            let _ = tokio::time::timeout(pauses::BEAT, cluster.tick()).await;
+            let _ = tokio::time::timeout(HEARTBEAT, cluster.tick()).await;
             let now = self.clock.monotonic();
             self.records.alerts().pauses().beat();
-            if now.saturating_duration_since(renewed) >= RENEWAL {
+            if now.saturating_duration_since(renewed) >= CLAIM_RENEWAL {
                 renewed = now;
                 self.claims.renew(now);
             }
@@ -74,7 +67,7 @@ impl Monitor {
     fn note_disputed_clock(&self, view: &View) {
         let peer = view.disputed_clock(self.correction.get()).filter(|_| view.settled);
         let lead = peer.and_then(|peer| peer.clock_offset).map(|offset| self.correction.get() - offset);
-        self.records.alerts().set_clock_lead(lead.filter(|lead| *lead > LEAD_MIN).unwrap_or_default());
+        self.records.alerts().set_clock_lead(lead.filter(|lead| *lead > CLOCK_LEAD_MIN).unwrap_or_default());
         let has_warned = self.clock_is_disputed.swap(peer.is_some(), Ordering::Relaxed);
         if let Some(peer) = peer.filter(|_| !has_warned) {
             tracing::warn!(
@@ -97,8 +90,8 @@ impl Monitor {
         let is_pair = view.settled && view.members.len() + view.absent.len() < 3;
         let current = self.correction.get();
         let wanted = if is_pair { view.clock_correction() } else { view.clock_correction_after(current) };
-        let wanted = if wanted.abs() < clock::TOLERANCE { TimeDelta::zero() } else { wanted };
-        if wanted == current || ((wanted - current).abs() < clock::TOLERANCE && !wanted.is_zero()) {
+        let wanted = if wanted.abs() < CLOCK_ERROR { TimeDelta::zero() } else { wanted };
+        if wanted == current || ((wanted - current).abs() < CLOCK_ERROR && !wanted.is_zero()) {
             return;
         }
         if wanted.is_zero() {

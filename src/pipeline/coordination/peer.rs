@@ -15,13 +15,10 @@ use super::{
 };
 use crate::{
     alert::Answered,
-    base::clock::Clock,
+    base::{clock::Clock, durations::GROUPS_LIMIT},
     pipeline::notify::peer::{Members, Neighbours, Order, Others, Outlook, PeerGroup, Position, Question, Step},
     state::{nflog::LogKey, replication::ConfigHashes},
 };
-
-/// How long flushes wait for a peer's groups. The times of a peer whose clock differs by more are of no use either.
-const GROUPS_LIMIT: Duration = Duration::from_secs(1);
 
 pub(super) struct ClusterPeer {
     pub clock: Clock,

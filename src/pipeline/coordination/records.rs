@@ -1,6 +1,6 @@
 //! The replicated state as peers see it: digests, the records that they lack, and the effects of merging theirs.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -12,7 +12,10 @@ use super::{
 };
 use crate::{
     alert::{Entry, Fingerprint},
-    base::clock::{Clock, Time, delta},
+    base::{
+        clock::{Clock, Time, delta},
+        durations::RECENT_SILENCE,
+    },
     cluster::{self, Digest, Merge, Missing, codec::Blob},
     pipeline::{
         intake::{Intake, Origin},
@@ -27,8 +30,6 @@ use crate::{
     },
 };
 
-/// Silences changed within this time may not have reached all peers.
-const RECENT_SILENCE: Duration = Duration::from_secs(60);
 /// The most silences in one answer.
 const SILENCES_MAX: usize = 256;
 

@@ -8,7 +8,10 @@ use super::{
 };
 use crate::{
     alert::Phase,
-    base::clock::{Clock, Time},
+    base::{
+        clock::{Clock, Time},
+        durations::EPISODE_MIN,
+    },
     net::trace::Span,
     pipeline::{
         grouping::{
@@ -23,7 +26,6 @@ use crate::{
             decide::{Wait, WaitReason},
             due::{Dedup, Standing},
             owed::Answer,
-            retry::EPISODE_MIN,
         },
         parts::DispatcherParts,
         routing::plan::IntegrationInfo,

@@ -24,6 +24,7 @@ use super::{
 use crate::{
     base::{
         clock::{Clock, Time},
+        durations::{ALERTMANAGER_SETTLES, LANE_WAIT_MAX},
         metrics::Metrics,
         random::Random,
     },
@@ -37,8 +38,8 @@ use crate::{
         },
         notify::{
             Peer, Progress,
-            floor::{ALERTMANAGER_SETTLES, Floor},
-            lanes::{self, Lane, Lanes},
+            floor::Floor,
+            lanes::{Lane, Lanes},
             peer::{End, Failing},
             retry::{self, Failures},
         },
@@ -202,7 +203,7 @@ impl Deliveries {
             return None;
         }
         if !table.lanes.force(&target.integration.lane, key) {
-            self.timers.set(now + lanes::WAIT_MAX, Timer::Floor(Box::new(key.clone())));
+            self.timers.set(now + LANE_WAIT_MAX, Timer::Floor(Box::new(key.clone())));
             return None;
         }
         self.count_running(&table);
@@ -395,8 +396,8 @@ impl Deliveries {
             self.count_running(table);
         } else {
             self.metrics.notifications_in_flight_limit_reached_total.inc();
-            self.timers.set(now + lanes::WAIT_MAX, Timer::Lanes);
-            self.timers.set(floor.at().max(now + 2 * lanes::WAIT_MAX), Timer::Floor(Box::new(target.key.clone())));
+            self.timers.set(now + LANE_WAIT_MAX, Timer::Lanes);
+            self.timers.set(floor.at().max(now + 2 * LANE_WAIT_MAX), Timer::Floor(Box::new(target.key.clone())));
         }
         has_slot
     }

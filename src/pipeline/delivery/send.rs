@@ -1,6 +1,6 @@
 //! The send stage: one request to one integration, within its limits of time and memory.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc};
 
 use tokio::{
     sync::{Notify, Semaphore, SemaphorePermit, watch},
@@ -13,7 +13,10 @@ use super::{
     wait::Permit,
 };
 use crate::{
-    base::clock::{Clock, Time},
+    base::{
+        clock::{Clock, Time},
+        durations::{ATTEMPT_LIMIT_MAX, SLOW_REQUEST},
+    },
     net::http_client::Connecting,
     pipeline::{
         grouping::target::Target,
@@ -23,9 +26,6 @@ use crate::{
     },
     state::{alert_store::Alerts, nflog::Nflog},
 };
-
-/// A request is looked at so often, and content that has waited for so long is built again.
-const SLOW_REQUEST: Duration = Duration::from_secs(1);
 
 /// Groups with more bytes of alerts share the room for messages.
 const LARGE_BYTES: usize = 1 << 20;
@@ -118,7 +118,7 @@ impl Sender {
                 permit.still_connecting(target, content, began, now);
             }
             if notification.handed_over.is_set() {
-                permit.extend(target, retry::ATTEMPT_LIMIT_MAX);
+                permit.extend(target, ATTEMPT_LIMIT_MAX);
             }
             if now >= began + permit.limit() {
                 break;

@@ -6,18 +6,12 @@ use tokio::time::Instant;
 
 use super::attempt::{CutOff, Failure};
 use crate::{
-    base::clock::{Time, delta},
-    pipeline::notify::{
-        Progress,
-        floor::Floor,
-        retry::{Failures, PAUSE},
+    base::{
+        clock::{Time, delta},
+        durations::{CLOCK_DRIFT, CUT_OFF_AFTER_MIN, RETRY_PAUSE},
     },
+    pipeline::notify::{Progress, floor::Floor, retry::Failures},
 };
-
-/// New alerts never cut off a request that is younger, however short `group_interval` is.
-const CUT_OFF_AFTER_MIN: Duration = Duration::from_secs(10);
-/// How far the wall clock, which times the flushes, may drift from the monotonic one within a `group_interval`.
-const CLOCK_DRIFT: Duration = Duration::from_millis(100);
 
 pub(crate) struct Delivery {
     stage: Stage,
@@ -192,7 +186,7 @@ impl Delivery {
                     Some(retry_at)
                 } else {
                     // After a request without an answer, the pause lets a peer with a working path ask first.
-                    (failure.error.progress == Progress::Ambiguous).then(|| retry_at.min(now + PAUSE))
+                    (failure.error.progress == Progress::Ambiguous).then(|| retry_at.min(now + RETRY_PAUSE))
                 };
                 self.sleep(self.urged_at().map_or(retry_at, |at| at.clamp(now, retry_at.max(now))))
             }
@@ -240,7 +234,7 @@ mod tests {
     #[test]
     fn an_urged_delivery_pauses_only_after_a_request_without_an_answer() {
         let (now, minute) = (Clock::system().monotonic(), Duration::from_secs(60));
-        for (progress, pause) in [(Progress::Ambiguous, PAUSE), (Progress::NotSent, Duration::ZERO)] {
+        for (progress, pause) in [(Progress::Ambiguous, RETRY_PAUSE), (Progress::NotSent, Duration::ZERO)] {
             let floor = Floor::new(now, minute);
             let mut delivery = Delivery::new(now, floor);
             delivery.on(Event::RequestBegins, now);

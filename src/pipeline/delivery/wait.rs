@@ -8,19 +8,18 @@ use tokio::time::{Instant, timeout_at};
 use super::attempt::{Attempt, HeldEnds, NotDue};
 use crate::{
     alert::{Absence, Answered},
-    base::clock::{Clock, Time, delta},
-    net::{
-        http_client::CONNECT_FIRST,
-        trace::{self, Span},
+    base::{
+        clock::{Clock, Time, delta},
+        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, CONNECT_FIRST, QUESTION_LIMIT, TIMEOUT_MARGIN},
     },
+    net::trace::{self, Span},
     pipeline::{
         grouping::target::Target,
         notify::{
             Peer,
-            decide::{self, Decision, PAUSE, Situation, Task, Wait, WaitReason},
+            decide::{self, Decision, Situation, Task, Wait, WaitReason},
             migration::{self, Precedence},
-            peer::{End, Failing, Outlook, Question, Step, claims::OVERDUE},
-            retry::ATTEMPT_LIMIT,
+            peer::{End, Failing, Outlook, Question, Step},
         },
         parts::DispatcherParts,
         stages::{
@@ -80,7 +79,7 @@ impl Arbiter {
             self.raise_floor(attempt);
             let floor = attempt.floor.at();
             // An attempt that begins at its floor, such as one that slept until then, may still ask once.
-            let agreed = timeout_at(floor.max(self.clock.monotonic() + 2 * PAUSE), self.agree(attempt)).await;
+            let agreed = timeout_at(floor.max(self.clock.monotonic() + 2 * QUESTION_LIMIT), self.agree(attempt)).await;
             self.raise_floor(attempt);
             let (floor, now) = (attempt.floor.at(), self.clock.monotonic());
             match agreed {
@@ -241,17 +240,17 @@ impl Arbiter {
         let plausible = integration.pace.lock().plausible();
         let limit =
             plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
-        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + PAUSE), is_lent: false }
+        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + TIMEOUT_MARGIN), is_lent: false }
     }
 
-    /// The limit of the claim, which peers believe for [`OVERDUE`] longer. They take a new firing over when the receiver has
+    /// The limit of the claim, which peers believe for [`CLAIM_OVERDUE`] longer. They take a new firing over when the receiver has
     /// had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a duplicate.
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
         let (integration, limit) = (&attempt.target.integration, self.permit(attempt).limit);
         let plausible =
             integration.pace.lock().plausible().filter(|_| content.is_page() && !integration.notifier.is_paced());
         let least = self.peer.position().peer_timeout.max(integration.timeout);
-        plausible.map_or(limit, |time| time.max(least).saturating_sub(OVERDUE).min(limit))
+        plausible.map_or(limit, |time| time.max(least).saturating_sub(CLAIM_OVERDUE).min(limit))
     }
 
     /// The content of this moment; `None` if the group was removed.

@@ -1,14 +1,14 @@
 //! After a start or a long pause, a node takes its groups' times from a peer that has made the flushes meanwhile. Without
 //! such a peer it flushes as an Alertmanager would, and the log prevents duplicates.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc};
 
 use parking_lot::{Mutex, RwLock};
 use tokio::time::{Instant, timeout};
 
 use crate::{
     alert::Fingerprint,
-    base::{blocking, clock::Clock},
+    base::{blocking, clock::Clock, durations::CATCH_UP_SETTLE_MAX},
     pipeline::{
         delivery::queue::Deliveries,
         grouping::{group::Group, groups::Groups, placement::Placer},
@@ -19,8 +19,6 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// How long flushes wait for the peers' alerts, before the peers are asked for their times.
-const SETTLE_MAX: Duration = Duration::from_secs(2);
 /// So many groups and ends fit into one answer. Further groups keep the times that this node has given them.
 const SHARED_MAX: usize = 50_000;
 
@@ -50,7 +48,7 @@ impl CatchUp {
         let began = self.clock.monotonic();
         if self.peer.position().others > 0 && !self.alerts.pauses().is_starved() {
             if let Some(settling) = self.peer.settling() {
-                let _ = timeout(SETTLE_MAX, settling).await;
+                let _ = timeout(CATCH_UP_SETTLE_MAX, settling).await;
             }
             let asked_in = blocking::read(epoch).number;
             let groups = self.peer.groups().await;

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{attempt::Courier, catch_up::CatchUp, flush::Flusher};
 use crate::{
-    base::{clock::Clock, pauses::Pauses, tasks::Vital},
+    base::{clock::Clock, durations::POSTS_FIRST, pauses::Pauses, tasks::Vital},
     pipeline::{
         delivery::{
             attempt::{Attempt, Outcome, Record},
@@ -33,9 +33,6 @@ use crate::{
 
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
-
-/// After a pause, the posts that have waited get so long before the flushes that have.
-const POSTS_FIRST: Duration = Duration::from_millis(50);
 
 /// So many checks in a row make a stall.
 const CHECKS: u32 = 6;

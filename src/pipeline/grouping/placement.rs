@@ -13,11 +13,14 @@ use super::{
     groups::Groups,
     members::{Member, Role},
     observer::Observer,
-    schedule::{Arrival, SAME_FLUSH, Schedule},
+    schedule::{Arrival, Schedule},
 };
 use crate::{
     alert::{Entry, Fingerprint, label_set},
-    base::clock::{Clock, Time},
+    base::{
+        clock::{Clock, Time},
+        durations::SAME_FLUSH,
+    },
     pipeline::{
         notify::{
             due::{self, Dedup, Fact, Told},

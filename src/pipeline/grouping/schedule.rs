@@ -9,8 +9,8 @@ use chrono::TimeDelta;
 
 use crate::{
     base::{
-        clock::{self, Time, delta},
-        pauses,
+        clock::{Time, delta},
+        durations::{CLOCK_ERROR, PAUSE_MISSES_FLUSHES, SAME_FLUSH},
     },
     pipeline::notify::{
         due::Flush,
@@ -18,9 +18,6 @@ use crate::{
         peer::FlushTimes,
     },
 };
-
-/// Flush times that are closer than this are the same one.
-pub const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
 
 /// The times of one group.
 #[derive(Clone, Copy, Debug)]
@@ -119,9 +116,9 @@ impl Schedule {
     pub fn flushed(&mut self, interval: Duration, now: Time) {
         // A timer may fire an instant early. One that is much earlier means that the wall clock was set back.
         let moment = if self.next - now > SAME_FLUSH { now } else { now.max(self.next) };
-        if now - self.next > delta(pauses::MISSES_FLUSHES) {
+        if now - self.next > delta(PAUSE_MISSES_FLUSHES) {
             // As in Alertmanager, the grid moves with a late flush, unless a peer has sent that flush's message.
-            (self.anchor, self.since) = (now, Some(self.next - clock::TOLERANCE));
+            (self.anchor, self.since) = (now, Some(self.next - CLOCK_ERROR));
         }
         self.flushed_at = Some(moment);
         self.move_grid(self.anchor, interval);

@@ -8,23 +8,19 @@ use super::{
     logs::Candidate,
     members::{Member, Role},
     observer::Observer,
-    schedule::SAME_FLUSH,
 };
 use crate::{
     alert::Absence,
-    base::clock::{Clock, Time, delta},
+    base::{
+        clock::{Clock, Time, delta},
+        durations::{END_DUE_MAX, EPISODE_MIN, SAME_FLUSH},
+    },
     pipeline::{
-        notify::{
-            due::{Dedup, Told},
-            retry::EPISODE_MIN,
-        },
+        notify::due::{Dedup, Told},
         parts::DispatcherParts,
         routing::plan::IntegrationInfo,
     },
-    state::{
-        alert_store::{Alerts, END_DUE_MAX},
-        nflog::Nflog,
-    },
+    state::{alert_store::Alerts, nflog::Nflog},
 };
 
 pub(crate) struct Sweeper {

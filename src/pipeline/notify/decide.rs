@@ -1,8 +1,6 @@
 //! Whether this node may notify a key now: "Order" of docs/developing/notifying.md as a pure function, called again whenever an
 //! input has changed.
 
-use std::time::Duration;
-
 use tokio::time::Instant;
 
 use super::{
@@ -11,11 +9,10 @@ use super::{
     migration::Precedence,
     peer::{Others, Outlook, Position},
 };
+use crate::base::durations::ROUNDS_PAUSE;
 
-/// After this many rounds of asking without getting the claim, the attempt waits for [`PAUSE`].
+/// After this many rounds of asking without getting the claim, the attempt waits for [`ROUNDS_PAUSE`].
 const ROUNDS_MAX: u32 = 3;
-
-pub const PAUSE: Duration = Duration::from_secs(1);
 
 /// What an attempt has to send. All times are monotonic.
 #[derive(Clone, Copy, Debug)]
@@ -134,7 +131,7 @@ pub fn decide(situation: &Situation, floor: &mut Floor) -> Decision {
 /// A peer has got the claim, after this node has asked so many times. `None` means that this node decides again at once.
 #[must_use]
 pub fn after_lost_claim(rounds: u32, now: Instant) -> Option<Wait> {
-    (rounds >= ROUNDS_MAX).then_some(Wait { until: now + PAUSE, reason: WaitReason::Claimed })
+    (rounds >= ROUNDS_MAX).then_some(Wait { until: now + ROUNDS_PAUSE, reason: WaitReason::Claimed })
 }
 
 #[cfg(test)]

@@ -9,16 +9,17 @@ use std::{
 
 use chrono::TimeDelta;
 
-pub use super::fact::{Fact, Muting, Told};
 use super::{Reason, owed::Owed};
 use crate::{
     alert::Phase,
-    base::clock::{self, Time, delta},
+    base::{
+        clock::{Time, delta},
+        durations::{CLOCK_ERROR, ON_TIME},
+    },
     state::nflog::{AlertHash, History, LastStatus, LogEntry},
 };
 
-/// A notification sent within this time after its flush is on time. Covers questions and the wait for the position.
-const ON_TIME: Duration = Duration::from_secs(5);
+pub use super::fact::{Fact, Muting, Told};
 
 /// The settings that decide what is due.
 #[derive(Clone, Copy, Debug)]
@@ -269,7 +270,7 @@ pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Du
 
 /// Each node takes its flush times from its own reading of the first post, so they may differ by this much.
 fn tick_tolerance(group_interval: Duration) -> TimeDelta {
-    clock::TOLERANCE.min(delta(group_interval / 10))
+    CLOCK_ERROR.min(delta(group_interval / 10))
 }
 
 fn plus(at: Time, interval: Duration) -> Time {

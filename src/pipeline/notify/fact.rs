@@ -5,7 +5,10 @@ use crate::{
         Alert, Phase,
         firings::{self, Dated},
     },
-    base::clock::{self, Time},
+    base::{
+        clock::{self, Time},
+        durations::{CLOCK_ERROR, NETWORK_DELAY},
+    },
     state::nflog::{AlertHash, End, Fired, History, LastStatus, Resolved, Writer},
 };
 
@@ -71,7 +74,7 @@ impl Fact {
             period: alert.period,
             accepted_at: alert.accepted_at,
             updated_at: alert.updated_at,
-            newest_start: if clock::is_after(start, alert.updated_at, clock::TOLERANCE * 4) {
+            newest_start: if clock::is_after(start, alert.updated_at, NETWORK_DELAY) {
                 alert.accepted_at
             } else {
                 start
@@ -117,8 +120,8 @@ impl Fact {
         });
         let end =
             history.known.filter(|end| end.explicit).map(|end| end.ends_at).max(notified.map(|end| end.ends_at))?;
-        let is_later = !self.began_after(end) && !clock::is_after(self.updated_at, end, clock::TOLERANCE * 4);
-        (is_later && !clock::is_after(end, now, clock::TOLERANCE * 4)).then_some(Fact {
+        let is_later = !self.began_after(end) && !clock::is_after(self.updated_at, end, NETWORK_DELAY);
+        (is_later && !clock::is_after(end, now, NETWORK_DELAY)).then_some(Fact {
             phase: self.phase.after_logged_end()?,
             ends_at: end,
             ..*self
@@ -136,9 +139,8 @@ impl Fact {
                 // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
                 let is_between = |end: Time| fired.sent < end && self.began_after(end);
                 // A post in the very instant of that flush overtakes its "resolved", so it counts as before the flush.
-                let is_another =
-                    self.seen_over.is_some_and(|at| is_between(at) && self.began_after(at + clock::TOLERANCE))
-                        || history.known.is_some_and(|end| is_between(end.ends_at));
+                let is_another = self.seen_over.is_some_and(|at| is_between(at) && self.began_after(at + CLOCK_ERROR))
+                    || history.known.is_some_and(|end| is_between(end.ends_at));
                 if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }
             }
             LastStatus::Resolved(end) if self.is_ended_by(end) => Told::Over,

@@ -8,14 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::retry::ATTEMPT_LIMIT_MAX;
-
-/// Enough to ask the peers, also if one of them is dead or has just asked itself.
-const SLACK: Duration = Duration::from_secs(6);
-/// Enough for one question.
-const SLACK_STARVED: Duration = Duration::from_secs(1);
-/// An Alertmanager in a cluster sends nothing for so long after its start.
-pub const ALERTMANAGER_SETTLES: Duration = Duration::from_secs(10);
+use crate::base::durations::{ATTEMPT_LIMIT_MAX, FLOOR_SLACK, FLOOR_SLACK_STARVED};
 
 /// The latest moment of one notification's next attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,13 +37,13 @@ impl Floor {
     /// From then on this node asks its peers without having settled; `None`: at once.
     #[must_use]
     pub fn asks_at(&self) -> Option<Instant> {
-        (!self.is_starved).then_some(self.moment + SLACK / 3)
+        (!self.is_starved).then_some(self.moment + FLOOR_SLACK / 3)
     }
 
     /// From then on this node waits for nothing.
     #[must_use]
     pub fn at(&self) -> Instant {
-        self.moment + if self.is_starved { SLACK_STARVED } else { SLACK }
+        self.moment + if self.is_starved { FLOOR_SLACK_STARVED } else { FLOOR_SLACK }
     }
 
     /// Another process has said that its request is in flight, which is believed until `until`.

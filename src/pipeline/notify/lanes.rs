@@ -1,31 +1,28 @@
 //! Limits concurrent attempts, and spaces the retries of groups that can wait. Pure.
 //!
 //! Each integration of each receiver is a lane, which runs a few dozen attempts at once so that a burst reuses its
-//! connections. That is an economy and no right of way: a job that has waited for [`WAIT_MAX`] starts beside the others, so
+//! connections. That is an economy and no right of way: a job that has waited for [`LANE_WAIT_MAX`] starts beside the others, so
 //! groups that hang or fail delay no other. The only hard limit is that of the file descriptors.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
     hash::Hash,
     sync::Arc,
-    time::Duration,
 };
 
 use tokio::time::Instant;
 
-use crate::base::shrink::shrink;
+use crate::base::{
+    durations::{LANE_WAIT_MAX, PROBE_GAP},
+    shrink::shrink,
+};
 
 /// Concurrent attempts for one integration, while none has to wait for long.
 const RUNNING_PER_LANE: usize = 64;
-/// How long a job waits for one of those.
-pub const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Concurrent attempts in all, if the descriptors allow it.
 const RUNNING_MAX: usize = 4096;
 /// Further attempts that only the floor may start.
 const RESERVE: usize = 64;
-
-/// The time between the retries of jobs that share probes.
-const PROBE_GAP: Duration = Duration::from_millis(500);
 
 /// Which integration of which receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -149,8 +146,9 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
             let (has_slot, mut job) = (state.running < RUNNING_PER_LANE, None);
             for (queue, has_room) in state.queues.iter_mut().zip(room) {
                 while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
-                job =
-                    job.or_else(|| queue.pop_front_if(|(_, since)| has_room && (has_slot || *since + WAIT_MAX <= now)));
+                job = job.or_else(|| {
+                    queue.pop_front_if(|(_, since)| has_room && (has_slot || *since + LANE_WAIT_MAX <= now))
+                });
             }
             if state.has_queue() {
                 self.rotation.push_back(lane.clone());
@@ -259,7 +257,7 @@ mod tests {
         assert_eq!((enter(&mut lanes, "a", 0..67, at), enter(&mut lanes, "b", 100..101, at)), (64, 1));
         lanes.leave(&lane("a"));
         assert_eq!(started(&mut lanes, at), [64]);
-        assert_eq!(started(&mut lanes, at + WAIT_MAX), [65, 66]);
+        assert_eq!(started(&mut lanes, at + LANE_WAIT_MAX), [65, 66]);
     }
 
     #[test]
@@ -268,7 +266,7 @@ mod tests {
         lanes.failed(&lane("a"), &9);
         assert_eq!(enter(&mut lanes, "a", 0..4, at), 4);
         assert_eq!(enter(&mut lanes, "a", 9..12, at) + enter(&mut lanes, "b", 20..22, at), 0);
-        assert!(started(&mut lanes, at + WAIT_MAX).is_empty());
+        assert!(started(&mut lanes, at + LANE_WAIT_MAX).is_empty());
         (0..4).for_each(|_| lanes.leave(&lane("a")));
         assert_eq!(started(&mut lanes, at), [10, 20, 11, 21]);
         ["a", "b", "b"].into_iter().for_each(|name| lanes.leave(&lane(name)));

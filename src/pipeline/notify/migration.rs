@@ -2,14 +2,10 @@
 
 use std::time::Duration;
 
-use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::{Notification, Reason, grid, peer::Position};
-use crate::base::clock::Time;
-
-/// A flush that runs this much after its time still counts as on time.
-const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
+use crate::base::{clock::Time, durations::FLUSH_LATENESS};
 
 /// Why the Alertmanagers go first for one notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

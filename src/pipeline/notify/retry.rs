@@ -6,27 +6,14 @@ use std::{collections::VecDeque, time::Duration};
 use tokio::time::Instant;
 
 use super::{FailureReason, NotifyError, Progress};
+use crate::base::durations::{
+    ATTEMPT_LIMIT, ATTEMPT_LIMIT_MAX, BACK_OFF_MAX, EPISODE_MIN, FIRST_BACK_OFF, LONGEST_WAIT, RETRY_AFTER_MAX,
+    RETRY_PAUSE,
+};
 
-const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
-const BACK_OFF_MAX: Duration = Duration::from_secs(60);
 const GROWTH: f64 = 1.5;
 /// Jitter: ± 50 %.
 const SPREAD: f64 = 0.5;
-/// The shortest wait between two attempts: the receiver may still be handling the previous request.
-pub const PAUSE: Duration = Duration::from_millis(100);
-/// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]: maintenance is
-/// often over sooner than announced.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
-/// Bounds of the longest wait between attempts. It is a fraction of `group_interval`, so that a recovered receiver is
-/// notified no later than with a back-off that restarts at each flush.
-const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
-
-/// The limit of a first attempt.
-pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
-/// The longest limit of an attempt. It applies at once when the receiver has the whole message.
-pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
-/// An episode is at least this long, however short the group interval is.
-pub const EPISODE_MIN: Duration = Duration::from_secs(10);
 
 /// So many answers show how long a receiver usually takes.
 const ANSWERS_MIN: usize = 3;
@@ -98,7 +85,7 @@ impl Failures {
 
     /// Replaces the current back-off with the shortest wait, for an attempt that was cut off to send newer content.
     pub fn skip_back_off(&mut self, now: Instant) {
-        self.retry_at = Some(now + PAUSE);
+        self.retry_at = Some(now + RETRY_PAUSE);
     }
 
     /// Restarts the back-off from its first step.
@@ -215,7 +202,7 @@ mod tests {
         failures.add(&error("x", None), now, 0, LONGEST_WAIT.end, 0.5);
         assert_eq!(failures.retry_at, Some(now + FIRST_BACK_OFF));
         failures.skip_back_off(now);
-        assert_eq!((failures.retry_at, failures.count()), (Some(now + PAUSE), 1));
+        assert_eq!((failures.retry_at, failures.count()), (Some(now + RETRY_PAUSE), 1));
     }
 
     #[test]

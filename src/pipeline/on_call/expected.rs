@@ -10,9 +10,9 @@ use chrono::TimeDelta;
 use super::routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT};
 use crate::{
     alert::{Alert, Entry, Labels, Posted, Zones, label_set},
-    base::clock::Time,
+    base::{clock::Time, durations::GRACE_MAX},
     config::Config,
-    state::alert_store::{Alerts, GRACE_MAX},
+    state::alert_store::Alerts,
 };
 
 /// The lifetime of each post of an alarm, and the time between posts.

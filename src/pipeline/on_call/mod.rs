@@ -15,16 +15,19 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use self::expected::{Action, Heartbeat};
+use crate::{
+    alert::{Change, Entry, FingerprintMap, Labels},
+    base::{
+        clock::{Clock, Time, delta},
+        durations::GRACE_MAX,
+    },
+    config::Loaded,
+    pipeline::{intake::Intake, notify::Peer},
+};
+
 pub use self::{
     expected::{ExpectedAlert, ExpectedState, expected_alerts},
     routes::{Expectations, MISSING_ALERT, RouteFault},
-};
-use crate::{
-    alert::{Change, Entry, FingerprintMap, Labels},
-    base::clock::{Clock, Time, delta},
-    config::Loaded,
-    pipeline::{intake::Intake, notify::Peer},
-    state::alert_store::GRACE_MAX,
 };
 
 const INTERVAL: Duration = Duration::from_secs(15);

@@ -6,8 +6,11 @@ use tokio::time::Instant;
 
 use super::mute::Evaluation;
 use crate::{
-    alert::{Alert, HOLD, Labels, Phase, Source},
-    base::clock::{Time, delta},
+    alert::{Alert, Labels, Phase, Source},
+    base::{
+        clock::{Time, delta},
+        durations::HOLD,
+    },
     history::decision_log::ALERTS_MAX,
     pipeline::{
         grouping::{group::GroupState, target::Target},

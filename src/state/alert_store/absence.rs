@@ -4,13 +4,12 @@ use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use crate::{
-    alert::{Absence, Alert, Answered, HOLD},
-    base::clock::{Clock, Time},
+    alert::{Absence, Alert, Answered},
+    base::{
+        clock::{Clock, Time},
+        durations::{GRACE_MAX, GRACE_MIN, HOLD},
+    },
 };
-
-const GRACE_MIN: TimeDelta = TimeDelta::seconds(10);
-/// The longest grace period.
-pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
 
 /// When a grace period ends that begins at `from`. Senders post four times per lifetime, so half a lifetime without a post
 /// means that the alert is over.

@@ -22,10 +22,8 @@ use std::{
     time::Duration,
 };
 
-use chrono::TimeDelta;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-pub use self::{absence::GRACE_MAX, budget::Routing};
 use self::{
     absence::{Hearing, grace_until},
     table::Table,
@@ -34,14 +32,12 @@ use crate::{
     alert::{Absence, Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted, Source},
     base::{
         clock::{Clock, Time},
+        durations::END_KEPT_MAX,
         pauses::Pauses,
     },
 };
 
-/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the memory.
-pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
-/// The longest time for which an end is kept because what it ended would still fire.
-const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
+pub use self::budget::Routing;
 
 /// Until when a copy of this resolved alert may fire, on a node that is away or in a backup. So long its end has to be
 /// stored and shared.

@@ -18,14 +18,13 @@ use crate::{
     },
     base::{
         clock::{self, Time, delta},
+        durations::LATER_POST,
         shrink::shrink,
     },
 };
 
 /// For so long after an alert found no room, resolved ones are collected early.
 const CROWDED_FOR: TimeDelta = TimeDelta::hours(1);
-/// One post reaches all nodes within this time.
-const SAME_POST: TimeDelta = TimeDelta::milliseconds(750);
 
 #[derive(Debug)]
 pub(super) struct Table {
@@ -151,7 +150,7 @@ impl Table {
         {
             entry.note_end();
         }
-        let has_later_post = source == Source::Peer && clock::is_after(merged.updated_at, held.updated_at, SAME_POST);
+        let has_later_post = source == Source::Peer && clock::is_after(merged.updated_at, held.updated_at, LATER_POST);
         if is_vouched || (has_later_post && held.resolved_at(now) && merged.period > held.period) {
             entry.set_source(Source::Peer);
         } else if has_later_post && entry.source() == Source::Sender {
@@ -294,7 +293,7 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
     match (meaning, source) {
         (Meaning::Outdated, _) => return Change::Refreshed,
         (Meaning::Refresh | Meaning::Continues, Source::Peer | Source::Both)
-            if clock::is_after(now, alert.updated_at, SAME_POST) =>
+            if clock::is_after(now, alert.updated_at, LATER_POST) =>
         {
             *missed = (*missed).max(Some(alert.updated_at));
         }

@@ -4,19 +4,22 @@ use super::{
     entry::LogEntry,
     history::{Fired, History, LastStatus, Resolved},
 };
-use crate::base::clock::{self, Time};
+use crate::base::{
+    clock::Time,
+    durations::{CLOCK_ERROR, CLOCK_WRONG},
+};
 
 impl LogEntry {
     /// Whether a clock that was far ahead wrote to it.
     #[must_use]
     pub fn is_from_the_future(&self, now: Time) -> bool {
-        self.notified_at.max(self.due_at) - now > clock::WRONG
+        self.notified_at.max(self.due_at) - now > CLOCK_WRONG
     }
 
     /// The same last statuses, notified no later than `now`, so that what happens from now on comes after them.
     #[must_use]
     pub fn dated_back(&self, now: Time) -> LogEntry {
-        let (past, cap) = (now - clock::TOLERANCE, |at: Time| at.min(now - clock::TOLERANCE));
+        let (past, cap) = (now - CLOCK_ERROR, |at: Time| at.min(now - CLOCK_ERROR));
         let back = |history: &History| {
             let is_resolved = matches!(history.last_status(), LastStatus::Resolved(_));
             History {

@@ -6,11 +6,8 @@ use crate::{
         Alert,
         firings::{self, Dated},
     },
-    base::clock::{self, Time},
+    base::{clock::Time, durations::NETWORK_DELAY},
 };
-
-/// Notifications of different nodes that are closer than this have no certain order.
-const ORDER_UNCERTAINTY: chrono::TimeDelta = clock::TOLERANCE.checked_mul(4).unwrap();
 
 /// The latest notification of an alert as firing.
 ///
@@ -177,7 +174,7 @@ fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
         return LastStatus::Resolved(resolved);
     }
     let gap = (resolved.sent - fired.done).max(fired.sent - resolved.done);
-    if !fired_knew && fired.writer != resolved.writer && gap <= ORDER_UNCERTAINTY {
+    if !fired_knew && fired.writer != resolved.writer && gap <= NETWORK_DELAY {
         return LastStatus::Unsure;
     }
     // One writer, or far apart: the clock decides, and "firing" is the safer of two equals.

@@ -4,15 +4,14 @@
 
 use std::{cmp::Reverse, collections::HashSet};
 
-use chrono::TimeDelta;
-
 use super::{AlertHash, History, LastStatus, LogEntry};
-use crate::base::clock::{TOLERANCE, Time};
+use crate::base::{
+    clock::Time,
+    durations::{CLOCK_ERROR, RECENT_END},
+};
 
 /// So many past alerts are kept, the newest ones, for up to `--data.retention`.
 pub const PAST_KEPT: usize = 32;
-/// Senders repeat an end for so long.
-const RECENT: TimeDelta = TimeDelta::minutes(15);
 /// So many are kept of those that are recent.
 const RECENT_KEPT: usize = 512;
 
@@ -47,7 +46,7 @@ impl LogEntry {
     /// Whether what was noted then is as new as the last notification.
     #[must_use]
     pub fn is_in_last(&self, noted: Time) -> bool {
-        self.due_at.min(self.notified_at) - noted <= TOLERANCE
+        self.due_at.min(self.notified_at) - noted <= CLOCK_ERROR
     }
 
     fn surplus(&self, now: Time, stays: impl Fn(AlertHash, &History) -> bool) -> HashSet<AlertHash> {
@@ -55,7 +54,7 @@ impl LogEntry {
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
         let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(at(history)), alert)).collect();
         past.sort_unstable();
-        let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT));
+        let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT_END));
         past.iter().skip(recent.clamp(PAST_KEPT, RECENT_KEPT)).map(|(_, alert)| *alert).collect()
     }
 }

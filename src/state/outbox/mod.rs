@@ -8,13 +8,14 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use self::digests::Digests;
+use super::alert_store::copies_fire_until;
 use crate::{
-    alert::{Alert, Entry, Fingerprint, HOLD},
+    alert::{Alert, Entry, Fingerprint},
     base::{
         clock::{Time, delta},
+        durations::HOLD,
         shrink::shrink,
     },
-    state::alert_store::copies_fire_until,
 };
 
 /// Until when an alert is replicated: for as long as a peer may hold back its expiry, or have a copy that fires.

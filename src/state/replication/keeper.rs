@@ -18,11 +18,12 @@ use crate::{
     alert::{Alert, Change, Entry, Fingerprint, FingerprintMap},
     base::{
         clock::{Time, delta},
+        durations::END_DUE_MAX,
         shrink::shrink,
         storage::{OpenError, Record, Store, Table, Value},
     },
     state::{
-        alert_store::{Alerts, END_DUE_MAX, copies_fire_until},
+        alert_store::{Alerts, copies_fire_until},
         nflog::{AlertHash, Logged, Nflog},
         outbox::Outbox,
     },

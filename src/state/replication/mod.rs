@@ -14,25 +14,22 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-
-pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
 use wire::{Origin, decode_shared, encode_shared};
-pub use wire::{decode_alert, encode_alert};
 
+use super::{
+    alert_store::Alerts,
+    nflog::{LogKey, Nflog},
+    outbox::{Kind, shared_until},
+    silence::Silences,
+};
 use crate::{
     alert::{Alert, Change, Entry, Fingerprint, Source},
-    base::{
-        clock::{self, Time},
-        storage::snapshot::SnapshotError,
-    },
+    base::{clock::Time, durations::CLOCK_WRONG, storage::snapshot::SnapshotError},
     cluster::{Digest, Missing},
-    state::{
-        alert_store::Alerts,
-        nflog::{LogKey, Nflog},
-        outbox::{Kind, shared_until},
-        silence::Silences,
-    },
 };
+
+pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
+pub use wire::{decode_alert, encode_alert};
 
 /// The annotations of an alert that peers get whole, and beyond that each value that they get.
 const SHARED_BYTES_MAX: usize = 4 << 20;
@@ -108,7 +105,7 @@ impl Replica {
                 let own = self.alerts.get(alert.fingerprint());
                 // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
                 // A node whose clock is far ahead takes every post for an end.
-                if (own.is_none() && shared_until(&alert) < now) || alert.updated_at - now > clock::WRONG {
+                if (own.is_none() && shared_until(&alert) < now) || alert.updated_at - now > CLOCK_WRONG {
                     return Ok(Merged::Known);
                 }
                 // Older releases do not say which configuration they have.

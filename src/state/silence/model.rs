@@ -11,7 +11,10 @@ use crate::{
         Labels,
         matcher::{MatchOp, Matcher, MatcherError, ParseMode, valid_label_name},
     },
-    base::clock::{Time, delta},
+    base::{
+        clock::{Time, delta},
+        durations::CLOCK_WRONG,
+    },
     go::{re2, text::quote},
 };
 
@@ -211,7 +214,7 @@ impl Silence {
     /// A silence that was active when created is active on every node, even one whose clock is somewhat behind. One that
     /// was expired by hand is over on every node.
     pub(super) fn has_begun(&self, now: Time) -> bool {
-        let is_near = || self.updated_at - now <= crate::base::clock::WRONG || self.was_ended();
+        let is_near = || self.updated_at - now <= CLOCK_WRONG || self.was_ended();
         self.starts_at <= now || (self.starts_at <= self.updated_at && is_near())
     }
 

@@ -7,9 +7,6 @@ use xxhash_rust::xxh64::Xxh64;
 
 use crate::state::nflog::LogKey;
 
-/// Claims whose start times differ by less belong to the same attempt.
-pub(super) const SAME_ATTEMPT: Duration = Duration::from_secs(1);
-
 /// The name of a node.
 pub type Name = Arc<str>;
 

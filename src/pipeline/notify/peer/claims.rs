@@ -10,20 +10,22 @@ use tokio::time::Instant;
 
 use super::{
     End, Failing, Others, Outlook, Step,
-    claim::{SAME_ATTEMPT, millis, span},
-    key_state::{
-        ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, FAILURE_KEPT, Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of,
-    },
+    claim::{millis, span},
+    key_state::{Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of},
     orphaned_requests::Orphans,
 };
-pub use super::{
-    claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster},
-    key_state::OVERDUE,
+use crate::{
+    base::{
+        durations::{
+            ASK_UNREACHABLE_FOR, ATTEMPT_LIMIT, CLAIM_AGE_MAX, CLAIM_OVERDUE, FAILURE_KEPT, SAME_ATTEMPT, WAIT_AFTER_NO,
+        },
+        shrink::shrink,
+    },
+    state::nflog::LogKey,
 };
-use crate::{base::shrink::shrink, pipeline::notify::retry::ATTEMPT_LIMIT, state::nflog::LogKey};
 
-/// The wait before asking again after a "no" that no valid claim backs.
-const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
+pub use super::claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster};
+
 /// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
 const REFUSALS_MAX: u32 = 3;
 /// How long after the end of its wait a delivery that has not asked again is taken to be gone.
@@ -273,7 +275,7 @@ impl Claims {
         };
         let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
         let yes = match &mut state.own {
-            Some(own) if own.phase == Phase::Sending => now >= own.started + own.limit + OVERDUE,
+            Some(own) if own.phase == Phase::Sending => now >= own.started + own.limit + CLAIM_OVERDUE,
             Some(own) if own.phase == Phase::Asking && !own.yielded => {
                 own.yielded = own.rank(&roster.me) > theirs;
                 own.yielded

@@ -9,18 +9,10 @@ use super::{
     claim::{Claim, KeyId, Name, Phase, Roster, millis},
     orphaned_requests::Orphans,
 };
-use crate::state::nflog::LogKey;
-
-/// A claim expires this long after it was last received.
-pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
-/// An unreachable peer is still asked while its claim is younger than this.
-pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
-/// How long a claim stays valid beyond its limit.
-pub const OVERDUE: Duration = Duration::from_secs(10);
-/// A node that retries is heard of again within this time: the longest `Retry-After`, and the turns of its peers.
-const RETRIES_WITHIN: Duration = Duration::from_secs(75);
-/// How long a failure is kept beyond its retry time.
-pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
+use crate::{
+    base::durations::{ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, CLAIM_OVERDUE, FAILURE_KEPT, RETRIES_WITHIN},
+    state::nflog::LogKey,
+};
 
 /// This node's claim.
 #[derive(Clone, Debug)]
@@ -106,7 +98,7 @@ impl PeerClaim {
     }
 
     pub fn overdue_at(&self) -> Instant {
-        self.started + self.limit + OVERDUE
+        self.started + self.limit + CLAIM_OVERDUE
     }
 
     /// When it expires unless it is renewed; `None` if it is not valid.

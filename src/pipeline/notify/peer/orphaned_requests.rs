@@ -6,9 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::claim::{Claim, KeyId, Name, Phase, millis};
+use crate::base::durations::ORPHAN_LIFE_MAX;
 
-/// A request is assumed not to be accepted later than this after it began.
-const LIFE_MAX: Duration = Duration::from_secs(60);
 /// The sequence number that marks an orphan between nodes. No real claim has it.
 const ORPHANED: u64 = 0;
 
@@ -26,7 +25,7 @@ struct Orphan {
 impl Orphans {
     /// Records the request that `holder` began at `started`.
     pub fn adopt(&mut self, holder: &Name, started: Instant, limit: Duration, now: Instant) {
-        let until = started + limit.min(LIFE_MAX);
+        let until = started + limit.min(ORPHAN_LIFE_MAX);
         if until > now {
             self.0.retain(|orphan| orphan.holder != *holder);
             self.0.push(Orphan { holder: holder.clone(), started, until });
